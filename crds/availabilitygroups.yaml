@@ -4023,6 +4023,9 @@ spec:
                     required:
                     - state
                     type: object
+                  lent:
+                    description: The replica of this stage on which the script is rehearsed.
+                    type: string
                   name:
                     description: Name of the `RollingUpgrade`.
                     type: string

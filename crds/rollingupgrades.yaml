@@ -24,6 +24,9 @@ spec:
     - jsonPath: .status.step
       name: Step
       type: string
+    - jsonPath: .status.rehearsal.result
+      name: Rehearsal
+      type: string
     - jsonPath: .status.readOnly.seconds
       name: ReadOnly
       type: integer
@@ -213,6 +216,15 @@ spec:
                     - message: spec.readOnly.maximumSeconds must be from 10 to 86400; leave it out for 900
                       rule: self >= 10 && self <= 86400
                 type: object
+              rehearsal:
+                description: |-
+                  Runs the script and the queries on a copy before production is touched, and predicts how long it will be read-only.
+                  The upgrade does not start if that is longer than `readOnly.maximumSeconds`. First: it goes on after the rehearsal.
+                  Only: it waits until you remove this field. Default: no rehearsal.
+                enum:
+                - Only
+                - First
+                type: string
               script:
                 description: The script that changes the stage's databases for the new version.
                 properties:
@@ -238,7 +250,7 @@ spec:
                   job:
                     description: |-
                       The template of your own Job. It finds the stage by the variables `QUORATE_SERVER`, `QUORATE_DATABASE`,
-                      `QUORATE_LOGIN`, `QUORATE_PASSWORD_FILE` and `QUORATE_AUTHORITIES_FILE`.
+                      `QUORATE_LOGIN`, `QUORATE_PASSWORD_FILE` and `QUORATE_AUTHORITIES_FILE`. `QUORATE_REHEARSAL` is true or false.
                     properties:
                       template:
                         description: |-
@@ -539,6 +551,59 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
                 x-kubernetes-preserve-unknown-fields: true
+              rehearsal:
+                description: The last rehearsal of this attempt.
+                properties:
+                  allowed:
+                    description: "`spec.readOnly.maximumSeconds`"
+                    format: int64
+                    type: integer
+                  at:
+                    description: When the copy was taken.
+                    format: date-time
+                    type: string
+                  bytesPerSecond:
+                    description: |-
+                      The rate at which the stage copied its largest database. If it is absent, SQL Server did not tell, and the prediction
+                      lacks the time for sending `logBytes` to the secondaries.
+                    format: int64
+                    type: integer
+                  logBytes:
+                    description: >-
+                      Bytes of log that the script wrote. Every replica of the stage needs room for
+                      them.
+                    format: int64
+                    type: integer
+                  predicted:
+                    description: "Seconds that production will be read-only: the sum of the parts, and 30 % more."
+                    format: int64
+                    type: integer
+                  result:
+                    description: |-
+                      Running, Failed, Outdated, or the predicted and the allowed seconds: `305s/900s`. A result is outdated after seven
+                      days, and when the script, the queries or the names of the databases have changed.
+                    type: string
+                  script:
+                    description: Hash of the script.
+                    type: string
+                  seconds:
+                    additionalProperties:
+                      format: int64
+                      type: integer
+                    description: "Predicted seconds of each part of the read-only time: drain, synchronize, terminate, script, verify, switch."
+                    type: object
+                  slowest:
+                    description: The file of the script that took longest.
+                    type: string
+                  verified:
+                    description: Whether the script ended well, and every query gave the expected answer.
+                    type: boolean
+                required:
+                - allowed
+                - result
+                - script
+                - verified
+                type: object
               restorePoint:
                 description: >-
                   The last moment of the old version, for `restoreFrom.pointInTime`. Only if

@@ -30,5 +30,6 @@ spec:
   script: {configMap: {name: shop-v2-sql}}
   verify:
     - {database: orders, query: "SELECT COUNT(*) FROM sys.tables WHERE name = N'invoice'", expect: "1"}
+  rehearsal: First   # tries the script on a copy, and starts only if it fits into maximumSeconds
   readOnly: {maximumSeconds: 900, drainSeconds: 10}
   approvals: {start: Manual, switch: Manual, retire: Manual}

@@ -4,7 +4,7 @@ use super::{
     RollingUpgrade,
     v1alpha1::status::{FenceStatus, Upgrade},
 };
-use crate::model::{ActiveUpgrade, Fence, FenceState, LoginName};
+use crate::model::{ActiveUpgrade, Fence, FenceState, LoginName, ReplicaName};
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 use serde_json::{Value, json};
 
@@ -16,6 +16,7 @@ pub fn upgrade_to_status(upgrade: &ActiveUpgrade) -> Upgrade {
         uid: upgrade.uid.clone(),
         slot: upgrade.slot,
         switched: upgrade.switched,
+        lent: upgrade.lent.as_ref().map(ToString::to_string),
         fence: upgrade.fence.as_ref().map(|fence| FenceStatus {
             state: fence.state,
             until: (fence.state == FenceState::On)
@@ -33,7 +34,7 @@ pub fn upgrade_to_merge(upgrade: Option<&ActiveUpgrade>) -> Value {
         status.fence.map(|it| json!({ "state": it.state, "until": it.until, "allowedLogins": it.allowed_logins }));
     json!({
         "name": status.name, "namespace": status.namespace, "uid": status.uid, "slot": status.slot, "fence": fence,
-        "switched": status.switched.then_some(true),
+        "switched": status.switched.then_some(true), "lent": status.lent,
     })
 }
 
@@ -45,6 +46,7 @@ pub fn upgrade_from_status(upgrade: &Upgrade) -> ActiveUpgrade {
         uid: upgrade.uid.clone(),
         slot: upgrade.slot,
         switched: upgrade.switched,
+        lent: upgrade.lent.as_ref().and_then(|name| ReplicaName::new(name).ok()),
         fence: upgrade.fence.as_ref().map(|fence| Fence {
             state: fence.state,
             until: fence.until.as_ref().map_or(0, |time| time.0.as_second()),
@@ -105,6 +107,7 @@ mod tests {
                 let allowed = [LoginName::new("monitoring").unwrap()].into();
                 let upgrade = ActiveUpgrade {
                     switched: true,
+                    lent: ReplicaName::new("orders-v2-2").ok(),
                     name: "shop-v2".into(),
                     namespace: "shop".into(),
                     uid: "1".into(),

@@ -258,14 +258,19 @@ impl<'a> DatabaseLoops<'a> {
         // The first backups of a new pod go first.
         sleep(MINUTE).await;
         loop {
-            if let Err(trouble) = self.retire().await {
-                self.folder.pod.say(format!("retention of {}: {}", self.folder.name, trouble.message));
-            }
-            sleep(TIDY).await;
+            let trouble = self.retire().await.err();
+            let pause = if trouble.as_ref().is_some_and(|trouble| trouble.passes) { 5 * MINUTE } else { TIDY };
+            let problem = trouble.map(|trouble| {
+                let message = format!("old backups of {} are not deleted: {}", self.folder.name, trouble.message);
+                Problem { cause: Cause::RetentionFailed, message }
+            });
+            locked(&self.known).failures.retention = problem;
+            self.shared.wake.notify_one();
+            sleep(pause).await;
         }
     }
 
-    /// Stops at the first refusal, so that no file goes whose receipt stays.
+    /// Stops at the first error, so that no file goes whose receipt stays.
     async fn retire(&self) -> Result<(), Trouble> {
         let (Folder { pod, name, path, .. }, (seen, _)) = (&self.folder, self.next_look().await);
         // A day more, so that a restore to the oldest moment of the window does not lose its files while it runs.
@@ -273,29 +278,22 @@ impl<'a> DatabaseLoops<'a> {
         let over = match self.refresh(&seen.at).await.map(|catalogue| retire(&catalogue, days)) {
             Ok(over) => over,
             // A full store takes no receipt for a file that lacks one. It has to be emptied all the same.
-            Err(_) => retire(&self.folder.list().await?, days),
+            Err(first) => retire(&self.folder.list().await.map_err(|_| first)?, days),
         };
-        let (mut deleted, mut refusal) = (0, None);
         for object in &over {
             match pod.bucket()?.delete(path, object).await {
                 Err(error) if error.cause() == Cause::StoreRefused => {
-                    let message = format!(
-                        "old backups of {name} are not deleted: the store {error}; to go on: let the key delete, or raise \
-                         retentionDays above the time for which the bucket locks objects"
-                    );
-                    refusal = Some(Problem { cause: Cause::RetentionRefused, message });
-                    break;
+                    let remedy =
+                        "let the key delete, or raise retentionDays above the time for which the bucket locks objects";
+                    return Err(Trouble::new(Cause::StoreRefused, format!("the store {error}; to go on: {remedy}")));
                 }
                 answer => pod.stored(answer)?,
             }
-            deleted += 1;
-        }
-        locked(&self.known).failures.retention = refusal;
-        if deleted > 0 {
-            pod.say(format!("retention of {name}: {deleted} objects deleted"));
             locked(&self.known).listed = None;
         }
-        self.shared.wake.notify_one();
+        if !over.is_empty() {
+            pod.say(format!("retention of {name}: {} objects deleted", over.len()));
+        }
         Ok(())
     }
 }

@@ -49,7 +49,7 @@ pub struct Arguments {
     /// Token that is written as extended property quorate_script_done after the last file
     #[arg(long, value_name = "TOKEN", value_parser = word)]
     completion: String,
-    /// Distributed availability group that may exist: the one from the stage to its own copy in another region
+    /// Distributed availability group that may exist on the instance
     #[arg(long, value_name = "NAME")]
     link: Vec<String>,
     /// Time limit for the whole script, in seconds
@@ -58,7 +58,7 @@ pub struct Arguments {
     /// Time limit for one batch, in seconds
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(1..))]
     batch_timeout: Option<u32>,
-    /// File for the reason of a failure; by default /dev/termination-log, if it exists
+    /// File for the reason of a failure, or else the name of the slowest file; by default /dev/termination-log, if it exists
     #[arg(long, value_name = "FILE")]
     termination_log: Option<PathBuf>,
 }
@@ -74,7 +74,10 @@ pub fn run(arguments: &Arguments) -> Exit {
     let (exit, why) = match prepared(arguments) {
         Err(why) => (Exit::Usage, why),
         Ok((script, order)) => match operated(&script, &order) {
-            Ok(()) => return Exit::Done,
+            Ok(slowest) => {
+                last_words(arguments.termination_log.as_deref(), &slowest);
+                return Exit::Done;
+            }
             Err(why) => (Exit::Failed, why),
         },
     };
@@ -136,7 +139,7 @@ fn named(path: &Path) -> impl Fn(io::Error) -> String {
     move |error| format!("nothing was run: {}: {error}", path.display())
 }
 
-fn operated(script: &Script, order: &Order) -> Result<(), String> {
+fn operated(script: &Script, order: &Order) -> Result<String, String> {
     job::operated(async |stop| {
         script::run(&Tcp, script, order, stop, &mut say).await.map_err(|failed| failed.to_string())
     })

@@ -107,7 +107,7 @@ fn of(group: &Group) -> (String, Option<String>) {
 fn state(job: JobView) -> Option<ImageCheck> {
     Some(match job {
         JobView::Absent => return None,
-        JobView::Complete(said) => ImageCheck::Works(version(&said)),
+        JobView::Complete(said, _) => ImageCheck::Works(version(&said)),
         // A server that ignores the request for its version asks for its licence. That shows as well that it runs.
         JobView::Failed(said) if said.contains("End-User License Agreement") => ImageCheck::Works(String::new()),
         JobView::Failed(said) => fails(said),

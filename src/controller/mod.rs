@@ -1,5 +1,5 @@
 //! The reconcile loops around `decide`: observe, decide, act, report. Each group has its own loop, which watches and
-//! timers wake up. No loop waits for another one when something has changed. Start reading at [`reconcile`].
+//! timers wake up. A loop waits for others only for its calls to the API server (`k8s/slots.rs`). Start reading at [`reconcile`].
 
 mod access;
 pub mod act;

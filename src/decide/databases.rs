@@ -132,7 +132,8 @@ fn left_behind_in_words(view: &View<'_>) -> Option<String> {
 /// it may be dropped.
 fn blocked_in_words(view: &View<'_>) -> Option<String> {
     let primary = view.record.primary();
-    let followers = view.seen.members().filter(|(_, _, group)| follows(group, primary));
+    let followers =
+        view.seen.members().filter(|(name, _, group)| follows(group, primary) && view.lent_to(name).is_none());
     let copies: Vec<_> = followers
         .flat_map(|(name, facts, group)| {
             let outside = |database: &&DatabaseName| {
@@ -341,11 +342,11 @@ pub fn lacks_copy(view: &View<'_>, name: &ReplicaName) -> bool {
 }
 
 /// Whether a member follows the primary but lacks a database, or is synchronous and has one that is not synchronized.
-/// False while a database is being copied to it.
+/// False while a database is being copied to it, and while it is lent to a rehearsal.
 pub fn is_incomplete(view: &View<'_>, name: &ReplicaName) -> bool {
     let synchronous = view.mode_of(name) == Mode::Synchronous && view.is_following(name);
     let behind = synchronous && view.primary().is_some_and(|own| !own.synchronized(name));
-    lacks_copy(view, name) || behind && copied_to(view, name).next().is_none()
+    view.lent_to(name).is_none() && (lacks_copy(view, name) || behind && copied_to(view, name).next().is_none())
 }
 
 /// Whether a replica is in order. It is the primary, or it follows the primary with every database, as far as its mode
@@ -385,8 +386,8 @@ pub fn incomplete_in_words(view: &View<'_>, name: &ReplicaName) -> String {
     if !lacks_copy(view, name) {
         return format!("{name} is not synchronized yet{}", suspended_in_words(view, name));
     }
-    let own = view.primary().into_iter().flat_map(|own| &own.databases);
-    let failed = own.filter_map(|(database, facts)| {
+    let own = || view.primary().into_iter().flat_map(|own| &own.databases);
+    let failed = own().filter_map(|(database, facts)| {
         let why = facts.seeding_failed.get(name)?;
         Some(format!("{database} could not be copied there ({why})"))
     });
@@ -394,10 +395,13 @@ pub fn incomplete_in_words(view: &View<'_>, name: &ReplicaName) -> String {
     if failed.is_empty() {
         return format!("{name} has not every database yet");
     }
-    format!(
-        "{name} has not every database yet: {}; it is tried again; to go on, if this lasts: see the error log of {name}, and whether its volume is full",
-        failed.join(", ")
-    )
+    let there = |database: &DatabaseName| view.seen.facts(name)?.databases.get(database);
+    let remedy = match own().find(|(database, _)| there(database).is_some_and(|it| !it.in_group)) {
+        Some((database, _)) => format!("{database} on {name} is outside the group: drop it if nobody needs it"),
+        None => format!("see the error log of {name}, and whether its volume is full"),
+    };
+    let failed = failed.join(", ");
+    format!("{name} has not every database yet: {failed}; it is tried again; to go on, if this lasts: {remedy}")
 }
 
 /// Sends CHECKPOINT if a copy has been SYNCHRONIZING for a while. CHECKPOINT writes to the log. Without that, the copy

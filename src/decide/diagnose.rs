@@ -139,6 +139,12 @@ impl<'a> View<'a> {
         }
     }
 
+    /// The name of the upgrade that rehearses its script on this replica, if one does.
+    pub fn lent_to(&self, name: &ReplicaName) -> Option<&str> {
+        let upgrade = self.seen.upgrade.as_ref().filter(|upgrade| upgrade.lent.as_ref() == Some(name));
+        upgrade.map(|upgrade| upgrade.name.as_str())
+    }
+
     /// The end of a sentence about a change that has to wait for a staged upgrade. Empty if the group takes part in
     /// none.
     pub fn postponed(&self) -> String {

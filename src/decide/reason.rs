@@ -61,6 +61,10 @@ reasons! {
         "A replica follows and a database on it is not synchronized yet.",
         "Waits; if there is no progress, tries to restart the synchronization or the copy.",
         "If it lasts, look at its log send and redo queues.";
+    Lent: Note,
+        "A staged upgrade rehearses its script on a secondary, whose copies are outside the group meanwhile.",
+        "Leaves these copies alone. When the upgrade has dropped them, they are copied again.",
+        "Nothing; see the `RollingUpgrade` that is named.";
     ReadOnly: Note,
         "A staged upgrade keeps writers out of the group; `-rw` leads to its readable secondaries.",
         "Refuses every login but the listed ones on the primary, whichever replica that is, until the upgrade lifts it or its time is over.",

@@ -270,10 +270,17 @@ fn synchronized_condition(view: &View<'_>, plan: &Plan, synchronized: u32, wante
     let good = synchronized >= wanted && databases::all_there(view);
     let reason = match plan.reason {
         _ if good => Reason::Healthy,
-        reason @ (Reason::Seeding | Reason::ReplicaDown | Reason::Suspended | Reason::DatabaseMissing) => reason,
+        reason @ (Reason::Seeding
+        | Reason::Lent
+        | Reason::ReplicaDown
+        | Reason::Suspended
+        | Reason::DatabaseMissing) => reason,
         _ => Reason::NotSynchronizing,
     };
-    let message = format!("{synchronized} of {wanted} synchronous secondaries have every database synchronized");
+    let message = match synchronized >= wanted && !good && view.primary().is_some() {
+        true => "a database of the spec is not in the group".into(),
+        false => format!("{synchronized} of {wanted} synchronous secondaries have every database synchronized"),
+    };
     Condition { kind: "Synchronized", status: good.into(), reason, message }
 }
 

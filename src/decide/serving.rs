@@ -99,6 +99,8 @@ fn condition(view: &View<'_>) -> (Reason, String) {
             Some((Reason::ReplicaDown, format!("{name} does not answer{since}{trouble}")))
         } else if !view.is_following(name) {
             Some((Reason::Rejoining, not_following(view, name)))
+        } else if let Some(upgrade) = view.lent_to(name) {
+            Some((Reason::Lent, format!("{name} is lent to a rehearsal of RollingUpgrade {upgrade}")))
         } else if let Some(database) = databases::copied_to(view, name).next() {
             Some((Reason::Seeding, format!("{database} is being copied whole to {name}")))
         } else if databases::is_incomplete(view, name) {

@@ -38,7 +38,7 @@ impl Kube {
     pub async fn apply(&self, wanted: &Value) -> Result<Outcome, Error> {
         let (api, name, what) = self.api(wanted)?;
         let mut stamped = stamp(wanted);
-        let live = self.read(&what, api.get_opt(&name)).await?;
+        let live = self.read(api.namespace(), &what, api.get_opt(&name)).await?;
         if let Some(live) = live {
             let live = serde_json::to_value(&live).map_err(|error| Error::Retry(error.to_string()))?;
             ours(wanted, &live, &what)?;
@@ -53,7 +53,7 @@ impl Kube {
             }
         }
         let params = PatchParams::apply(manager::OBJECTS).force().validation_strict();
-        self.write(&what, api.patch(&name, &params, &Patch::Apply(&stamped))).await?;
+        self.write(api.namespace(), &what, api.patch(&name, &params, &Patch::Apply(&stamped))).await?;
         Ok(Outcome::Written)
     }
 
@@ -67,13 +67,13 @@ impl Kube {
     /// The same for an object that may be gone. `None`: it is.
     pub async fn apply_to_existing(&self, fields: &Value, manager: &str) -> Result<Option<Outcome>, Error> {
         let (api, name, what) = self.api(fields)?;
-        let Some(live) = self.read(&what, api.get_opt(&name)).await? else { return Ok(None) };
+        let Some(live) = self.read(api.namespace(), &what, api.get_opt(&name)).await? else { return Ok(None) };
         let live = serde_json::to_value(&live).map_err(|error| Error::Retry(error.to_string()))?;
         if contains(&live, fields) {
             return Ok(Some(Outcome::Unchanged));
         }
         let params = PatchParams::apply(manager).force().validation_strict();
-        self.write(&what, api.patch(&name, &params, &Patch::Apply(fields))).await?;
+        self.write(api.namespace(), &what, api.patch(&name, &params, &Patch::Apply(fields))).await?;
         Ok(Some(Outcome::Written))
     }
 
@@ -81,7 +81,7 @@ impl Kube {
     /// name. Errors: [`Error::NameTaken`] if the Secret does not belong to the group.
     pub async fn own_secret(&self, wanted: &Value) -> Result<Option<BTreeMap<String, Vec<u8>>>, Error> {
         let (api, name, what) = self.api(wanted)?;
-        let Some(live) = self.read(&what, api.get_opt(&name)).await? else { return Ok(None) };
+        let Some(live) = self.read(api.namespace(), &what, api.get_opt(&name)).await? else { return Ok(None) };
         let live = serde_json::to_value(&live).map_err(|error| Error::Retry(error.to_string()))?;
         ours(wanted, &live, &what)?;
         self.belong(&api, &what, wanted, &live).await?;
@@ -99,13 +99,13 @@ impl Kube {
     /// lacks. Returns the object as it is then.
     pub async fn keep(&self, made: &Value) -> Result<Value, Error> {
         let (api, name, what) = self.api(made)?;
-        if let Some(live) = self.read(&what, api.get_opt(&name)).await? {
+        if let Some(live) = self.read(api.namespace(), &what, api.get_opt(&name)).await? {
             let live = serde_json::to_value(&live).map_err(|error| Error::Retry(error.to_string()))?;
             ours(made, &live, &what)?;
             self.belong(&api, &what, made, &live).await?;
             let Some(added) = lacking(&live, made) else { return Ok(live) };
             let params = PatchParams::apply(manager::OBJECTS).force().validation_strict();
-            let live = self.write(&what, api.patch(&name, &params, &Patch::Apply(&added))).await?;
+            let live = self.write(api.namespace(), &what, api.patch(&name, &params, &Patch::Apply(&added))).await?;
             return serde_json::to_value(&live).map_err(|error| Error::Retry(error.to_string()));
         }
         self.post(&api, &what, made).await
@@ -116,6 +116,7 @@ impl Kube {
             serde_json::from_value(made.clone()).map_err(|error| Error::Retry(error.to_string()))?;
         let created = self
             .write(
+                api.namespace(),
                 what,
                 api.create(
                     &kube::api::PostParams { field_manager: Some(manager::OBJECTS.into()), ..Default::default() },
@@ -150,7 +151,9 @@ impl Kube {
         let annotations = wanted.pointer("/metadata/annotations").cloned().unwrap_or_else(|| json!({}));
         let owners = wanted.pointer(owners);
         let patch = json!({ "metadata": { "ownerReferences": owners, "labels": labels, "annotations": annotations } });
-        self.write(what, api.patch(name, &PatchParams::default(), &Patch::Merge(&patch))).await.map(drop)
+        self.write(api.namespace(), what, api.patch(name, &PatchParams::default(), &Patch::Merge(&patch)))
+            .await
+            .map(drop)
     }
 }
 

@@ -7,6 +7,7 @@ pub mod pods;
 pub mod read;
 pub mod report;
 mod sets;
+mod slots;
 pub mod upgrade;
 
 pub use error::Error;
@@ -14,19 +15,14 @@ pub use error::Error;
 use crate::leader::Permits;
 use futures::{StreamExt as _, stream::FuturesUnordered};
 use kube::Client;
+use slots::{Slot, Slots};
 use std::{sync::Arc, time::Duration};
-use tokio::{
-    sync::{Semaphore, SemaphorePermit},
-    time::{sleep, timeout},
-};
+use tokio::time::{sleep, timeout};
 
 /// Longest time of a call.
 pub const CALL: Duration = Duration::from_secs(5);
 /// A read on which the speed of a failover depends is sent again after this time, over another connection.
 const AGAIN: Duration = Duration::from_secs(1);
-/// So many calls are open at a time, besides watches and the Lease. When hundreds of groups lose their instances at once,
-/// their calls would otherwise crowd out the renewal of the Lease, and each would take a connection and its memory.
-const AT_ONCE: usize = 64;
 
 /// Field managers. Each concern has its own, so that `managedFields` shows what wrote a field.
 pub mod manager {
@@ -51,13 +47,13 @@ pub mod manager {
 pub struct Kube {
     client: Client,
     permits: Permits,
-    turns: Arc<Semaphore>,
+    slots: Arc<Slots>,
 }
 
 impl Kube {
     /// A client that only writes while this process leads.
     pub fn new(client: Client, permits: Permits) -> Self {
-        Self { client, permits, turns: Arc::new(Semaphore::new(AT_ONCE)) }
+        Self { client, permits, slots: Arc::new(Slots::new()) }
     }
 
     /// The bare client, for watches.
@@ -65,15 +61,20 @@ impl Kube {
         self.client.clone()
     }
 
-    /// Waits until one more call may be open. Calls get their turns in the order in which they came.
-    async fn turn(&self, what: &str) -> Result<SemaphorePermit<'_>, Error> {
-        let turn = timeout(CALL, self.turns.acquire()).await.ok().and_then(Result::ok);
-        turn.ok_or_else(|| Error::Retry(format!("{what}: not sent, because the API server is slow with other calls")))
+    /// Waits until one more call may be open.
+    async fn slot(&self, namespace: Option<&str>, what: &str) -> Result<Slot<'_>, Error> {
+        let slot = timeout(CALL, self.slots.take(namespace.unwrap_or_default())).await.ok().flatten();
+        slot.ok_or_else(|| Error::Retry(format!("{what}: not sent, because the API server is slow with other calls")))
     }
 
     /// Runs a call that reads.
-    pub async fn read<T>(&self, what: &str, call: impl Future<Output = kube::Result<T>>) -> Result<T, Error> {
-        let _turn = self.turn(what).await?;
+    pub async fn read<T>(
+        &self,
+        namespace: Option<&str>,
+        what: &str,
+        call: impl Future<Output = kube::Result<T>>,
+    ) -> Result<T, Error> {
+        let _slot = self.slot(namespace, what).await?;
         match timeout(CALL, call).await {
             Ok(answer) => answer.map_err(|error| Error::from_kube(what, error)),
             Err(_) => Err(Error::Retry(format!("{what}: no answer within {} s", CALL.as_secs()))),
@@ -82,7 +83,7 @@ impl Kube {
 
     /// Runs a read, and sends it again every second until one of the calls is answered. An open connection may lead to
     /// an API server that is gone.
-    async fn insist<T, C>(&self, what: &str, call: impl Fn() -> C) -> Result<T, Error>
+    async fn insist<T, C>(&self, namespace: Option<&str>, what: &str, call: impl Fn() -> C) -> Result<T, Error>
     where
         C: Future<Output = kube::Result<T>>,
     {
@@ -95,12 +96,17 @@ impl Kube {
                 }
             }
         };
-        self.read(what, answer).await
+        self.read(namespace, what, answer).await
     }
 
     /// Runs a call that writes. It needs a permit, which is requested at the moment of sending.
-    pub async fn write<T>(&self, what: &str, call: impl Future<Output = kube::Result<T>>) -> Result<T, Error> {
-        let _turn = self.turn(what).await?;
+    pub async fn write<T>(
+        &self,
+        namespace: Option<&str>,
+        what: &str,
+        call: impl Future<Output = kube::Result<T>>,
+    ) -> Result<T, Error> {
+        let _slot = self.slot(namespace, what).await?;
         let Some(permit) = self.permits.permit() else { return Err(Error::NotLeader) };
         let limit = CALL.min(permit.until.saturating_duration_since(tokio::time::Instant::now()));
         match timeout(limit, call).await {

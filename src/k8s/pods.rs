@@ -22,8 +22,8 @@ impl Kube {
         let what = format!("Pod {namespace}/{pod}");
         let preconditions = Preconditions { uid: Some(uid.into()), resource_version: None };
         let params = DeleteParams { preconditions: Some(preconditions), ..DeleteParams::default() };
-        let Err(error) = self.write(&what, api.delete(pod, &params)).await else { return Ok(()) };
-        let there = self.read(&what, api.get_opt(pod)).await?;
+        let Err(error) = self.write(api.namespace(), &what, api.delete(pod, &params)).await else { return Ok(()) };
+        let there = self.read(api.namespace(), &what, api.get_opt(pod)).await?;
         if there.is_some_and(|there| there.uid().as_deref() == Some(uid)) { Err(error) } else { Ok(()) }
     }
 
@@ -39,7 +39,7 @@ impl Kube {
         for maker in makers {
             let fields = format!("reason=FailedCreate,regarding.kind={kind},regarding.name={maker}");
             let params = ListParams::default().fields(&fields).limit(MOST_EVENTS);
-            let events = self.read(&format!("events of {namespace}"), api.list(&params)).await?;
+            let events = self.read(api.namespace(), &format!("events of {namespace}"), api.list(&params)).await?;
             let words = |event: Event| Some((event.deprecated_last_timestamp?.0, event.note?));
             said.extend(events.items.into_iter().filter_map(words));
         }
@@ -62,7 +62,12 @@ impl Kube {
             "status": { "conditions": [{ "type": gate, "status": status, "lastTransitionTime": at }] },
         });
         let params = PatchParams::apply(manager::GATE).force().validation_strict();
-        self.write(&format!("Pod {namespace}/{pod}"), api.patch_status(pod, &params, &Patch::Apply(&patch))).await?;
+        self.write(
+            api.namespace(),
+            &format!("Pod {namespace}/{pod}"),
+            api.patch_status(pod, &params, &Patch::Apply(&patch)),
+        )
+        .await?;
         Ok(())
     }
 }

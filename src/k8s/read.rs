@@ -23,7 +23,7 @@ impl Kube {
     pub async fn chooses_users(&self) -> bool {
         let client = self.client();
         loop {
-            match self.read("API groups", client.list_api_groups()).await {
+            match self.read(None, "API groups", client.list_api_groups()).await {
                 Ok(found) => return found.groups.iter().any(|group| group.name == OPENSHIFT),
                 Err(Error::Retry(_) | Error::Lost(_)) => sleep(AGAIN).await,
                 Err(error) => {
@@ -37,14 +37,16 @@ impl Kube {
     /// A group as it is now. `None`: it was deleted.
     pub async fn group(&self, namespace: &str, name: &str) -> Result<Option<AvailabilityGroup>, Error> {
         let api: Api<AvailabilityGroup> = Api::namespaced(self.client(), namespace);
-        self.insist(&format!("AvailabilityGroup {namespace}/{name}"), || api.get_opt(name)).await
+        self.insist(api.namespace(), &format!("AvailabilityGroup {namespace}/{name}"), || api.get_opt(name)).await
     }
 
     /// Whether the `RollingUpgrade` with this name and this UID exists.
     pub async fn has_upgrade(&self, namespace: &str, name: &str, uid: &str) -> Result<bool, Error> {
         let kind = ApiResource::from_gvk(&GroupVersionKind::gvk("quorate.dev", "v1alpha1", "RollingUpgrade"));
         let api: Api<DynamicObject> = Api::namespaced_with(self.client(), namespace, &kind);
-        let found = self.read(&format!("RollingUpgrade {namespace}/{name}"), api.get_metadata_opt(name)).await?;
+        let found = self
+            .read(api.namespace(), &format!("RollingUpgrade {namespace}/{name}"), api.get_metadata_opt(name))
+            .await?;
         Ok(found.is_some_and(|found| found.uid().as_deref() == Some(uid)))
     }
 
@@ -61,7 +63,7 @@ impl Kube {
     ) -> Result<Option<(BTreeMap<String, Vec<u8>>, String)>, Error> {
         let api: Api<Secret> = Api::namespaced(self.client(), namespace);
         let what = format!("Secret {namespace}/{name}");
-        let secret = self.read(&what, api.get_opt(name)).await?;
+        let secret = self.read(api.namespace(), &what, api.get_opt(name)).await?;
         if secret.as_ref().is_some_and(|secret| secret.type_.as_deref() == Some(TOKEN)) {
             return Err(Error::Refused(format!("{what} is the token of a service account, which no spec may name")));
         }
@@ -75,7 +77,7 @@ impl Kube {
     /// Selector of a Service. Empty if the Service has none or does not exist.
     pub async fn selector(&self, namespace: &str, name: &str) -> Result<BTreeMap<String, String>, Error> {
         let api: Api<Service> = Api::namespaced(self.client(), namespace);
-        let service = self.read(&format!("Service {namespace}/{name}"), api.get_opt(name)).await?;
+        let service = self.read(api.namespace(), &format!("Service {namespace}/{name}"), api.get_opt(name)).await?;
         Ok(service.and_then(|service| service.spec).and_then(|spec| spec.selector).unwrap_or_default())
     }
 }

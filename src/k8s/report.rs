@@ -51,7 +51,7 @@ impl Kube {
             metadata.extend(version.map(|version| ("resourceVersion".to_string(), Value::from(version))));
         }
         let params = PatchParams::apply(manager).force().validation_strict();
-        self.write(&what, api.patch_status(&name, &params, &Patch::Apply(&patch))).await
+        self.write(api.namespace(), &what, api.patch_status(&name, &params, &Patch::Apply(&patch))).await
     }
 
     /// Writes which upgrade a group takes part in, by compare-and-swap. Returns the new object. This is a merge patch,
@@ -63,7 +63,7 @@ impl Kube {
             "status": { "upgrade": upgrade },
         });
         let params = PatchParams { field_manager: Some(manager::UPGRADE.into()), ..PatchParams::default() };
-        self.write(&what, api.patch_status(&name, &params, &Patch::Merge(&patch))).await
+        self.write(api.namespace(), &what, api.patch_status(&name, &params, &Patch::Merge(&patch))).await
     }
 
     /// Writes the status without the records, unless the object has it already. Returns whether it was written.
@@ -88,7 +88,7 @@ impl Kube {
         });
         let (api, name, what) = self.api(&patch)?;
         let params = PatchParams::apply(manager::STATUS).force();
-        self.write(&what, api.patch_status(&name, &params, &Patch::Apply(&patch))).await.map(drop)
+        self.write(api.namespace(), &what, api.patch_status(&name, &params, &Patch::Apply(&patch))).await.map(drop)
     }
 
     fn of<K>(&self, object: &K) -> (Api<K>, String, String)
@@ -109,7 +109,7 @@ impl Kube {
         let status = serde_json::to_value(status).map_err(|error| Error::Retry(error.to_string()))?;
         let (api, name, what) = self.of(request);
         let named = ListParams::default().fields(&format!("metadata.name={name}"));
-        let found = self.read(&what, api.list(&named)).await?.items;
+        let found = self.read(api.namespace(), &what, api.list(&named)).await?.items;
         match found.iter().find(|found| found.uid() == request.uid()) {
             Some(now) => self.apply_status(now, manager::STATUS, now.resource_version(), status).await.map(drop),
             None => Ok(()),
@@ -143,7 +143,7 @@ impl Kube {
         let (kube, what) = (self.clone(), format!("event {reason}"));
         let span = tracing::Span::current();
         tokio::spawn(async move {
-            if let Err(error) = kube.write(&what, api.create(&PostParams::default(), &event)).await {
+            if let Err(error) = kube.write(api.namespace(), &what, api.create(&PostParams::default(), &event)).await {
                 tracing::debug!(parent: &span, %error, what, "lost");
             }
         });

@@ -53,7 +53,7 @@ impl Kube {
     pub async fn claim_is_ours(&self, namespace: &str, claim: &str, (label, value): (&str, &str)) -> Result<(), Error> {
         let api: Api<PersistentVolumeClaim> = Api::namespaced(self.client(), namespace);
         let what = format!("PersistentVolumeClaim {namespace}/{claim}");
-        let Some(live) = self.read(&what, api.get_metadata_opt(claim)).await? else { return Ok(()) };
+        let Some(live) = self.read(api.namespace(), &what, api.get_metadata_opt(claim)).await? else { return Ok(()) };
         match live.labels().get(label).is_some_and(|there| there == value) {
             true => Ok(()),
             false => Err(Error::Refused(format!(
@@ -66,7 +66,8 @@ impl Kube {
     /// An annotation of a StatefulSet. `None`: there is no such StatefulSet, or it lacks the annotation.
     pub async fn annotation_of_set(&self, namespace: &str, set: &str, key: &str) -> Result<Option<String>, Error> {
         let api: Api<StatefulSet> = Api::namespaced(self.client(), namespace);
-        let live = self.read(&format!("StatefulSet {namespace}/{set}"), api.get_metadata_opt(set)).await?;
+        let live =
+            self.read(api.namespace(), &format!("StatefulSet {namespace}/{set}"), api.get_metadata_opt(set)).await?;
         Ok(live.and_then(|live| live.annotations().get(key).cloned()))
     }
 
@@ -79,7 +80,7 @@ impl Kube {
         let Claim { name: claim, size, class } = wanted;
         let api: Api<PersistentVolumeClaim> = Api::namespaced(self.client(), namespace);
         let what = format!("PersistentVolumeClaim {namespace}/{claim}");
-        let live = self.read(&what, api.get_opt(claim)).await?;
+        let live = self.read(api.namespace(), &what, api.get_opt(claim)).await?;
         let Some(live) = live else { return Ok(Some(format!("{what} does not exist yet"))) };
         let spec = live.spec.as_ref();
         let bound = spec.is_some_and(|spec| spec.volume_name.is_some());
@@ -88,7 +89,8 @@ impl Kube {
         let named = class.as_deref().filter(|_| has.is_none() && !bound);
         if let Some(class) = named {
             let patch = json!({ "spec": { "storageClassName": class } });
-            self.write(&what, api.patch(claim, &PatchParams::default(), &Patch::Merge(&patch))).await?;
+            self.write(api.namespace(), &what, api.patch(claim, &PatchParams::default(), &Patch::Merge(&patch)))
+                .await?;
         }
         let has = has.or(named).filter(|class| !class.is_empty());
         let wrong = wrong_class(has, bound, class.as_deref()).map(|why| format!("{what} {why}"));
@@ -113,7 +115,7 @@ impl Kube {
                     "spec": { "resources": { "requests": { "storage": size } } },
                 });
                 let params = PatchParams::apply(manager::OBJECTS).force().validation_strict();
-                self.write(&what, api.patch(claim, &params, &Patch::Apply(&patch))).await?;
+                self.write(api.namespace(), &what, api.patch(claim, &params, &Patch::Apply(&patch))).await?;
             }
             Resize::Waits => {}
         }
@@ -132,7 +134,9 @@ impl Kube {
     /// object that does not belong to the group stays.
     pub async fn remove(&self, unwanted: &Value) -> Result<Outcome, Error> {
         let (api, name, what) = self.api(unwanted)?;
-        let Some(live) = self.read(&what, api.get_opt(&name)).await? else { return Ok(Outcome::Unchanged) };
+        let Some(live) = self.read(api.namespace(), &what, api.get_opt(&name)).await? else {
+            return Ok(Outcome::Unchanged);
+        };
         if live.metadata.deletion_timestamp.is_some() {
             return Ok(Outcome::Unchanged);
         }
@@ -142,7 +146,7 @@ impl Kube {
         }
         let preconditions = Preconditions { uid: live.metadata.uid, resource_version: None };
         let params = DeleteParams { preconditions: Some(preconditions), ..DeleteParams::background() };
-        self.write(&what, api.delete(&name, &params)).await?;
+        self.write(api.namespace(), &what, api.delete(&name, &params)).await?;
         Ok(Outcome::Written)
     }
 
@@ -160,10 +164,15 @@ impl Kube {
             let mut next: DynamicObject =
                 serde_json::from_value(wanted.clone()).map_err(|error| Error::Retry(error.to_string()))?;
             next.metadata.name = next.metadata.name.map(|name| format!("{name}-next"));
-            self.write(what, api.create(&PostParams { dry_run: true, ..PostParams::default() }, &next)).await?;
+            self.write(
+                api.namespace(),
+                what,
+                api.create(&PostParams { dry_run: true, ..PostParams::default() }, &next),
+            )
+            .await?;
             let preconditions = Preconditions { uid: text("/metadata/uid"), resource_version: None };
             let params = DeleteParams { preconditions: Some(preconditions), ..DeleteParams::orphan() };
-            self.write(what, api.delete(&text("/metadata/name").unwrap_or_default(), &params)).await?;
+            self.write(api.namespace(), what, api.delete(&text("/metadata/name").unwrap_or_default(), &params)).await?;
         }
         Err(Error::Retry(format!("{what} is made anew for the claims that it makes; its pods stay")))
     }

@@ -35,8 +35,8 @@ pub enum JobView {
     Absent,
     /// It has not ended. The value is its pod, or the reason in the words of Kubernetes why it has none.
     Running(Result<Box<Pod>, String>),
-    /// It ended successfully. The value is the termination message of its pod.
-    Complete(String),
+    /// It ended successfully. The values are the termination message of its pod, and the seconds from its creation to its end.
+    Complete(String, i64),
     /// It failed. The value is the termination message of its pod, or the message of the Job.
     Failed(String),
 }
@@ -45,7 +45,7 @@ impl Kube {
     /// An upgrade as it is now. `None`: it was deleted.
     pub async fn rolling_upgrade(&self, namespace: &str, name: &str) -> Result<Option<RollingUpgrade>, Error> {
         let api: Api<RollingUpgrade> = Api::namespaced(self.client(), namespace);
-        self.read(&format!("RollingUpgrade {namespace}/{name}"), api.get_opt(name)).await
+        self.read(api.namespace(), &format!("RollingUpgrade {namespace}/{name}"), api.get_opt(name)).await
     }
 
     /// Writes the record of an upgrade by compare-and-swap. Returns the new object.
@@ -72,12 +72,14 @@ impl Kube {
         let api: Api<Service> = Api::namespaced(self.client(), namespace);
         let mut services = BTreeMap::new();
         for name in names {
-            let found = self.read(&format!("Service {namespace}/{name}"), api.get_opt(name)).await?;
+            let found = self.read(api.namespace(), &format!("Service {namespace}/{name}"), api.get_opt(name)).await?;
             services.extend(found.map(|service| (name.clone(), view(&service))));
         }
         let slices: Api<EndpointSlice> = Api::namespaced(self.client(), namespace);
         let params = ListParams::default().labels(&format!("{SERVICE} in ({})", names.join(",")));
-        for slice in self.read(&format!("EndpointSlices in {namespace}"), slices.list(&params)).await?.items {
+        for slice in
+            self.read(api.namespace(), &format!("EndpointSlices in {namespace}"), slices.list(&params)).await?.items
+        {
             let service = slice.labels().get(SERVICE).and_then(|name| services.get_mut(name));
             let Some(service) = service else { continue };
             for endpoint in slice.endpoints {
@@ -92,7 +94,7 @@ impl Kube {
     /// Files of a ConfigMap by name. `None`: it does not exist.
     pub async fn files(&self, namespace: &str, name: &str) -> Result<Option<BTreeMap<String, Vec<u8>>>, Error> {
         let api: Api<ConfigMap> = Api::namespaced(self.client(), namespace);
-        let map = self.read(&format!("ConfigMap {namespace}/{name}"), api.get_opt(name)).await?;
+        let map = self.read(api.namespace(), &format!("ConfigMap {namespace}/{name}"), api.get_opt(name)).await?;
         Ok(map.map(|map| {
             let texts = map.data.unwrap_or_default().into_iter().map(|(name, text)| (name, text.into_bytes()));
             texts.chain(map.binary_data.unwrap_or_default().into_iter().map(|(name, bytes)| (name, bytes.0))).collect()
@@ -112,7 +114,7 @@ impl Kube {
         owner: &str,
     ) -> Result<(JobView, BTreeMap<String, String>), Error> {
         let api: Api<Job> = Api::namespaced(self.client(), namespace);
-        let found = self.read(&format!("Job {namespace}/{name}"), api.get_opt(name)).await?;
+        let found = self.read(api.namespace(), &format!("Job {namespace}/{name}"), api.get_opt(name)).await?;
         let ours = |job: &Job| {
             job.metadata.deletion_timestamp.is_none()
                 && job.owner_references().iter().any(|reference| reference.uid == owner)
@@ -137,14 +139,17 @@ impl Kube {
         let words = ends.filter_map(|status| status.state?.terminated?.message);
         let words = words.map(|words| words.trim().to_string()).find(|words| !words.is_empty());
         let words = words.or_else(|| failed?.message.clone()).unwrap_or_default();
-        Ok(if complete { JobView::Complete(words) } else { JobView::Failed(words) })
+        let ended = is("Complete").and_then(|condition| condition.last_transition_time.as_ref());
+        let times = job.metadata.creation_timestamp.as_ref().zip(ended);
+        let seconds = times.map_or(0, |(created, ended)| ended.0.as_second() - created.0.as_second());
+        Ok(if complete { JobView::Complete(words, seconds) } else { JobView::Failed(words) })
     }
 
     /// Some pods with these labels.
     pub async fn pods_with(&self, namespace: &str, labels: &str) -> Result<Vec<Pod>, Error> {
         let api: Api<Pod> = Api::namespaced(self.client(), namespace);
         let params = ListParams::default().labels(labels).limit(50);
-        Ok(self.read(&format!("pods with {labels} in {namespace}"), api.list(&params)).await?.items)
+        Ok(self.read(api.namespace(), &format!("pods with {labels} in {namespace}"), api.list(&params)).await?.items)
     }
 
     /// Pods of a Job, the newest last. Users may give its label to other pods, so the owner is checked.

@@ -193,7 +193,7 @@ pub enum Cause {
     LogGrowing,
     ClocksDiffer,
     KeyNotInBackup,
-    RetentionRefused,
+    RetentionFailed,
 }
 
 /// How the pod of a Job ended.

@@ -1,6 +1,6 @@
 //! What the spec of a `RollingUpgrade` asks for, and what the upgrade needs from its groups (docs/design/upgrades.md).
 
-use super::{DatabaseName, GroupName, LoginName, name::hash};
+use super::{DatabaseName, GroupName, LoginName, ReplicaName, name::hash};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, time::Duration};
@@ -20,6 +20,9 @@ pub struct ActiveUpgrade {
     /// Whether users were led to this stage. Only a stage with backups is told.
     #[serde(default)]
     pub switched: bool,
+    /// The secondary of this stage whose copies are outside the group, because the script is rehearsed on them.
+    #[serde(default)]
+    pub lent: Option<ReplicaName>,
 }
 
 /// The part that a group plays in an upgrade.
@@ -107,6 +110,15 @@ pub enum Approval {
     Retire,
 }
 
+/// What follows a rehearsal that has passed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum RehearsalMode {
+    // Nothing: the upgrade waits.
+    Only,
+    // The upgrade.
+    First,
+}
+
 /// What the spec of one `RollingUpgrade` asks for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -131,6 +143,9 @@ pub struct DesiredUpgrade {
     pub pauses: bool,
     /// Queries that check the stage after the script.
     pub verify: Vec<Verification>,
+    /// `None`: no rehearsal is asked for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rehearsal: Option<RehearsalMode>,
     /// How long production may be read-only.
     pub read_only: Duration,
     /// How long running transactions may take to end before their sessions are killed.
@@ -183,11 +198,32 @@ impl DesiredUpgrade {
         here.chain(there).collect()
     }
 
+    /// What counts for an attempt that began with this spec, now that the object has another one. With `may_correct`, that
+    /// includes what a rehearsal tries and what its result is compared with.
+    #[must_use]
+    pub fn amended(self, now: &Self, may_correct: bool) -> Self {
+        let Self { script, script_time, verify, read_only, drain, .. } = if may_correct { now } else { &self }.clone();
+        Self {
+            approved: now.approved.clone(),
+            abort: now.abort,
+            discards: now.discards,
+            rehearsal: now.rehearsal,
+            // A step that waits for an approval goes on waiting, so that no edit approves it by accident.
+            manual: &self.manual | &now.manual,
+            script,
+            script_time,
+            verify,
+            read_only,
+            drain,
+            ..self
+        }
+    }
+
     /// Whether two specs differ in more than approvals and aborts, which a user sets while an attempt is running. After a
     /// rollback, such a difference starts another attempt.
     pub fn differs(&self, other: &Self) -> bool {
-        let plain =
-            |desired: &Self| Self { approved: BTreeSet::new(), abort: false, discards: false, ..desired.clone() };
+        let none = BTreeSet::new;
+        let plain = |it: &Self| Self { manual: none(), approved: none(), abort: false, discards: false, ..it.clone() };
         plain(self) != plain(other)
     }
 }
@@ -202,7 +238,26 @@ pub enum Script {
         database: Option<DatabaseName>,
     },
     /// The spec of a Job that the user wrote.
-    Job(serde_json::Map<String, serde_json::Value>),
+    Job(#[serde(with = "as_text")] serde_json::Map<String, serde_json::Value>),
+}
+
+/// A template is recorded as one text. The API server would turn an empty map in it, such as `emptyDir: {}`, into null.
+mod as_text {
+    use serde::{Deserialize, Deserializer, Serializer, de::Error as _};
+    use serde_json::{Map, Value};
+
+    pub fn serialize<S: Serializer>(template: &Map<String, Value>, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(&Value::Object(template.clone()))
+    }
+
+    pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Map<String, Value>, D::Error> {
+        match Value::deserialize(deserializer)? {
+            Value::String(text) => serde_json::from_str(&text),
+            // Older versions recorded the map itself.
+            map => serde_json::from_value(map),
+        }
+        .map_err(D::Error::custom)
+    }
 }
 
 /// The parameters for one run of the script.
@@ -217,9 +272,10 @@ pub struct ScriptOrder {
     pub completion: String,
     /// The SHA-256 hash of the files.
     pub hash: String,
-    /// The link from the stage to its copy in another region. If the stage has any other link, the script refuses to
-    /// run.
-    pub link: Option<GroupName>,
+    /// The links that the instance may know of. If it has any other, the script refuses to run.
+    pub links: Vec<GroupName>,
+    /// For a rehearsal: the replica on which it runs. `None`: it is the real run, on the stage's primary.
+    pub lent: Option<ReplicaName>,
 }
 
 /// A query that checks the stage, and its expected answer.

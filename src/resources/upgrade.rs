@@ -5,6 +5,7 @@ use super::{
 };
 use crate::model::{
     Group,
+    group::SQL_PORT,
     upgrade::{DesiredUpgrade, ScriptOrder},
 };
 use serde_json::{Map, Value, json};
@@ -35,7 +36,28 @@ pub struct ScriptRun<'a> {
     pub order: &'a ScriptOrder,
 }
 
-/// Name of the Job and the Secret of an attempt.
+impl ScriptRun<'_> {
+    fn job(&self, spec: Value) -> Value {
+        with(bare_job(self.desired, self.attempt, self.order.lent.is_some()), "spec", spec)
+    }
+
+    /// Host and port of the instance. The name of `-rw` follows a failover of the stage, but the script's login does not.
+    /// The script therefore fails after a failover, and the upgrade is rolled back.
+    fn server(&self) -> (String, u16) {
+        let stage = self.stage;
+        match &self.order.lent {
+            Some(replica) => (stage.host(replica), SQL_PORT),
+            None => (format!("{}.{}.svc", read_write_service(stage), stage.namespace), stage.pods.read_write.port()),
+        }
+    }
+}
+
+/// Name of the Job of an attempt, or of its rehearsal.
+pub fn job_name(desired: &DesiredUpgrade, attempt: u32, rehearses: bool) -> String {
+    if rehearses { format!("{}-rehearsal-{attempt}", desired.name) } else { script_name(desired, attempt) }
+}
+
+/// Name of the Secret of an attempt.
 pub fn script_name(desired: &DesiredUpgrade, attempt: u32) -> String {
     format!("{}-script-{attempt}", desired.name)
 }
@@ -105,21 +127,21 @@ pub fn script_secret(desired: &DesiredUpgrade, attempt: u32, random: &[u8; 24]) 
     with(secret, "stringData", json!({ PASSWORD: password(random) }))
 }
 
-/// The Job of an attempt, with just enough fields to delete it.
-pub fn script_job_name(desired: &DesiredUpgrade, attempt: u32) -> Value {
-    object(desired, "batch/v1", "Job", &script_name(desired, attempt))
+/// The Job of an attempt or of its rehearsal, with just enough fields to delete it.
+pub fn bare_job(desired: &DesiredUpgrade, attempt: u32, rehearses: bool) -> Value {
+    object(desired, "batch/v1", "Job", &job_name(desired, attempt, rehearses))
 }
 
 /// The Job that runs the files of a ConfigMap. Nothing connects to its pod, so there is no NetworkPolicy for it.
 ///
 /// It has no `ttlSecondsAfterFinished`. The operator deletes it, and takes a missing Job for one that has to be started.
 pub fn script_job(run: &ScriptRun<'_>, config_map: &str) -> Value {
-    let (order, seconds) = (run.order, run.desired.script_time.as_secs());
+    let (order, seconds, (host, port)) = (run.order, run.desired.script_time.as_secs(), run.server());
     let flags = [
         ("--folder", SCRIPT.to_string()),
         ("--sha256", order.hash.clone()),
-        ("--host", host(run.stage)),
-        ("--port", run.stage.pods.read_write.port().to_string()),
+        ("--host", host),
+        ("--port", port.to_string()),
         ("--authorities", format!("{AUTHORITIES}/ca.crt")),
         ("--login", run.login.into()),
         ("--password-file", format!("{CREDENTIALS}/{PASSWORD}")),
@@ -129,9 +151,9 @@ pub fn script_job(run: &ScriptRun<'_>, config_map: &str) -> Value {
         ("--completion", order.completion.clone()),
         ("--timeout", seconds.to_string()),
     ];
-    let link = order.link.as_ref().map(|link| ("--link", link.to_string()));
+    let links = order.links.iter().map(|link| ("--link", link.to_string()));
     let arguments: Vec<_> = std::iter::once("script".to_string())
-        .chain(flags.into_iter().chain(link).map(|(flag, value)| format!("{flag}={value}")))
+        .chain(flags.into_iter().chain(links).map(|(flag, value)| format!("{flag}={value}")))
         .collect();
     let container = json!({
         "name": "script",
@@ -168,7 +190,7 @@ pub fn script_job(run: &ScriptRun<'_>, config_map: &str) -> Value {
         "activeDeadlineSeconds": seconds + GRACE,
         "template": { "metadata": { "labels": { UPGRADE: run.desired.name }, "annotations": stays() }, "spec": pod },
     });
-    with(object(run.desired, "batch/v1", "Job", &script_name(run.desired, run.attempt)), "spec", spec)
+    run.job(spec)
 }
 
 /// Annotations that keep Karpenter and Cluster Autoscaler from moving the pod to save nodes. Production is read-only
@@ -186,8 +208,10 @@ pub fn own_job(run: &ScriptRun<'_>, template: &Map<String, Value>) -> Value {
     spec.remove("ttlSecondsAfterFinished");
     spec.insert("backoffLimit".into(), json!(0));
     spec.insert("activeDeadlineSeconds".into(), json!(run.desired.script_time.as_secs()));
+    let (host, port) = run.server();
     let told = [
-        ("QUORATE_SERVER", format!("{},{}", host(run.stage), run.stage.pods.read_write.port())),
+        ("QUORATE_SERVER", format!("{host},{port}")),
+        ("QUORATE_REHEARSAL", run.order.lent.is_some().to_string()),
         ("QUORATE_DATABASE", run.order.database.to_string()),
         ("QUORATE_LOGIN", run.login.into()),
         ("QUORATE_PASSWORD_FILE", format!("{CREDENTIALS}/{PASSWORD}")),
@@ -215,7 +239,7 @@ pub fn own_job(run: &ScriptRun<'_>, template: &Map<String, Value>) -> Value {
             add(container, "volumeMounts", mounts.clone());
         }
     }
-    with(object(run.desired, "batch/v1", "Job", &script_name(run.desired, run.attempt)), "spec", spec)
+    run.job(spec)
 }
 
 /// Adds items to a list of a template, and creates the list if it is missing.
@@ -223,12 +247,6 @@ fn add(map: &mut Map<String, Value>, list: &str, items: impl IntoIterator<Item =
     if let Some(list) = map.entry(list).or_insert_with(|| json!([])).as_array_mut() {
         list.extend(items);
     }
-}
-
-/// This name follows a failover of the stage, but the script's login does not. The script therefore fails after a
-/// failover, and the upgrade is rolled back.
-fn host(stage: &Group) -> String {
-    format!("{}.{}.svc", read_write_service(stage), stage.namespace)
 }
 
 fn credentials(run: &ScriptRun<'_>) -> Value {

@@ -32,8 +32,13 @@ pub(crate) fn in_service() -> (Shop, Healed) {
     (namespace, healed)
 }
 
-/// The shipped example with the stand-in as image, and with every step automatic.
+/// The same as [`rehearsed`], without the rehearsal.
 pub(crate) fn upgrade() -> String {
+    rehearsed().replace("  rehearsal: First", "")
+}
+
+/// The shipped example with the stand-in as image, and with every step automatic.
+fn rehearsed() -> String {
     with_the_stand_in(include_str!("../../deploy/examples/staged-upgrade.yaml")).replace(
         "start: Manual, switch: Manual, retire: Manual",
         "start: Automatic, switch: Automatic, retire: Automatic",
@@ -44,6 +49,7 @@ pub(crate) fn upgrade() -> String {
 /// everything is prepared.
 pub(crate) fn begun_by_hand(upgrade: &str, user: &Writer) {
     apply(&staged(&upgrade.replace("start: Automatic", "start: Manual")));
+    ends_in("ReadyForUpgrade");
     user.wait_for_more("orders on the old version");
     patch_upgrade(r#"{"approved":["Start"]}"#);
 }
@@ -53,7 +59,7 @@ fn patch_upgrade(spec: &str) {
     kubectl(&[&["patch", "--type=merge", "--patch", &patch], UPGRADE.as_slice()].concat());
 }
 
-/// Waits until the upgrade is in this last step. Returns the status.
+/// Waits until the upgrade is in a step in which it stays. Returns the status.
 pub(crate) fn ends_in(step: &str) -> Value {
     wait_for(180, step, &UPGRADE, |upgrade| (text(upgrade, "/status/step") == step).then(|| upgrade["status"].clone()))
 }
@@ -95,9 +101,13 @@ fn a_new_version_is_switched_in_with_everything_that_was_acknowledged() {
     let (_namespace, _healed) = in_service();
     let mut writer = Writer::start();
     let user = Writer::user();
-    begun_by_hand(&upgrade(), &user);
+    begun_by_hand(&rehearsed(), &user);
     let status = ends_in("Succeeded");
     tell(&status);
+    let rehearsal = &status["rehearsal"];
+    println!("{}{rehearsal}", kubectl(&[&["get"], UPGRADE.as_slice()].concat()));
+    assert!(rehearsal["verified"] == true && rehearsal["slowest"] == "01-invoice.sql", "{rehearsal}");
+    assert!(rehearsal["predicted"].as_i64() >= status["readOnly"]["seconds"].as_i64(), "{status}");
     assert_eq!(status["online"], "shop-v2");
     let pods = behind_the_front();
     assert!(!pods.is_empty() && pods.iter().all(|pod| pod.starts_with("shop-v2-")), "{pods:?}");

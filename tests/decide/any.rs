@@ -184,8 +184,15 @@ fn any_fence(tape: &mut Tape, seen: &mut Observation) {
     let fence = tape.maybe(&states).map(|state| Fence { state, until, allowed: BTreeSet::new() });
     let (name, namespace, uid) = ("shop-v2".into(), "shop".into(), "1".into());
     let slot = tape.pick(&[Slot::Production, Slot::Stage]);
-    seen.upgrade =
-        tape.pick(&[false, true]).then_some(ActiveUpgrade { name, namespace, uid, slot, fence, switched: false });
+    seen.upgrade = tape.pick(&[false, true]).then_some(ActiveUpgrade {
+        name,
+        namespace,
+        uid,
+        slot,
+        fence,
+        switched: false,
+        lent: None,
+    });
     seen.upgrade_gone = seen.upgrade.is_some() && tape.pick(&[false, true]);
     seen.routed.readers = tape.pick(&[false, true]);
     for replica in seen.replicas.values_mut() {

@@ -27,7 +27,7 @@ services:
     <<: *instance
     hostname: orders-1
     ports: ["127.0.0.1:14331:1433"]
-    networks: {engine: {aliases: [orders-1.orders-replicas.shop.svc]}}
+    networks: {engine: {aliases: [orders-1.orders-replicas.shop.svc, orders-1.stage-replicas.shop.svc]}}
   orders-2:
     <<: *instance
     hostname: orders-2

@@ -34,7 +34,7 @@ const START: Duration = Duration::from_secs(300);
 /// The database that the group has from the start.
 pub const SHOP: &str = "shop";
 /// The name of a second group.
-const STAGE: &str = "stage";
+pub const STAGE: &str = "stage";
 pub const LINK: &str = "orders-stage";
 pub const MORE: &str = "more";
 
@@ -204,18 +204,19 @@ impl Instances {
         self.upgrade(SqlStep::Promote { at: self.linked(2, STAGE), link, unless_connected: false }).await
     }
 
-    fn linked(&self, i: u32, group: &str) -> Instance {
+    pub fn linked(&self, i: u32, group: &str) -> Instance {
         let (namespace, group) = (self.group.namespace.clone(), GroupName::new(group).unwrap());
         Instance { namespace, group, replica: replica(i) }
     }
 
     /// Sends a step of a staged upgrade as `sa`.
-    async fn upgrade(&self, step: SqlStep) -> Result<(), String> {
+    pub async fn upgrade(&self, step: SqlStep) -> Result<(), String> {
         let random = || Secret::new(PASSWORD);
         let context = statement::upgrade::Context { hashes: &BTreeMap::new(), runner: None, random: &random };
         let at = step.at().replica.clone();
         for batch in statement::upgrade::batches(&step, &context).unwrap() {
-            let target = self.target(&at, SA, &self.password);
+            let database = batch.database.as_ref().map(ToString::to_string);
+            let target = Target { database, ..self.target(&at, SA, &self.password) };
             self.servers.run(&target, &batch.text, batch.within).await.map_err(said)?;
         }
         Ok(())
@@ -303,7 +304,7 @@ impl Instances {
         self.step_of(&self.group, step).await
     }
 
-    async fn step_of(&self, group: &Group, step: &Step) -> Result<(), Error> {
+    pub async fn step_of(&self, group: &Group, step: &Step) -> Result<(), Error> {
         let secret = Secret::new(PASSWORD);
         let context = statement::Context {
             group,

@@ -19,6 +19,7 @@ mod databases;
 mod instances;
 mod links;
 mod questions;
+mod regions;
 mod routing;
 mod single;
 mod standins;
@@ -27,7 +28,9 @@ mod versions;
 
 use backups::ABOUT_BACKUPS;
 use instances::{Given, Instances};
+use links::ABOUT_LINKS;
 use questions::QUESTIONS;
+use regions::ABOUT_REGIONS;
 use std::{
     env, fs,
     process::{Command, ExitCode},
@@ -49,10 +52,12 @@ async fn answers(given: Option<&Given>, words: &[String], older: bool) -> bool {
     let instances = Instances::new(given, older).await;
     let questions = match versions::has_older_build(&instances).await {
         Ok(true) => vec![ABOUT_BUILDS],
-        _ if store::Store::given().is_some() => vec![QUESTIONS, ABOUT_BACKUPS, ABOUT_STORES],
+        _ if store::Store::given().is_some() => {
+            vec![QUESTIONS, ABOUT_LINKS, ABOUT_REGIONS, ABOUT_BACKUPS, ABOUT_STORES]
+        }
         _ => {
             println!("The questions about S3 are left out, because QUORATE_ENGINE_S3 is not set.\n");
-            vec![QUESTIONS, ABOUT_BACKUPS]
+            vec![QUESTIONS, ABOUT_LINKS, ABOUT_REGIONS, ABOUT_BACKUPS]
         }
     };
     println!(

@@ -3,7 +3,6 @@
 use crate::admission::{denied_only, denied_partner};
 use crate::databases::seeding_begins_again;
 use crate::instances::{Instances, State, replica, said};
-use crate::links::{key_of_a_link, link_taken_over, rows_of_a_link};
 use crate::single::{elliptic_curve, express_has_groups, look_takes, restoring_is_seen, subject_of_a_certificate};
 use crate::{routing::readers_are_redirected, single::volume_is_seen};
 use futures::{FutureExt, future::BoxFuture};
@@ -96,12 +95,6 @@ questions! { QUESTIONS;
         "`restarts_as_primary`; `docs/limits.md`: else acknowledged commits can be lost" => restarted_primary;
     "Is a former primary that was back within seconds synchronized again within 60 s after it was told to follow?" yes,
         "`stuck_41104`; `src/decide/rejoin.rs`, `recover`; `docs/failover.md`: the old primary comes back" => former_primary_returns;
-    "Does the leading side of a distributed group show one row for each database, the other side's?" yes,
-        "`src/decide/upgrade/observation.rs`: else a staged upgrade never finds both sides level" => rows_of_a_link;
-    "Is the other side of a distributed group promoted by FORCE_FAILOVER_ALLOW_DATA_LOSS?" yes,
-        "`src/sql/statement/upgrade/link.rs`, `promote`" => link_taken_over;
-    "Does that ask for the session key that says who manages the group?" either,
-        "`forced_side_needs_session_key`: either is provided for, the key is always set" => key_of_a_link;
     "Is a configuration-only replica taken OFFLINE, and does it follow again?" yes,
         "`src/decide/rejoin.rs`: it counts in elections and follows the next primary as others do" => offline_without_data;
     "Is the subject of a certificate the text that it was made with?" yes,
@@ -343,7 +336,7 @@ WAITFOR DELAY '00:10:00';";
 }
 
 /// Shuts an instance down and waits until it answers again. Docker, or the test with the stand-ins, restarts it.
-async fn restart(instances: &Instances, i: u32) -> Result<(), String> {
+pub async fn restart(instances: &Instances, i: u32) -> Result<(), String> {
     // SHUTDOWN also ends this connection, so an error is expected.
     let _ = instances.person(i, "SHUTDOWN WITH NOWAIT;").await;
     sleep(Duration::from_secs(1)).await;

@@ -8,6 +8,7 @@ use crate::{
     bucket::Bucket,
     instances::{Instances, PASSWORD, said},
     questions::{Found, Question, answer, questions, yes_or_no},
+    regions::{dropped_copy_joins, restored_copy_joins},
 };
 use futures::FutureExt;
 use quorate::{
@@ -28,6 +29,10 @@ questions! { ABOUT_STORES;
         "`src/sql/backup/take.rs`: else only the random part of its name protects a backup" => nothing_is_overwritten;
     "Does STOPAT find the moments just before and just after a failover in the log backup of the new primary?" yes,
         "`clock_ahead`, `zone_ahead`; `src/decide/backup/chain.rs`: a moment is as exact as the clocks of both primaries" => moments_near_a_failover;
+    "Does a copy that was restored from backups join a distributed group, and continue from there?" yes,
+        "nothing yet: a copy in another region could begin with a restore" => restored_copy_joins;
+    "Does a copy whose distributed group was dropped take a log backup, and join a new one?" either,
+        "`dropped_copies_join_links`; nothing yet: else a copy in another region is made anew after a long outage" => dropped_copy_joins;
 }
 
 pub struct Store {
@@ -56,20 +61,20 @@ impl Store {
         })
     }
 
-    fn credential(&self) -> String {
+    pub fn credential(&self) -> String {
         let (folder, key) = (&self.folder, literal(&self.key));
         format!("CREATE CREDENTIAL [{folder}] WITH IDENTITY = N'S3 Access Key', SECRET = {key};")
     }
 
     /// `what` is DATABASE or LOG, and also names the file.
-    fn backup(&self, what: &str) -> String {
+    pub fn backup(&self, what: &str) -> String {
         let Self { folder, options, .. } = self;
         format!(
             "BACKUP {what} [shop] TO URL = N'{folder}/{what}' WITH CHECKSUM, COMPRESSION, BACKUP_OPTIONS = {options};"
         )
     }
 
-    fn source(&self, what: &str) -> String {
+    pub fn source(&self, what: &str) -> String {
         format!("FROM URL = N'{}/{what}' WITH RESTORE_OPTIONS = {}", self.folder, self.options)
     }
 }

@@ -39,7 +39,8 @@ fn script_jobs(stage: &Group) -> [Value; 2] {
         barrier: "token".into(),
         completion: "done".into(),
         hash: "0".into(),
-        link: None,
+        links: vec![],
+        lent: None,
     };
     let run = ScriptRun { desired: &desired, attempt: 1, stage, login: "script", order: &order };
     let template = json!({ "ttlSecondsAfterFinished": 0, "template": {} });

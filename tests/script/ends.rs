@@ -16,7 +16,7 @@ async fn an_error_names_its_file_and_line_and_what_was_run_and_what_was_not() {
         error,
         "b.sql:6: error 208, severity 16, state 1: Invalid object name 'dbo.missing'. (batch 2 of 3, lines 3 to 7). \
          Run: a.sql, 1 of 3 batches of b.sql, batch 2 of b.sql in part. Not run: the rest of b.sql, c.sql. \
-         This copy is changed in part: repeat the upgrade with a fresh one."
+         This copy is changed in part: another run needs a fresh one."
     );
 }
 
@@ -76,7 +76,7 @@ async fn when_the_time_is_over_the_running_batch_is_named_and_its_connection_clo
         assert!((20..25).contains(&began.elapsed().as_secs()), "{:?}", began.elapsed());
         let expected = format!(
             "a.sql:3: the connection was closed while this was running, and what it did is not known: batch 2 of 2, lines 3 to 6: {why}. \
-             Run: 1 of 2 batches of a.sql, batch 2 of a.sql in part. Not run: b.sql. This copy is changed in part: repeat the upgrade with a fresh one."
+             Run: 1 of 2 batches of a.sql, batch 2 of a.sql in part. Not run: b.sql. This copy is changed in part: another run needs a fresh one."
         );
         assert_eq!(error, expected);
         tokio::time::sleep(Duration::from_secs(120)).await;
@@ -111,6 +111,6 @@ async fn a_session_that_is_killed_ends_the_run() {
         stage.sa(&format!("KILL {id}")).await;
     });
     let error = ended.error();
-    assert!(error.starts_with("a.sql:") && error.contains("repeat the upgrade with a fresh one"), "{error}");
+    assert!(error.starts_with("a.sql:") && error.contains("another run needs a fresh one"), "{error}");
     assert!(!stage.words().await.contains(&"late".to_owned()));
 }

@@ -26,15 +26,13 @@ async fn a_file_that_was_cut_short_is_not_run_again() {
     let bad =
         [("1.sql", ONE.1), ("2.sql", "INSERT INTO dbo.log (word) VALUES (N'two')\nGO\nSELECT * FROM dbo.missing")];
     let error = stage.run(&bad).await.error();
-    assert!(error.contains("This copy is changed in part: repeat the upgrade with a fresh one."), "{error}");
+    assert!(error.contains("This copy is changed in part: another run needs a fresh one."), "{error}");
     assert_eq!(stage.property("quorate_script_done").await, "");
     for files in [bad, [ONE, TWO]] {
         let error = stage.run(&files).await.error();
         assert!(error.starts_with("2.sql: an earlier run of this attempt was cut short in it: which of its batches took effect is not known."), "{error}");
         assert!(
-            error.ends_with(
-                "Run: 1.sql. Not run: 2.sql. This copy is changed in part: repeat the upgrade with a fresh one."
-            ),
+            error.ends_with("Run: 1.sql. Not run: 2.sql. This copy is changed in part: another run needs a fresh one."),
             "{error}"
         );
     }

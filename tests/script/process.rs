@@ -60,10 +60,12 @@ impl Job {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_program_runs_the_files_of_a_folder_and_says_what_it_did() {
-    let files = [("a.sql", "INSERT INTO dbo.log (word) VALUES (N'a')\nGO 2\n"), ("b.sql", "-- nothing\n")];
+    let slow = "INSERT INTO dbo.log (word) VALUES (N'a')\nWAITFOR DELAY '00:00:01'\nGO 2\n";
+    let files = [("a.sql", slow), ("b.sql", "-- nothing\n")];
     let job = Job::new(&files).await;
     let exit = job.end(job.start(&files)).await;
-    assert_eq!((exit.code, exit.last_words.as_str()), (Some(0), ""), "{}", exit.log);
+    // After a success the last words name the slowest file.
+    assert_eq!((exit.code, exit.last_words.as_str()), (Some(0), "a.sql"), "{}", exit.log);
     assert_eq!(job.stage.words().await, ["a", "a"]);
     assert_eq!(job.stage.property("quorate_script_done").await, COMPLETION);
     let first_words: Vec<_> = exit.log.lines().map(|line| line.split(": ").next().unwrap_or_default()).collect();

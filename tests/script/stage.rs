@@ -178,7 +178,7 @@ impl Stage {
         let script = Script::new(files.iter().copied()).unwrap();
         let mut lines = Vec::new();
         let mut say = |line: &str| lines.push(line.to_owned());
-        let result = script::run(&self.way, &script, order, self.stop.subscribe(), &mut say).await;
+        let result = script::run(&self.way, &script, order, self.stop.subscribe(), &mut say).await.map(drop);
         Ended { result, lines }
     }
 

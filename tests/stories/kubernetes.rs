@@ -105,7 +105,8 @@ async fn a_silent_api_server_costs_a_deadline_and_leaves_the_outcome_open() {
 async fn a_flood_of_calls_is_sent_a_few_at_a_time_and_a_write_that_never_had_its_turn_is_not_in_doubt() {
     let plane = ControlPlane::start(10);
     let (kube, latency) = (door(&plane).await, Duration::from_millis(100));
-    let flood = |calls| futures::future::join_all((0..calls).map(|_| kube.group("shop", "orders")));
+    let namespaces = ["a", "b", "c", "d", "e", "f", "g", "h"];
+    let flood = |calls| futures::future::join_all((0..calls).map(|n: usize| kube.group(namespaces[n % 8], "orders")));
     plane.api.link("operator").set_latency(latency, latency);
     let began = Instant::now();
     assert!(flood(640).await.iter().all(Result::is_ok));
@@ -120,6 +121,21 @@ async fn a_flood_of_calls_is_sent_a_few_at_a_time_and_a_write_that_never_had_its
     let (_, waited) = tokio::join!(flood(128), last);
     assert!(matches!(waited, Err(Error::Retry(_))), "{waited:?}");
     assert!(plane.api.find("services", "shop", "a").is_none());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_flood_of_calls_in_one_namespace_delays_no_call_in_another() {
+    let plane = ControlPlane::start(11);
+    let (kube, latency) = (door(&plane).await, Duration::from_millis(100));
+    plane.api.link("operator").set_latency(latency, latency);
+    let began = Instant::now();
+    let flood = futures::future::join_all((0..640).map(|_| kube.group("noisy", "orders")));
+    let other = async {
+        tokio::time::sleep(latency).await;
+        kube.group("shop", "orders").await.unwrap();
+        began.elapsed()
+    };
+    assert_eq!(tokio::join!(flood, other).1, 2 * latency);
 }
 
 fn set(size: &str, prepare: &str, server: &str) -> serde_json::Value {

@@ -184,6 +184,15 @@ async fn whatever_stops_backups_is_told_and_leaves_the_group_ready() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_server_that_is_too_old_for_s3_is_told() {
+    let stage =
+        Stage::new(setup(1193).spec(|spec| spec["image"] = "mcr.microsoft.com/mssql/server:2019-latest".into()));
+    let _bucket = open_bucket(&stage);
+    let message = says(&stage, "Recoverable", "Unsupported", 180).await;
+    stage.check(message.contains("2022 or later") && events(&stage, "Unsupported").await.len() == 1, &message);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_warning_of_the_backup_pod_reaches_the_status_and_an_event() {
     let (stage, _bucket) = protected(setup(1190).switch(|switches| switches.clock_ahead = 300)).await;
     events(&stage, "ClocksDiffer").await;

@@ -151,6 +151,7 @@ async fn a_database_that_could_not_be_copied_is_told_with_the_reason_of_the_engi
     let why =
         "orders-2 has not every database yet: stock could not be copied there (Database With Name Already Exists)";
     stage.until("told", seconds(60), |stage| stage.message("Ready").contains(why)).await;
+    stage.check(stage.message("Ready").ends_with("drop it if nobody needs it"), &stage.message("Ready"));
     person.run("DROP DATABASE [stock];").await.unwrap();
     stage.becomes_ready_within(seconds(90)).await;
 }

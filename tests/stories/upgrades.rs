@@ -5,6 +5,7 @@ mod discard;
 mod faults;
 mod geo;
 mod refused;
+mod rehearsal;
 
 use crate::{
     stage::{

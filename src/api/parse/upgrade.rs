@@ -44,6 +44,7 @@ pub fn parse_upgrade(object: &RollingUpgrade) -> Result<DesiredUpgrade, FieldErr
         script_time: seconds(spec.script.timeout_seconds, SCRIPT_SECONDS),
         pauses: spec.script.on_failure == Some(OnFailure::Pause),
         verify: verifications(&mut validator, &spec.verify),
+        rehearsal: spec.rehearsal,
         read_only: seconds(read_only.maximum_seconds, READ_ONLY_SECONDS),
         drain: seconds(read_only.drain_seconds, DRAIN_SECONDS),
         allowed: read_only

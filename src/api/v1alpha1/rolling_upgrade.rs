@@ -2,6 +2,7 @@
 //! the upgrade can be undone without loss.
 
 use super::upgrade_status::RollingUpgradeStatus;
+use crate::model::upgrade::RehearsalMode;
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -22,6 +23,7 @@ use serde::{Deserialize, Serialize};
     printcolumn(name = "Production", type_ = "string", json_path = ".spec.production.availabilityGroup"),
     printcolumn(name = "Stage", type_ = "string", json_path = ".spec.stage.availabilityGroup"),
     printcolumn(name = "Step", type_ = "string", json_path = ".status.step"),
+    printcolumn(name = "Rehearsal", type_ = "string", json_path = ".status.rehearsal.result"),
     printcolumn(name = "ReadOnly", type_ = "integer", json_path = ".status.readOnly.seconds"),
     printcolumn(name = "Online", type_ = "string", json_path = ".status.online"),
     printcolumn(name = "Ready", type_ = "string", json_path = ".status.conditions[?(@.type=='Ready')].status"),
@@ -53,6 +55,11 @@ pub struct RollingUpgradeSpec {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 100))]
     pub verify: Vec<Verification>,
+    /// Runs the script and the queries on a copy before production is touched, and predicts how long it will be read-only.
+    /// The upgrade does not start if that is longer than `readOnly.maximumSeconds`. First: it goes on after the rehearsal.
+    /// Only: it waits until you remove this field. Default: no rehearsal.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rehearsal: Option<RehearsalMode>,
     /// How long production may be read-only, and which logins may still connect to its primary.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub read_only: Option<ReadOnly>,
@@ -136,7 +143,7 @@ pub struct Script {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub config_map: Option<ScriptFiles>,
     /// The template of your own Job. It finds the stage by the variables `QUORATE_SERVER`, `QUORATE_DATABASE`,
-    /// `QUORATE_LOGIN`, `QUORATE_PASSWORD_FILE` and `QUORATE_AUTHORITIES_FILE`.
+    /// `QUORATE_LOGIN`, `QUORATE_PASSWORD_FILE` and `QUORATE_AUTHORITIES_FILE`. `QUORATE_REHEARSAL` is true or false.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub job: Option<ScriptJob>,
     /// Seconds that the script may take: 1 to 86400. Default: 600.

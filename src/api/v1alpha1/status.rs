@@ -95,6 +95,9 @@ pub struct Upgrade {
     /// Whether users were led to this stage. Its backups wait for that.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub switched: bool,
+    /// The replica of this stage on which the script is rehearsed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lent: Option<String>,
 }
 
 /// What keeps writers out of a group: a logon trigger on every replica with data.

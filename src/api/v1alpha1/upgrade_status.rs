@@ -32,6 +32,9 @@ pub struct RollingUpgradeStatus {
     /// How long production has been read-only. After that time: how long it was.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub read_only: Option<ReadOnlyStatus>,
+    /// The last rehearsal of this attempt.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rehearsal: Option<RehearsalStatus>,
     /// The last moment of the old version, for `restoreFrom.pointInTime`. Only if production has `spec.backup`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore_point: Option<Time>,
@@ -81,6 +84,40 @@ pub struct ReadOnlyStatus {
     /// Milliseconds that each part took: drain, synchronize, terminate, script, verify, switch, rollBack.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub parts: BTreeMap<String, i64>,
+}
+
+/// What a rehearsal has found.
+#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub struct RehearsalStatus {
+    /// Running, Failed, Outdated, or the predicted and the allowed seconds: `305s/900s`. A result is outdated after seven
+    /// days, and when the script, the queries or the names of the databases have changed.
+    pub result: String,
+    /// When the copy was taken.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub at: Option<Time>,
+    /// Hash of the script.
+    pub script: String,
+    /// Whether the script ended well, and every query gave the expected answer.
+    pub verified: bool,
+    /// Predicted seconds of each part of the read-only time: drain, synchronize, terminate, script, verify, switch.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub seconds: BTreeMap<String, i64>,
+    /// Bytes of log that the script wrote. Every replica of the stage needs room for them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub log_bytes: Option<i64>,
+    /// The rate at which the stage copied its largest database. If it is absent, SQL Server did not tell, and the prediction
+    /// lacks the time for sending `logBytes` to the secondaries.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bytes_per_second: Option<i64>,
+    /// Seconds that production will be read-only: the sum of the parts, and 30 % more.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub predicted: Option<i64>,
+    /// `spec.readOnly.maximumSeconds`
+    pub allowed: i64,
+    /// The file of the script that took longest.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub slowest: Option<String>,
 }
 
 /// The state of one database on the stage.

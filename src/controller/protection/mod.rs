@@ -229,7 +229,7 @@ fn state(view: JobView) -> Option<JobState> {
     Some(match view {
         JobView::Absent => return None,
         JobView::Running(pod) => JobState::Runs(pod.map_or_else(|refused| refused, |pod| why_it_waits(&pod))),
-        JobView::Complete(words) | JobView::Failed(words) => {
+        JobView::Complete(words, _) | JobView::Failed(words) => {
             JobState::Ended(serde_json::from_str(&words).unwrap_or_else(|_| {
                 let last = words.lines().next_back().unwrap_or_default();
                 let message = format!("the pod of the Job was ended before its work was done ({last})");

@@ -63,6 +63,7 @@ const fn may_rest(step: &Step) -> bool {
     matches!(
         step,
         Step::ForgetScript
+            | Step::ForgetRehearsal
             | Step::Sql(
                 SqlStep::TrustPartner { .. }
                     | SqlStep::ForgetPartner { .. }
@@ -70,6 +71,8 @@ const fn may_rest(step: &Step) -> bool {
                     | SqlStep::JoinLink { .. }
                     | SqlStep::DropLink { .. }
                     | SqlStep::Discard { .. }
+                    | SqlStep::TakeOutCopy { .. }
+                    | SqlStep::DropLentCopy { .. }
                     | SqlStep::DropRunner { .. }
             )
     )
@@ -213,8 +216,9 @@ impl Actor<'_> {
                 self.shared.kube.apply(&self.labelled(service)).await.map(drop)
             }
             Step::RunScript(order) => self.run_script(order).await,
-            Step::ForgetScript => {
-                let job = resources::upgrade::script_job_name(&self.seen.desired, self.attempt());
+            Step::ForgetScript | Step::ForgetRehearsal => {
+                let job =
+                    resources::upgrade::bare_job(&self.seen.desired, self.attempt(), *step == Step::ForgetRehearsal);
                 self.shared.kube.remove(&job).await.map(drop)
             }
             Step::Announce(reason, message) => {

@@ -44,9 +44,13 @@ pub const SHORTEST: Duration = Duration::from_millis(10);
 pub struct Memory {
     uid: Option<String>,
     slots: BTreeMap<Slot, slot::Memory>,
+    /// The generation of the spec for which `around` was read.
+    generation: Option<i64>,
     around: Option<(Instant, observe::Around)>,
-    /// The number of an attempt, and the answers to its queries.
-    answers: (u32, Vec<Answer>),
+    /// When the verification began, and the answers to its queries.
+    answers: (i64, Vec<Answer>),
+    /// Milliseconds that they took.
+    answered_in: i64,
     quiet: u32,
     level: u32,
     running: Vec<Running<Step>>,
@@ -82,6 +86,9 @@ pub async fn pass(shared: &Shared, key: &Key, memory: &mut Memory) -> Next {
     if memory.uid != object.metadata.uid {
         *memory = Memory { uid: object.metadata.uid.clone(), ..Memory::default() };
     }
+    if std::mem::replace(&mut memory.generation, object.metadata.generation) != memory.generation {
+        memory.around = None;
+    }
     let (record, desired, spec_error) = match read(&object) {
         Ok(read) => read,
         Err(errors) => {
@@ -101,6 +108,7 @@ pub async fn pass(shared: &Shared, key: &Key, memory: &mut Memory) -> Next {
     let mut actor = act::Actor { shared, object, seen: &seen, memory, hashes: None };
     let done = act::act(&plan, &mut actor).await;
     let object = actor.object;
+    announce(shared, &object, &plan, memory);
     tell(shared, &object, &seen, &plan, spec_error.as_deref(), memory).await;
     if memory.reason.is_none_or(|(_, reason)| reason != plan.reason) && plan.reason.severity() != Severity::Note {
         let json = serde_json::to_string(&seen.observation.reportable()).unwrap_or_default();
@@ -137,7 +145,7 @@ fn record_of(object: &RollingUpgrade) -> Result<Option<Record>, String> {
 }
 
 /// The record, and what the spec asks for in this attempt. While an attempt is under way, the spec with which it began
-/// applies, and only changes of `approved`, `abort`, `discardStageWrites` and more manual approvals count. The third
+/// applies, with the changes that [`DesiredUpgrade::amended`] takes. The third
 /// value is a sentence about what does not count. Fails if something cannot be read.
 fn read(object: &RollingUpgrade) -> Result<(Option<Record>, DesiredUpgrade, Option<String>), String> {
     let record = record_of(object)?;
@@ -152,17 +160,15 @@ fn read(object: &RollingUpgrade) -> Result<(Option<Record>, DesiredUpgrade, Opti
     };
     Ok(match api::parse_upgrade(object) {
         Ok(desired) => {
-            let (approved, abort, discards) = (desired.approved.clone(), desired.abort, desired.discards);
-            // If the user wants to approve a step by hand, that counts even if the attempt
-            // began before the user said so.
-            let manual = frozen.manual.union(&desired.manual).copied().collect();
-            let mine = DesiredUpgrade { approved, abort, discards, manual, ..frozen };
+            let rehearses = |record: &Record| desired.rehearsal.is_some() || record.rehearsal.is_some();
+            let mine =
+                frozen.amended(&desired, attempt.is_some_and(|record| record.is_preparing() && rehearses(record)));
             let over = record.as_ref().is_some_and(|record| record.step == UpgradeStep::Succeeded);
             let rest = if over { "for the rest apply another RollingUpgrade" } else { "the rest in the next attempt" };
             let ignored = (mine != desired).then(|| {
                 format!(
-                    "spec was changed after the attempt began: of the changes only approved, abort, discardStageWrites and \
-                     more approvals count now, {rest}"
+                    "spec was changed after the attempt began: of the changes only approved, abort, discardStageWrites, \
+                     more approvals and what concerns a rehearsal count now, {rest}"
                 )
             });
             (record, mine, ignored)
@@ -188,6 +194,17 @@ fn is_of(object: &RollingUpgrade, desired: &DesiredUpgrade) -> bool {
     identity == (meta.name.as_ref(), meta.namespace.as_ref(), meta.uid.as_ref())
         && desired.front == spec.traffic.service
         && said.eq(here.into_iter().chain(there))
+}
+
+/// Sends an event when a reason begins that no step announces. `object` has the status from before this pass.
+fn announce(shared: &Shared, object: &RollingUpgrade, plan: &Plan, memory: &Memory) {
+    let mut conditions = object.status.iter().flat_map(|status| &status.conditions);
+    let is_told = conditions.any(|condition| condition.type_ == "Ready" && condition.reason == plan.reason.as_str())
+        || memory.reason.is_some_and(|(_, reason)| reason == plan.reason);
+    if plan.reason.is_announced_once() && !is_told {
+        let warns = plan.reason.severity() != Severity::Note;
+        shared.kube.announce(object, shared.wall(), warns, plan.reason.as_str(), &plan.message);
+    }
 }
 
 async fn tell(

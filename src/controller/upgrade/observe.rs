@@ -7,6 +7,7 @@ use crate::{
     decide::upgrade::{
         self, Observation, Record, UpgradeStep,
         observation::{self, Answer, Endpoint, Front, Geo, Job, Script},
+        rehearsal::{Phase, Rehearsal},
         sql_step::{self, runner},
     },
     k8s::{
@@ -14,13 +15,13 @@ use crate::{
         upgrade::{JobView, ServiceView},
     },
     model::{
-        DatabaseName, Slot,
+        DatabaseName, ReplicaName, Slot,
         name::hash,
         upgrade::{self as model, DesiredUpgrade, Place, Verification},
     },
     resources::{
         PASSWORD,
-        upgrade::{STANDBY, script_name},
+        upgrade::{STANDBY, job_name, script_name},
     },
     sql::{self, Secret, script},
 };
@@ -77,7 +78,8 @@ pub async fn observe(
     let admitted: Vec<_> = places.iter().filter(|(slot, _)| slots.contains_key(slot)).map(|(_, place)| place).collect();
     let around = around(shared, &desired, &admitted, step, memory).await?;
     let job = match &record {
-        Some(record) if step == UpgradeStep::RunningScript => job(shared, &desired, record.attempt).await,
+        Some(record) if step == UpgradeStep::RunningScript => job(shared, &desired, record.attempt, false).await,
+        Some(record) if rehearsal(record).is_some() => job(shared, &desired, record.attempt, true).await,
         _ => Job::Absent,
     };
     let mut all = places.iter().map(|(slot, place)| observation::Slot {
@@ -98,19 +100,24 @@ pub async fn observe(
         script: around.script.clone(),
         job,
         answers: Vec::new(),
+        answered_in: 0,
         quiet: 0,
         level: 0,
         record,
         desired,
         approver: api::approver(object).map(Into::into),
     };
-    if step == UpgradeStep::Verifying {
-        observation.answers = answers(shared, &observation, slots.get(&Slot::Stage), memory).await;
-    }
+    observation.answers = answers(shared, &observation, slots.get(&Slot::Stage), memory).await;
+    observation.answered_in = memory.answered_in;
     memory.quiet = if upgrade::is_quiet(&observation) { memory.quiet + 1 } else { 0 };
     memory.level = if upgrade::is_level(&observation) { memory.level + 1 } else { 0 };
     (observation.quiet, observation.level) = (memory.quiet, memory.level);
     Ok(Seen { observation, slots, around })
+}
+
+/// The rehearsal that is under way.
+fn rehearsal(record: &Record) -> Option<&Rehearsal> {
+    record.rehearsal.as_ref().filter(|rehearsal| record.step == UpgradeStep::Rehearsing && !rehearsal.is_over())
 }
 
 /// Observes all groups at the same time.
@@ -233,38 +240,49 @@ fn front(around: &Around, desired: &DesiredUpgrade) -> Option<Front> {
     Some(Front { selector: service.selector.clone(), standby, ours, leads_to })
 }
 
-async fn job(shared: &Shared, desired: &DesiredUpgrade, attempt: u32) -> Job {
-    match shared.kube.job(&desired.namespace, &script_name(desired, attempt), &desired.uid).await {
+async fn job(shared: &Shared, desired: &DesiredUpgrade, attempt: u32, rehearses: bool) -> Job {
+    match shared.kube.job(&desired.namespace, &job_name(desired, attempt, rehearses), &desired.uid).await {
         Ok(JobView::Absent) => Job::Absent,
         Ok(JobView::Running(pod)) => match pod.map_or_else(|refused| refused, |pod| trouble::why_it_waits(&pod)) {
             why if why.is_empty() => Job::Running,
             why => Job::Waiting(why),
         },
-        Ok(JobView::Complete(_)) => Job::Complete,
+        Ok(JobView::Complete(words, seconds)) => Job::Complete { words, seconds },
         Ok(JobView::Failed(words)) => Job::Failed(words),
         Err(error) => Job::Unknown(error.to_string()),
     }
 }
 
-/// The answers to the queries of this attempt. The operator repeats the queries until it has an answer to each of them.
+/// The answers to the queries, while the stage or a rehearsal is verified. The operator repeats the queries until it has an
+/// answer to each of them.
 async fn answers(shared: &Shared, seen: &Observation, stage: Option<&slot::Slot>, memory: &mut Memory) -> Vec<Answer> {
-    let attempt = seen.record.as_ref().map_or(0, |record| record.attempt);
-    let known = memory.answers.0 == attempt && memory.answers.1.len() == seen.desired.verify.len();
+    let Some(record) = &seen.record else { return Vec::new() };
+    let (since, replica) = match rehearsal(record) {
+        Some(Rehearsal { phase: Phase::Verifying { since, .. }, lent, .. }) => (*since, Some(lent)),
+        _ if record.step == UpgradeStep::Verifying => (record.since, stage.and_then(|it| Some(it.group.primary()?.0))),
+        _ => return Vec::new(),
+    };
+    let known = memory.answers.0 == since && memory.answers.1.len() == seen.desired.verify.len();
     if known && !memory.answers.1.iter().any(|answer| matches!(answer, Answer::Silent(_))) {
         return memory.answers.1.clone();
     }
-    let answers = ask(shared, seen, attempt, stage).await;
-    memory.answers = (attempt, answers.clone());
+    let began = Instant::now();
+    let answers = ask(shared, seen, record.attempt, stage.zip(replica)).await;
+    memory.answered_in = began.elapsed().as_millis() as i64;
+    memory.answers = (since, answers.clone());
     answers
 }
 
 /// Runs the queries as the login of the script, so that they have no more rights than the stage's databases give.
-async fn ask(shared: &Shared, seen: &Observation, attempt: u32, stage: Option<&slot::Slot>) -> Vec<Answer> {
+async fn ask(
+    shared: &Shared,
+    seen: &Observation,
+    attempt: u32,
+    at: Option<(&slot::Slot, &ReplicaName)>,
+) -> Vec<Answer> {
     let desired = &seen.desired;
     let silent = |why: &str| vec![Answer::Silent(why.into()); desired.verify.len()];
-    let Some((stage, (primary, _))) = stage.and_then(|stage| Some((stage, stage.group.primary()?))) else {
-        return silent("the primary of the stage does not answer");
-    };
+    let Some((stage, replica)) = at else { return silent("the primary of the stage does not answer") };
     let secret = match shared.kube.secret(&desired.namespace, &script_name(desired, attempt)).await {
         Ok(secret) => secret,
         Err(error) => return silent(&error.to_string()),
@@ -274,19 +292,19 @@ async fn ask(shared: &Shared, seen: &Observation, attempt: u32, stage: Option<&s
     let login = runner(&sql_step::attempt(&desired.name, attempt));
     let asked = desired.verify.iter().map(|Verification { database, query, .. }| {
         let (login, password) = (&login, &password);
-        async move { query_of(stage, primary, (login, password), database, query).await }
+        async move { query_of(stage, replica, (login, password), database, query).await }
     });
     join_all(asked).await
 }
 
 async fn query_of(
     stage: &slot::Slot,
-    primary: &crate::model::ReplicaName,
+    replica: &ReplicaName,
     login: (&str, &Secret),
     database: &DatabaseName,
     query: &str,
 ) -> Answer {
-    match stage.instances.run_as(primary, login, database, query, VERIFY).await {
+    match stage.instances.run_as(replica, login, database, query, VERIFY).await {
         Ok(answer) => sql::upgrade::first_cell(&answer).map_or_else(Answer::Error, |value| {
             // `expect` has at most 1024 characters, so a longer answer can never be equal to it.
             Answer::Value(value.chars().take(1_025).collect())

@@ -5,13 +5,22 @@ use crate::{
         RollingUpgrade,
         condition::{condition, renew},
         v1alpha1::upgrade_status::{
-            ApprovalStatus, CopyStatus, EndpointStatus, ReadOnlyStatus, RollingUpgradeStatus, StepStatus,
+            ApprovalStatus, CopyStatus, EndpointStatus, ReadOnlyStatus, RehearsalStatus, RollingUpgradeStatus,
+            StepStatus,
         },
     },
     decide::upgrade::{
-        Observation, Plan, Reason, Record, Said, UpgradeStep, facts::CopyFacts, link_name, observation::Slot, protected,
+        Observation, Plan, Reason, Record, Said, UpgradeStep,
+        facts::CopyFacts,
+        link_name,
+        observation::Slot,
+        protected,
+        rehearsal::{Outcome, Phase},
     },
-    model::{DatabaseName, FenceState, upgrade::Approval},
+    model::{
+        DatabaseName, FenceState,
+        upgrade::{Approval, RehearsalMode},
+    },
 };
 use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::{Condition, Time},
@@ -42,6 +51,7 @@ pub fn status(
         online: online(seen),
         endpoints: endpoints(seen),
         read_only: record.and_then(|record| read_only(record, seen.at)),
+        rehearsal: record.and_then(|record| rehearsal(record, seen.at)),
         restore_point: record.and_then(|record| restore_point(object, seen, record)),
         databases: record.map(|record| databases(seen, record)).unwrap_or_default(),
         approvals: record.map(approvals).unwrap_or_default(),
@@ -73,10 +83,14 @@ fn conditions(
     let word = |truth: bool| if truth { "True" } else { "False" };
     let made = |kind: &str, truth: bool| condition(kind, word(truth), reason.as_str(), message);
     let switched = matches!(step, UpgradeStep::Soaking | UpgradeStep::Retiring | UpgradeStep::Succeeded);
-    let mut all = vec![made("Ready", switched)];
-    let asks = [(UpgradeStep::Preflight, Reason::PreflightFailed), (UpgradeStep::RunningScript, Reason::ScriptFailed)];
-    let stalled = step == UpgradeStep::RolledBack || asks.contains(&(step, reason));
-    if !stalled && !step.is_last() && step != UpgradeStep::Soaking {
+    // With `rehearsal: Only`, this is all that was asked for.
+    let rehearsed = (step, reason) == (UpgradeStep::Rehearsing, Reason::Rehearsed)
+        && seen.desired.rehearsal == Some(RehearsalMode::Only);
+    let mut all = vec![made("Ready", switched || rehearsed)];
+    let stalled = step == UpgradeStep::RolledBack
+        || (step, reason) == (UpgradeStep::RunningScript, Reason::ScriptFailed)
+        || matches!(reason, Reason::PreflightFailed | Reason::RehearsalFailed | Reason::WindowTooLong);
+    if !stalled && !rehearsed && !step.is_last() && step != UpgradeStep::Soaking {
         all.push(condition("Progressing", "True", &format!("{step:?}"), message));
         // For Flux and Argo CD the upgrade is done once users are on the new version.
         all.extend((!switched).then(|| condition("Reconciling", "True", &format!("{step:?}"), message)));
@@ -176,6 +190,33 @@ fn read_only(record: &Record, at: i64) -> Option<ReadOnlyStatus> {
         until: record.read_only_until.and_then(time),
         seconds: i32::try_from(record.read_only_seconds(at)?).unwrap_or(i32::MAX),
         parts,
+    })
+}
+
+fn rehearsal(record: &Record, at: i64) -> Option<RehearsalStatus> {
+    let (rehearsal, desired) = (record.rehearsal.as_ref()?, &record.inputs.desired);
+    let allowed = desired.read_only.as_secs() as i64;
+    let plain = |result: &str| RehearsalStatus {
+        result: result.into(),
+        at: time(rehearsal.at),
+        script: rehearsal.script.clone(),
+        allowed,
+        ..RehearsalStatus::default()
+    };
+    Some(match &rehearsal.phase {
+        Phase::Over(_) if record.is_preparing() && !rehearsal.counts(&record.inputs, at) => plain("Outdated"),
+        Phase::Returning(Outcome::Failed(_)) | Phase::Over(Outcome::Failed(_)) => plain("Failed"),
+        Phase::Over(Outcome::Passed(measured)) => RehearsalStatus {
+            verified: true,
+            seconds: measured.parts(desired).map(|(part, seconds)| (part.into(), seconds)).into(),
+            log_bytes: Some(measured.log_bytes),
+            bytes_per_second: measured.rate,
+            predicted: Some(measured.predicted(desired)),
+            slowest: measured.slowest.clone(),
+            ..plain(&format!("{}s/{allowed}s", measured.predicted(desired)))
+        },
+        _ if !rehearsal.is_over() && record.is_preparing() => plain("Running"),
+        _ => return None,
     })
 }
 

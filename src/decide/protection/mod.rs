@@ -25,7 +25,11 @@ pub fn go_on(view: &View<'_>, plan: Plan) -> Plan {
     steps.extend(jobs::step(seen, JobKind::Drill, drill::job(seen)));
     steps.extend(restore::step(seen));
     let plan = match restore::state(seen).filter(|(reason, _)| *reason != plan.reason) {
-        Some((reason, message)) if plan.reason.is_rest() => Plan { reason, message, ..plan },
+        Some((reason, message)) if plan.reason == super::Reason::Healthy => Plan { reason, message, ..plan },
+        // The update that brings the remedy may wait for a person.
+        Some((reason, message)) if plan.reason.is_rest() => {
+            Plan { reason, message: format!("{message}; besides: {}", plan.message), ..plan }
+        }
         Some((_, message)) => Plan { message: format!("{}; besides: {message}", plan.message), ..plan },
         None => plan,
     };

@@ -72,10 +72,10 @@ reasons! {
         "A database is encrypted (TDE), and no backup contains its certificate.",
         "Goes on.",
         "Keep the certificate and its key outside the cluster: nothing can be restored without them.";
-    RetentionRefused: Warning,
-        "The store refuses to delete old backups.",
-        "Goes on. The bucket grows.",
-        "Give the key the right to delete, or shorten the Object Lock.";
+    RetentionFailed: Warning,
+        "Old backups could not be deleted.",
+        "Goes on, and tries again within an hour. The bucket grows meanwhile.",
+        "As the message says. If the store refuses: give the key the right to delete, or shorten the Object Lock.";
     BackingUp: Note,
         "A `Backup` is being taken, or waits.",
         "Runs Job `<name>-full-backup`.",
@@ -128,7 +128,7 @@ impl From<Cause> for Reason {
             Cause::LogGrowing => Self::LogGrowing,
             Cause::ClocksDiffer => Self::ClocksDiffer,
             Cause::KeyNotInBackup => Self::KeyNotInBackup,
-            Cause::RetentionRefused => Self::RetentionRefused,
+            Cause::RetentionFailed => Self::RetentionFailed,
             Cause::BackupFailed
             | Cause::BackupMissing
             | Cause::VersionTooOld

@@ -34,6 +34,7 @@ checks! {
     VersionDiffers: "A group that gets production's databases runs production's version of SQL Server: automatic seeding needs that.";
     SecondariesUnreadable: "Production's secondaries, and copies in another region, let everybody read (`secondaryConnections: All`).";
     NoSecondary: "Production has a secondary to read from.";
+    NothingToLend: "With `spec.rehearsal`, the stage has a secondary with data.";
     ReadOnlyForGood: "Production is not left read-only by an earlier upgrade.";
     NoDatabases: "Production's group has a database.";
     DatabaseUnknown: "The databases of `spec.script` and `spec.verify` are in production's group, and spelled as there.";

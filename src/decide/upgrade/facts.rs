@@ -131,6 +131,9 @@ pub struct Seeding {
     pub bytes: Option<i64>,
     /// Size of the whole transfer in bytes.
     pub total: Option<i64>,
+    /// Milliseconds that it took. `None`: it has not ended.
+    #[serde(default)]
+    pub took: Option<i64>,
     /// Why it failed, in the words of SQL Server.
     pub failure: Option<String>,
 }
@@ -148,6 +151,9 @@ pub struct DatabaseFacts {
     pub log_chain: bool,
     /// The availability group that the database is in, never a link. `None`: it is in none.
     pub group: Option<GroupName>,
+    /// Size of its data files, free pages included.
+    #[serde(default)]
+    pub bytes: Option<i64>,
     /// State of the local copy in that group. On a forwarder it also shows whether the copy receives log from the other side.
     pub own: Option<CopyFacts>,
     /// `log_reuse_wait_desc`: `NOTHING`, `LOG_BACKUP`, `AVAILABILITY_REPLICA`, ..
@@ -181,6 +187,9 @@ pub struct Marks {
     pub completion: Option<String>,
     /// Used part of the log in percent, rounded up.
     pub log_used_percent: Option<i64>,
+    /// Bytes of log since the last log backup.
+    #[serde(default)]
+    pub log_bytes: Option<i64>,
 }
 
 /// A session of a client other than the operator.

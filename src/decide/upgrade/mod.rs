@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `preflight.rs`, `check.rs` | Preflight: nothing is changed |
 //! | `prepare.rs` | PreparingStage to ReadyForUpgrade: production serves as before |
+//! | `rehearse.rs`, `rehearsal.rs` | Rehearsing: the script is tried on one replica of the stage; what is recorded of it |
 //! | `freeze.rs` | ReadOnly, Synchronizing, Terminating: production is read-only |
 //! | `release.rs` | RunningScript to Succeeded: the stage becomes production |
 //! | `rollback.rs` | RollingBack: production gets its writers back |
@@ -22,6 +23,8 @@ mod preflight;
 mod prepare;
 mod reason;
 mod record;
+pub mod rehearsal;
+mod rehearse;
 mod release;
 mod retry;
 mod rollback;
@@ -111,6 +114,7 @@ fn step(view: &View<'_>) -> Plan {
     match view.record.step {
         UpgradeStep::Preflight | UpgradeStep::PreparingStage => prepare::link(view),
         UpgradeStep::Seeding => prepare::seed(view),
+        UpgradeStep::Rehearsing => rehearse::rehearse(view),
         UpgradeStep::EndpointsOffline => prepare::endpoints(view),
         UpgradeStep::ReadyForUpgrade => prepare::ready(view),
         UpgradeStep::ReadOnly => freeze::fence(view),
@@ -180,6 +184,7 @@ impl View<'_> {
             slot,
             fence,
             switched: false,
+            lent: None,
         }
     }
 
@@ -260,7 +265,8 @@ fn named_after(uid: &str, what: &str) -> GroupName {
     GroupName::new(format!("quorate-{uid}{what}")).unwrap_or_else(|_| unreachable!("a name of plain letters"))
 }
 
-/// Records what the spec approves or aborts, so that it still counts after it is removed from the spec.
+/// Records what the spec approves or aborts, so that it still counts after it is removed from the spec. Other changes that
+/// count for this attempt are recorded, too.
 fn latch(view: &View<'_>) -> Option<Plan> {
     let (desired, record) = (&view.seen.desired, view.record);
     let stale: BTreeSet<_> = record.stale.intersection(&desired.approved).copied().collect();
@@ -270,11 +276,13 @@ fn latch(view: &View<'_>) -> Option<Plan> {
         approved.entry(step).or_insert_with(said);
     }
     let aborted = record.aborted || (desired.abort && !record.switching);
-    if (&approved, &stale, aborted) == (&record.approved, &record.stale, record.aborted) {
+    let is_amended = desired.differs(&record.inputs.desired) || desired.manual != record.inputs.desired.manual;
+    if (&approved, &stale, aborted) == (&record.approved, &record.stale, record.aborted) && !is_amended {
         return None;
     }
-    let record = Record { approved, stale, aborted, ..record.clone() };
-    Some(view.write(record, Reason::Checking, "what was approved or aborted is recorded"))
+    let inputs = Inputs { desired: desired.clone(), ..record.inputs.clone() };
+    let record = Record { approved, stale, aborted, inputs, ..record.clone() };
+    Some(view.write(record, Reason::Checking, "a change of the spec is recorded"))
 }
 
 /// Reports which group does not exist. The upgrade waits until that group is applied again.

@@ -25,10 +25,13 @@ pub struct Observation {
     pub front: Option<Front>,
     /// The script as it is now, which may differ from the one that the attempt began with.
     pub script: Script,
-    /// The Job that runs the script in this attempt.
+    /// The Job that runs the script in this step: that of the rehearsal, or that of the real run.
     pub job: Job,
     /// Answers to the queries of `spec.verify`, in their order. Empty: the queries were not sent yet.
     pub answers: Vec<Answer>,
+    /// Milliseconds that these queries took.
+    #[serde(default)]
+    pub answered_in: i64,
     /// Number of passes in a row, in this operator process, that found no foreign session on the fenced primary.
     pub quiet: u32,
     /// Number of passes in a row, in this operator process, that found every database in sync on both sides and with
@@ -131,7 +134,12 @@ pub enum Job {
     /// It exists, but its pod does not run yet, for this reason.
     Waiting(String),
     /// It ended successfully.
-    Complete,
+    Complete {
+        /// The termination message of its pod.
+        words: String,
+        /// From its creation to its end, by the clock of Kubernetes. An operator that was away meanwhile adds nothing.
+        seconds: i64,
+    },
     /// It failed. The value is the termination message of its pod, or the message of the Job.
     Failed(String),
     /// It could not be read. The value says why.

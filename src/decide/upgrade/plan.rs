@@ -38,6 +38,8 @@ pub enum Step {
     RunScript(ScriptOrder),
     /// Delete the Job of this attempt.
     ForgetScript,
+    /// Delete the Job of this attempt's rehearsal.
+    ForgetRehearsal,
     /// Publish a Kubernetes event.
     Announce(Reason, String),
 }
@@ -52,6 +54,7 @@ impl Step {
             Self::Lead { .. } => "Lead",
             Self::RunScript(_) => "RunScript",
             Self::ForgetScript => "ForgetScript",
+            Self::ForgetRehearsal => "ForgetRehearsal",
             Self::Announce(..) => "Announce",
         }
     }

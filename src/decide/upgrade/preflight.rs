@@ -91,7 +91,7 @@ fn problems(seen: &Observation) -> Vec<String> {
             "spec.stage.availabilityGroup: production has backups, and the new version would have none; set spec.backup of {}", new.name
         )));
     }
-    problems.extend(unknown_databases(seen));
+    problems.extend(script_problems(seen));
     if let (Some(old), Some(new)) = (&seen.production.endpoint.selector, &seen.stage.endpoint.selector)
         && !old.is_empty()
         && old == new
@@ -116,6 +116,18 @@ fn problems(seen: &Observation) -> Vec<String> {
         );
     }
     problems
+}
+
+/// The problems that a correction after a rehearsal can bring in, too.
+pub fn script_problems(seen: &Observation) -> Vec<String> {
+    let stage = seen.stage.found.as_ref().filter(|_| seen.desired.rehearsal.is_some());
+    let alone = stage.filter(|stage| stage.with_data().count() < 2).map(|stage| {
+        Check::NothingToLend.says(format_args!(
+            "spec.rehearsal: {} has no secondary to rehearse on; add one before the upgrade begins, or remove spec.rehearsal",
+            stage.name
+        ))
+    });
+    unknown_databases(seen).into_iter().chain(alone).collect()
 }
 
 /// Databases that `spec.script` or `spec.verify` names but production does not have. Without this check, the upgrade

@@ -5,7 +5,8 @@ use super::{
     facts::{Seeding, Session, trust_of},
     freeze, geo,
     observation::{Group, Script},
-    preflight::databases,
+    preflight::{databases, script_problems},
+    rehearsal::Verdict,
     side,
 };
 use crate::model::{DatabaseName, FenceState, GroupName, Mode, ReplicaName, Slot, upgrade::Approval};
@@ -126,16 +127,19 @@ pub fn seed(view: &View<'_>) -> Plan {
     let steps = geo::preparations(view, behind.is_none());
     match behind.or_else(|| geo::behind(view)) {
         Some(what) => view.wait(Reason::Seeding, what).wave(steps),
-        None => view.next(
-            UpgradeStep::EndpointsOffline,
-            Reason::Seeding,
-            "every database follows on every replica of the stage",
-        ),
+        None => {
+            let next = if is_held_by_rehearsal(view) { UpgradeStep::Rehearsing } else { UpgradeStep::EndpointsOffline };
+            view.next(next, Reason::Seeding, "every database follows on every replica of the stage")
+        }
     }
 }
 
+fn is_held_by_rehearsal(view: &View<'_>) -> bool {
+    Verdict::of(view.record, view.seen.at) != Verdict::GoOn
+}
+
 /// Gives the attempt up before the log that is held for the stage fills production's volume.
-fn held_back(view: &View<'_>) -> Option<Plan> {
+pub fn held_back(view: &View<'_>) -> Option<Plan> {
     let (primary, facts) = view.production.primary()?;
     let full = view.record.inputs.databases.iter().find_map(|name| {
         let used = facts.marks(name)?.log_used_percent?;
@@ -150,7 +154,7 @@ fn held_back(view: &View<'_>) -> Option<Plan> {
 }
 
 /// Says which database does not follow yet, and where.
-fn behind(view: &View<'_>) -> Option<String> {
+pub fn behind(view: &View<'_>) -> Option<String> {
     let Some((_, own)) = view.production.primary() else { return Some("production's primary does not answer".into()) };
     let Some((forwarder, its)) = view.stage.primary() else {
         return Some("the stage's primary does not answer".into());
@@ -210,16 +214,11 @@ pub fn ready(view: &View<'_>) -> Plan {
     if let Some(plan) = held_back(view) {
         return plan;
     }
-    let script = match &view.seen.script {
-        Script::Ready(hash) => hash,
-        Script::Wrong(why) => return view.wait(Reason::ScriptWrong, format!("spec.script: {why}")),
-        Script::Unknown(why) => return view.wait(Reason::Unreachable, format!("the script was not read: {why}")),
-    };
-    if *script != view.record.inputs.script || view.production.primary().is_some() && changed_databases(view) {
-        let databases = databases(view.production);
-        let inputs = Inputs { script: script.clone(), databases, ..view.record.inputs.clone() };
-        let record = Record { inputs, ..view.record.to(UpgradeStep::Seeding, view.seen.at) };
-        return view.write(record, Reason::Seeding, "the script or production's databases changed: checked again");
+    if let Some(plan) = changed(view) {
+        return plan;
+    }
+    if is_held_by_rehearsal(view) {
+        return view.next(UpgradeStep::Rehearsing, Reason::Rehearsing, "the rehearsal does not let the upgrade start");
     }
     if let Some(why) = late(view) {
         return view.wait(Reason::NotReady, why);
@@ -232,8 +231,27 @@ pub fn ready(view: &View<'_>) -> Plan {
     view.write(record, Reason::Fencing, "production becomes read-only")
 }
 
-fn changed_databases(view: &View<'_>) -> bool {
-    databases(view.production) != view.record.inputs.databases
+/// Follows changes of the script and of production's databases, while the upgrade waits. `None`: there are none.
+pub fn changed(view: &View<'_>) -> Option<Plan> {
+    let script = match &view.seen.script {
+        Script::Ready(hash) => hash,
+        Script::Wrong(why) => return Some(view.wait(Reason::ScriptWrong, format!("spec.script: {why}"))),
+        Script::Unknown(why) => return Some(view.wait(Reason::Unreachable, format!("the script was not read: {why}"))),
+    };
+    let mut inputs = Inputs { script: script.clone(), ..view.record.inputs.clone() };
+    if view.production.primary().is_some() {
+        inputs.databases = databases(view.production);
+    }
+    if inputs != view.record.inputs {
+        let record = Record { inputs, ..view.record.to(UpgradeStep::Seeding, view.seen.at) };
+        return Some(view.write(
+            record,
+            Reason::Seeding,
+            "the script or production's databases changed: checked again",
+        ));
+    }
+    let problems = script_problems(view.seen);
+    (!problems.is_empty()).then(|| view.wait(Reason::PreflightFailed, problems.join("; ")))
 }
 
 fn is_long(session: &Session) -> bool {

@@ -43,6 +43,22 @@ crate::decide::reason::reasons! {
         "Production's log grows because the stage does not take it fast enough.",
         "Drops the link before the log fills its volume; production serves as before.",
         "Find out why the stage is slow or away. Another attempt begins when you change the script, or a setting such as `readOnly.maximumSeconds`.";
+    Rehearsing: Note,
+        "The script is tried on a secondary of the stage.",
+        "Takes that replica's copies out of the group, runs script and queries there, and has the copies made again.",
+        "Nothing; `kubectl logs` of the Job shows how far it is. If SQL Server refuses a step for good, remove `spec.rehearsal`.";
+    Rehearsed: Note,
+        "The rehearsal has passed, and the predicted read-only time is allowed.",
+        "Goes on; with `rehearsal: Only` it keeps the stage following and waits.",
+        "With `Only`: remove `spec.rehearsal` when the upgrade may start.";
+    RehearsalFailed: Warning,
+        "The script ended with an error in the rehearsal, or a query gave another answer than expected.",
+        "Does not start; production was not touched.",
+        "Correct the script or the query, and it is rehearsed again.";
+    WindowTooLong: Warning,
+        "The rehearsal predicts more seconds than `spec.readOnly.maximumSeconds` or `spec.script.timeoutSeconds` allows.",
+        "Does not start; production was not touched.",
+        "Make the file that is named faster, or allow more time.";
     EndpointsMissing: Note,
         "An endpoint has no pods.",
         "Waits.",
@@ -147,4 +163,12 @@ crate::decide::reason::reasons! {
         "An instance or the API server does not answer, and it is needed now.",
         "Waits; read-only time goes on until its limit.",
         "Look at the pod that is named.";
+}
+
+impl Reason {
+    /// Whether pass after pass may report this, and no step announces it. An event then tells when it begins.
+    pub fn is_announced_once(self) -> bool {
+        use Reason::{NameTaken, PreflightFailed, RehearsalFailed, Rehearsed, ScriptWrong, WindowTooLong};
+        matches!(self, PreflightFailed | NameTaken | ScriptWrong | Rehearsed | RehearsalFailed | WindowTooLong)
+    }
 }

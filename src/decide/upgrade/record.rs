@@ -1,5 +1,6 @@
 //! The record of an upgrade: what no later pass can observe, and what the operator intends before it does it.
 
+use super::rehearsal::Rehearsal;
 use crate::model::{
     DatabaseName, Lsn,
     upgrade::{Approval, DesiredUpgrade},
@@ -16,6 +17,8 @@ pub enum UpgradeStep {
     PreparingStage,
     /// The databases are copied whole, then follow production.
     Seeding,
+    /// The script is tried on one replica of the stage, if `spec.rehearsal` asks for that.
+    Rehearsing,
     /// The front Service exists and selects production. The stage's endpoint has pods.
     EndpointsOffline,
     /// Everything is kept ready until the approval `Start` is given.
@@ -51,10 +54,11 @@ impl UpgradeStep {
     }
 
     /// All steps, in order.
-    pub const ALL: [Self; 16] = [
+    pub const ALL: [Self; 17] = [
         Self::Preflight,
         Self::PreparingStage,
         Self::Seeding,
+        Self::Rehearsing,
         Self::EndpointsOffline,
         Self::ReadyForUpgrade,
         Self::ReadOnly,
@@ -104,6 +108,9 @@ pub struct Record {
     /// `spec.abort` was set before the switch.
     #[serde(default)]
     pub aborted: bool,
+    /// The last rehearsal of this attempt.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rehearsal: Option<Rehearsal>,
     /// When production became read-only, in milliseconds since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub read_only_since: Option<i64>,
@@ -136,7 +143,7 @@ pub struct Inputs {
     pub databases: BTreeSet<DatabaseName>,
     /// Hash of the script: of its files, or of the Job's template.
     pub script: String,
-    /// The spec when the attempt began. Of later changes only approvals and aborting count.
+    /// The spec when the attempt began. Later changes count as [`DesiredUpgrade::amended`] says.
     pub desired: DesiredUpgrade,
 }
 
@@ -172,6 +179,7 @@ impl Record {
             approved: BTreeMap::new(),
             stale: BTreeSet::new(),
             aborted: false,
+            rehearsal: None,
             read_only_since: None,
             read_only_until: None,
             last_commits: BTreeMap::new(),
@@ -193,6 +201,11 @@ impl Record {
     /// Whether the operator may go on with this: it needs no approval, or the approval was given.
     pub fn allows(&self, step: Approval) -> bool {
         !self.inputs.desired.manual.contains(&step) || self.approved.contains_key(&step)
+    }
+
+    /// Whether production has not been touched yet, and the attempt goes on.
+    pub fn is_preparing(&self) -> bool {
+        self.step <= UpgradeStep::ReadyForUpgrade
     }
 
     /// Whether users are on the stage, or may be.

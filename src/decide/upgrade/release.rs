@@ -25,17 +25,16 @@ pub fn run(view: &View<'_>) -> Plan {
     match &view.seen.job {
         Job::Unknown(why) => view.wait(Reason::Unreachable, format!("the Job of the script was not read: {why}")),
         Job::Absent => {
-            let databases = view.record.inputs.databases.iter().map(|name| (name.clone(), view.token())).collect();
-            let attempt = attempt(view);
-            let login = Step::Sql(SqlStep::CreateRunner { at: at(view.stage, primary), attempt, databases });
+            let links = view.seen.geo.iter().map(|_| geo::chain_name(&view.seen.desired.uid)).collect();
             let order = ScriptOrder {
                 database: database.clone(),
                 barrier: view.token(),
                 completion: view.completion(),
                 hash: view.record.inputs.script.clone(),
-                link: view.seen.geo.is_some().then(|| geo::chain_name(&view.seen.desired.uid)),
+                links,
+                lent: None,
             };
-            view.wait(Reason::RunningScript, "the script is started").wave([login]).wave([Step::RunScript(order)])
+            view.wait(Reason::RunningScript, "the script is started").waves(starts(view, primary, order))
         }
         Job::Running => {
             view.wait(Reason::RunningScript, "the script runs; kubectl logs of its Job shows how far it is")
@@ -55,8 +54,15 @@ pub fn run(view: &View<'_>) -> Plan {
             Some(_) => view.wait(Reason::ScriptFailed, paused(view, words)),
         },
         Job::Failed(words) => give_up(view, Reason::ScriptFailed, words.clone()),
-        Job::Complete => ended(view, primary, its, database, "the script ended well"),
+        Job::Complete { .. } => ended(view, primary, its, database, "the script ended well"),
     }
+}
+
+/// The waves that create the script's login on a replica of the stage, and then its Job.
+pub fn starts(view: &View<'_>, replica: &ReplicaName, order: ScriptOrder) -> Vec<Vec<Step>> {
+    let databases = view.record.inputs.databases.iter().map(|name| (name.clone(), order.barrier.clone())).collect();
+    let (at, attempt, lent) = (at(view.stage, replica), attempt(view), order.lent.is_some());
+    vec![vec![Step::Sql(SqlStep::CreateRunner { at, attempt, databases, lent })], vec![Step::RunScript(order)]]
 }
 
 /// Marks the script as completed, then goes on to the next step.
@@ -100,30 +106,47 @@ pub fn start<'a>(view: &View<'a>) -> Option<&'a DatabaseName> {
 }
 
 /// The part of the login's name that identifies this attempt.
-fn attempt(view: &View<'_>) -> String {
+pub fn attempt(view: &View<'_>) -> String {
     sql_step::attempt(&view.seen.desired.name, view.record.attempt)
+}
+
+/// Why the queries of `spec.verify` have not passed.
+pub enum Unverified {
+    /// An answer is missing.
+    Waits(Plan),
+    /// The sentence says which answer is not the expected one.
+    Wrong(String),
+}
+
+/// Compares the answers with `spec.verify`. `asking` is the reason while the queries run.
+pub fn answered(view: &View<'_>, asking: Reason) -> Result<(), Unverified> {
+    let queries = &view.seen.desired.verify;
+    if view.seen.answers.len() < queries.len() {
+        return Err(Unverified::Waits(view.wait(asking, "the queries of spec.verify are asked")));
+    }
+    for (number, (answer, expected)) in view.seen.answers.iter().zip(queries).enumerate() {
+        let field = format!("spec.verify[{number}]");
+        return Err(match answer {
+            Answer::Value(value) if *value == expected.expect => continue,
+            Answer::Value(value) => {
+                let read: String = value.chars().take(REPORTED).collect();
+                Unverified::Wrong(format!("{field} gave {read:?}, expected {:?}", expected.expect))
+            }
+            Answer::Error(why) => Unverified::Wrong(format!("{field}: {why}")),
+            Answer::Silent(why) => {
+                Unverified::Waits(view.wait(Reason::Unreachable, format!("{field} was not answered: {why}")))
+            }
+        });
+    }
+    Ok(())
 }
 
 /// Checks the answers to `spec.verify`, the copy in another region, and the new version's pods.
 pub fn verify(view: &View<'_>) -> Plan {
-    let desired = &view.seen.desired;
-    if view.seen.answers.len() < desired.verify.len() {
-        return view.wait(Reason::Verifying, "the queries of spec.verify are asked");
-    }
-    for (number, (answer, expected)) in view.seen.answers.iter().zip(&desired.verify).enumerate() {
-        let field = format!("spec.verify[{number}]");
-        match answer {
-            Answer::Value(value) if *value == expected.expect => {}
-            Answer::Value(value) => {
-                let read: String = value.chars().take(REPORTED).collect();
-                let message = format!("{field} gave {read:?}, expected {:?}", expected.expect);
-                return give_up(view, Reason::VerificationFailed, message);
-            }
-            Answer::Error(why) => return give_up(view, Reason::VerificationFailed, format!("{field}: {why}")),
-            Answer::Silent(why) => {
-                return view.wait(Reason::Unreachable, format!("{field} was not answered: {why}"));
-            }
-        }
+    match answered(view, Reason::Verifying) {
+        Ok(()) => {}
+        Err(Unverified::Waits(plan)) => return plan,
+        Err(Unverified::Wrong(message)) => return give_up(view, Reason::VerificationFailed, message),
     }
     if let Some(waits) = geo::lacks_script(view) {
         return view.wait(Reason::Verifying, waits);

@@ -4,12 +4,13 @@ use super::{
     DropAs, Facts, Observation, Plan, Reason, Record, SqlStep, Step, UpgradeStep, at, chain_name, freeze, link_name,
     observation::{Group, Script},
     preflight::preflight,
+    rehearse,
 };
-use crate::model::{DatabaseName, GroupName, Role};
+use crate::model::{ActiveUpgrade, DatabaseName, GroupName, Role, Slot};
 use std::collections::BTreeSet;
 
 /// State of a copy that is left in no group.
-const RESTORING: &str = "RESTORING";
+pub const RESTORING: &str = "RESTORING";
 
 /// Begins another attempt. `None`: nothing was corrected since the last one, or `spec.abort` is true.
 pub fn again(seen: &Observation, record: &Record) -> Option<Plan> {
@@ -34,6 +35,12 @@ pub fn again(seen: &Observation, record: &Record) -> Option<Plan> {
         all.extend(left(group, &link, &record.inputs.databases));
         all.extend(left(group, &chain, &BTreeSet::new()));
     }
+    // A stage with a lent replica is not Ready, which Preflight would wait for.
+    let answers = |claim: &&ActiveUpgrade| claim.lent.as_ref().is_some_and(|lent| stage.facts.contains_key(lent));
+    if let Some(claim) = stage.claim(&seen.desired.uid).filter(answers).filter(|_| all.is_empty()) {
+        let release = Step::Claim(Slot::Stage, Some(Box::new(ActiveUpgrade { lent: None, ..claim.clone() })));
+        return Some(Plan::new(Reason::Emptying, "the replica of the last rehearsal is lent no more").wave([release]));
+    }
     if !ours(&stage) || all.is_empty() {
         return Some(preflight(seen, record.attempt + 1));
     }
@@ -41,6 +48,9 @@ pub fn again(seen: &Observation, record: &Record) -> Option<Plan> {
     steps.extend(freeze::drops(stage, &chain));
     if let Some(copy) = copy.filter(|_| steps.is_empty()).filter(ours) {
         steps.extend(empties(seen, copy, &chain, record));
+    }
+    if steps.is_empty() {
+        steps.extend(rehearse::left_over(stage, record));
     }
     if steps.is_empty() {
         steps.extend(empties(seen, stage, &link, record));

@@ -1,6 +1,6 @@
 //! RollingBack: production gets its writers back before anything else. This needs no answer from the stage or the Job.
 
-use super::{Failure, Plan, Reason, Record, Step, UpgradeStep, View, discard, freeze, geo, release};
+use super::{Failure, Plan, Reason, Record, Step, UpgradeStep, View, discard, freeze, geo, rehearse, release};
 use crate::model::{FenceState, Slot};
 
 /// Rolls back or ends an upgrade, whatever its step is, when one of these conditions demands it.
@@ -109,5 +109,6 @@ pub fn roll(view: &View<'_>) -> Plan {
     };
     let done = view.next(UpgradeStep::RolledBack, Reason::RolledBack, message.clone());
     // If this last wave fails, the login and the Job stay for an administrator who examines the stage.
-    done.wave([Step::Announce(Reason::RolledBack, message)]).wave(release::forget_script(view))
+    let forgets = release::forget_script(view).into_iter().chain(rehearse::stops(view));
+    done.wave([Step::Announce(Reason::RolledBack, message)]).wave(forgets)
 }

@@ -154,6 +154,23 @@ pub enum SqlStep {
         /// group. `None`: the copy has to be RESTORING and in no group.
         mark: Option<String>,
     },
+    /// `SET HADR OFF` and `RESTORE .. WITH RECOVERY`: a secondary's copy leaves its group and becomes writable. It then gets
+    /// the marks that a script looks for. Refused unless the instance is a secondary of its group, and the database belongs
+    /// to that group.
+    TakeOutCopy {
+        /// The replica that is lent to a rehearsal.
+        at: Instance,
+        database: DatabaseName,
+        /// The value of [`Mark::Barrier`] and [`Mark::Stage`].
+        mark: String,
+    },
+    /// Drop such a copy. Refused if it is in a group.
+    DropLentCopy {
+        at: Instance,
+        database: DatabaseName,
+        /// The value of [`Mark::Stage`] in it. `None`: it has none, and the group has to have a database of this name.
+        mark: Option<String>,
+    },
     /// Create a login with the SID and password hash that it has on production, or set the hash if it exists. Refused
     /// if the name has another SID, or the SID another name. The caller adds the hash when it builds the batch.
     CarryLogin {
@@ -172,6 +189,8 @@ pub enum SqlStep {
         attempt: String,
         /// The databases, with the value of [`Mark::Stage`] in each.
         databases: BTreeMap<DatabaseName, String>,
+        /// The instance is lent to a rehearsal. It is no primary then, and each database has to be outside the group.
+        lent: bool,
     },
     /// End the sessions of that login, then drop it. Its user is dropped in each database that is writable here, and
     /// what the user owned goes to `dbo`.
@@ -216,6 +235,8 @@ impl SqlStep {
             Self::Resume { .. } => "Resume",
             Self::WriteMark { .. } => "WriteMark",
             Self::Discard { .. } => "Discard",
+            Self::TakeOutCopy { .. } => "TakeOutCopy",
+            Self::DropLentCopy { .. } => "DropLentCopy",
             Self::CarryLogin { .. } => "CarryLogin",
             Self::CreateRunner { .. } => "CreateRunner",
             Self::DropRunner { .. } => "DropRunner",
@@ -236,6 +257,8 @@ impl SqlStep {
             | Self::Resume { at, .. }
             | Self::WriteMark { at, .. }
             | Self::Discard { at, .. }
+            | Self::TakeOutCopy { at, .. }
+            | Self::DropLentCopy { at, .. }
             | Self::CarryLogin { at, .. }
             | Self::CreateRunner { at, .. }
             | Self::DropRunner { at, .. }

@@ -12,6 +12,7 @@ impl Step {
             Self::Lead { endpoint, .. } => return format!("leading users to Service {endpoint}"),
             Self::RunScript(_) => "starting the Job of the script",
             Self::ForgetScript => "deleting the Job of the script",
+            Self::ForgetRehearsal => "deleting the Job of the rehearsal",
             Self::Announce(..) => "telling people",
         };
         words.into()
@@ -31,6 +32,8 @@ impl SqlStep {
             Self::Resume { database, .. } => format!("resuming database {database}"),
             Self::WriteMark { database, .. } => format!("writing an extended property of database {database}"),
             Self::Discard { database, .. } => format!("dropping the copy of database {database}"),
+            Self::TakeOutCopy { database, .. } => format!("taking the copy of database {database} out of the group"),
+            Self::DropLentCopy { database, .. } => format!("dropping the rehearsal's copy of database {database}"),
             Self::CarryLogin { login, .. } => format!("copying login {login} from production"),
             Self::CreateRunner { .. } => "creating the login of the script".into(),
             Self::DropRunner { .. } => "dropping the login of the script".into(),

@@ -64,7 +64,7 @@ pub(super) fn rest(files: &[File], reached: Reached) -> String {
         left = behind.into_iter().chain(names(after)).collect();
     }
     let remedy = if reached.started || reached.spoilt {
-        "This copy is changed in part: repeat the upgrade with a fresh one."
+        "This copy is changed in part: another run needs a fresh one."
     } else {
         "This run cut no file short: the same attempt may be run again and leaves out what is done."
     };
@@ -115,7 +115,7 @@ mod tests {
         );
         assert_eq!(
             after(1, true, 1),
-            "Run: a.sql, 1 of 3 batches of b.sql, batch 2 of b.sql in part. Not run: the rest of b.sql, c.sql. This copy is changed in part: repeat the upgrade with a fresh one."
+            "Run: a.sql, 1 of 3 batches of b.sql, batch 2 of b.sql in part. Not run: the rest of b.sql, c.sql. This copy is changed in part: another run needs a fresh one."
         );
         assert!(after(2, true, 3).starts_with("Run: a.sql, b.sql, 3 of 3 batches of c.sql. Not run: nothing. This"));
         assert!(after(3, false, 0).starts_with("Run: a.sql, b.sql, c.sql. Not run: nothing. This run cut no"));

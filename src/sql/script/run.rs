@@ -35,6 +35,7 @@ pub struct Order {
     /// Value that [`super::DONE`] gets at the end.
     pub completion: String,
     /// Distributed groups that may exist: the links that the stage leads itself, to its own copy in another region.
+    /// In a rehearsal also the link to production, which the lent copies have left.
     pub links: Vec<GroupName>,
     /// Time for the whole run.
     pub within: Duration,
@@ -43,6 +44,7 @@ pub struct Order {
 }
 
 /// Runs a script. `say` receives a line for each file and each batch. The run ends early when `stop` becomes true.
+/// Returns the name of the file that took longest.
 ///
 /// Errors: the first thing that went wrong. Only connecting is tried more than once. If the same attempt is run again,
 /// it continues after the last file that is done, unless a file was interrupted.
@@ -52,7 +54,7 @@ pub async fn run(
     order: &Order,
     stop: watch::Receiver<bool>,
     say: &mut (dyn FnMut(&str) + Send),
-) -> Result<(), Failed> {
+) -> Result<String, Failed> {
     let target = Target {
         key: PROGRAM.into(),
         host: order.host.clone(),
@@ -95,17 +97,20 @@ enum Entry {
 }
 
 impl Run<'_> {
-    async fn all(&mut self) -> Result<(), Failed> {
+    async fn all(&mut self) -> Result<String, Failed> {
         let script = self.script;
         self.own(&self.place.clone(), &statements::open(self.order)).await?;
         (self.say)(&format!("{}: {} files, sha256 {}", self.place, script.files.len(), script.sha256));
+        let mut slowest = (Duration::ZERO, "");
         for file in &script.files {
+            let began = Instant::now();
             self.file(file).await?;
+            slowest = slowest.max((began.elapsed(), &file.name));
             self.reached = Reached { files: self.reached.files + 1, ..Reached::default() };
         }
         self.own(&self.place.clone(), &statements::finished(self.order)).await?;
         (self.say)(&format!("{}: all files are done", self.place));
-        Ok(())
+        Ok(slowest.1.into())
     }
 
     async fn file(&mut self, file: &File) -> Result<(), Failed> {

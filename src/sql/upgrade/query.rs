@@ -126,10 +126,12 @@ WHERE g.is_distributed = 1 OR g.name = {group};"
 }
 
 /// The names come from the view that lists a group's databases on every build. The view with their states is empty on
-/// some (2019 CU24, 2022 CU10 and CU11).
+/// some (2019 CU24, 2022 CU10 and CU11). DATEDIFF fails beyond 24 days in milliseconds.
 const SEEDINGS: &str = "\
 SELECT g.name AS group_name, r.replica_server_name AS partner, CAST(s.is_source AS int) AS is_source, s.current_state,
        s.failure_state_desc,
+       CASE WHEN DATEDIFF(day, s.start_time, s.completion_time) BETWEEN 0 AND 20
+            THEN DATEDIFF(millisecond, s.start_time, s.completion_time) END AS took,
        (SELECT MIN(c.database_name) FROM sys.availability_databases_cluster AS c
         WHERE c.group_database_id = s.ag_db_id) AS database_name
 FROM sys.dm_hadr_automatic_seeding AS s
@@ -147,7 +149,8 @@ ORDER BY p.start_time_utc;";
 const DATABASES: &str = "\
 SELECT d.name, d.state_desc, CAST(DATABASEPROPERTYEX(d.name, N'Updateability') AS nvarchar(128)) AS updateability,
        CAST(d.recovery_model AS int) AS recovery_model, d.log_reuse_wait_desc,
-       CASE WHEN rc.last_log_backup_lsn IS NULL THEN 0 ELSE 1 END AS log_chain, g.name AS group_name
+       CASE WHEN rc.last_log_backup_lsn IS NULL THEN 0 ELSE 1 END AS log_chain, g.name AS group_name,
+       (SELECT SUM(CAST(f.size AS bigint)) FROM sys.master_files AS f WHERE f.database_id = d.database_id AND f.type = 0) AS pages
 FROM sys.databases AS d
 LEFT JOIN sys.database_recovery_status AS rc ON rc.database_id = d.database_id
 LEFT JOIN sys.availability_replicas AS r ON r.replica_id = d.replica_id
@@ -191,7 +194,8 @@ fn inside_batch(database: &DatabaseName) -> String {
         "SET LOCK_TIMEOUT 500; USE {}; \
          SELECT {name} AS inside, p.name, CAST(p.value AS nvarchar(4000)) AS value \
          FROM sys.extended_properties AS p WHERE p.class = 0 AND p.name IN ({}); \
-         SELECT {name} AS inside, CAST(CEILING(l.used_log_space_in_percent) AS bigint) AS log_used \
+         SELECT {name} AS inside, CAST(CEILING(l.used_log_space_in_percent) AS bigint) AS log_used, \
+         l.log_space_in_bytes_since_last_backup AS log_bytes \
          FROM sys.dm_db_log_space_usage AS l;",
         database.quoted(),
         marks.join(", ")

@@ -179,6 +179,7 @@ fn read_databases(rows: &[Row]) -> Result<BTreeMap<DatabaseName, DatabaseFacts>,
             full_recovery: row.number("recovery_model")? == Some(1),
             log_chain: row.number("log_chain")? == Some(1),
             group: group_name(&row, "group_name")?,
+            bytes: row.number("pages")?.map(|pages| pages.saturating_mul(8_192)),
             own: None,
             log_wait: row.text("log_reuse_wait_desc")?.unwrap_or_default(),
             inside: None,
@@ -240,6 +241,7 @@ fn read_seedings(rows: &[Row], transfers: &[Row]) -> Result<Vec<Seeding>, String
             partner,
             source,
             state: row.text("current_state")?.unwrap_or_default(),
+            took: row.number("took")?,
             failure: facts.failure.clone().or(row.text("failure_state_desc")?),
             ..facts
         })
@@ -302,6 +304,7 @@ fn read_insides(facts: &mut Facts, sets: &[&[Row]]) -> Result<(), String> {
         };
         if !mark {
             marks.log_used_percent = row.number("log_used")?;
+            marks.log_bytes = row.number("log_bytes")?;
             continue;
         }
         let (name, value) = (row.text("name")?.unwrap_or_default(), row.text("value")?);

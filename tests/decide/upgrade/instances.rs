@@ -9,7 +9,7 @@ use quorate::decide::upgrade::{
 use std::collections::BTreeSet;
 
 impl World {
-    fn place(&self, at: &Instance) -> (usize, usize) {
+    pub fn place(&self, at: &Instance) -> (usize, usize) {
         let side = SIDES.iter().position(|name| at.group.as_str() == *name).unwrap();
         let ordinal = at.replica.ordinal() as usize;
         (side, ordinal)
@@ -54,16 +54,7 @@ impl World {
                 self.sides[side].nodes[ordinal].link = false;
             }
             SqlStep::Discard { mark, .. } => return self.discard(side, ordinal, mark.as_ref()),
-            SqlStep::Promote { .. } => {
-                // SQL Server refuses the promotion while production still leads the link and is connected.
-                if !leads || side != STAGE || self.sides[PRODUCTION].nodes[self.sides[PRODUCTION].primary].link {
-                    return false;
-                }
-                self.promoted = true;
-                self.sides[STAGE].writable = true;
-                self.sides[STAGE].suspended = true;
-                self.chain_waits = true;
-            }
+            SqlStep::Promote { .. } => return leads && side == STAGE && self.promote(),
             SqlStep::Resume { .. } if side == STAGE_DR && leads && self.chain_waits => {
                 self.chain_waits = false;
                 self.sides[side].suspended = true;
@@ -72,11 +63,27 @@ impl World {
             SqlStep::WriteMark { mark, value, .. } => return leads && self.mark(side, *mark, value),
             SqlStep::KillSessions { .. } if side == STAGE => self.stage_session &= !leads,
             SqlStep::KillSessions { sessions, .. } => self.sessions.retain(|id, _| !sessions.contains_key(id)),
+            SqlStep::TakeOutCopy { .. } | SqlStep::DropLentCopy { .. } | SqlStep::CreateRunner { lent: true, .. } => {
+                return self.tell_lent(step);
+            }
             SqlStep::CreateRunner { .. } => return self.create_runner(side, leads),
-            SqlStep::DropRunner { .. } => self.runner &= !leads,
+            SqlStep::DropRunner { .. } => {
+                self.runner &= !leads;
+                self.lent.runner.take_if(|at| *at == ordinal);
+            }
             SqlStep::ForgetPartner { partner, .. } => drop(self.trusts(side, ordinal).remove(&key_of(partner))),
             SqlStep::CarryLogin { .. } => {}
         }
+        true
+    }
+
+    /// SQL Server refuses the promotion while production still leads the link and is connected.
+    fn promote(&mut self) -> bool {
+        if self.sides[PRODUCTION].nodes[self.sides[PRODUCTION].primary].link {
+            return false;
+        }
+        (self.sides[STAGE].writable, self.sides[STAGE].suspended) = (true, true);
+        (self.promoted, self.chain_waits) = (true, true);
         true
     }
 

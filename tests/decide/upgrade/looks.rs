@@ -8,7 +8,7 @@ use quorate::{
             CopyFacts, DatabaseFacts, GroupFacts, Inside, LinkFacts, LinkMember, Member, Server, Session, Trust,
             trust_of,
         },
-        observation::{Answer, Endpoint, Front, Geo, Group, Slot},
+        observation::{Answer, Endpoint, Front, Geo, Group, Job, Slot},
     },
     model::{GroupName, Lsn, Mode, Role, SecondaryConnections},
 };
@@ -53,12 +53,17 @@ impl World {
             geo,
             front,
             script: self.script.clone(),
-            job: self.job.clone(),
+            job: match self.step() {
+                UpgradeStep::Rehearsing => self.lent.job.clone().unwrap_or(Job::Absent),
+                _ => self.job.clone(),
+            },
             answers: match self.step() {
+                UpgradeStep::Rehearsing if self.lent.runner.is_some() => self.answers.clone(),
                 UpgradeStep::Verifying if self.runner => self.answers.clone(),
                 UpgradeStep::Verifying => vec![Answer::Error("error 18456: the login is disabled".into())],
                 _ => Vec::new(),
             },
+            answered_in: 200,
             quiet: 0,
             level: 0,
         }
@@ -73,7 +78,7 @@ impl World {
             name: GroupName::new(SIDES[side]).unwrap(),
             namespace: namespace(side).into(),
             uid: format!("uid of {}", SIDES[side]),
-            ready: true,
+            ready: state.upgrade.as_ref().is_none_or(|upgrade| upgrade.lent.is_none()),
             message: String::new(),
             databases: 0,
             secondary_connections: SecondaryConnections::All,
@@ -89,7 +94,7 @@ impl World {
     fn facts(&self, side: usize, ordinal: usize) -> Facts {
         let state = &self.sides[side];
         let (node, leads) = (&state.nodes[ordinal], state.primary == ordinal);
-        let there = self.has_databases(side) && !node.discarded;
+        let there = self.has_databases(side) && !node.discarded && self.lent.lacks(side) != Some(ordinal);
         let restoring = state.restoring.is_some_and(|all| all || !leads);
         let own = CopyFacts {
             committed: state.commits.last().map(lsn),
@@ -119,7 +124,11 @@ impl World {
                 members: (0..3).map(|other| (replica(side, other), self.member(side, other))).collect(),
             }),
             links: self.links(side, ordinal),
-            databases: if there { BTreeMap::from([(database(), database_facts)]) } else { BTreeMap::new() },
+            databases: if there {
+                BTreeMap::from([(database(), database_facts)])
+            } else {
+                self.lent.databases(side, ordinal)
+            },
             sessions: if leads { self.sessions_on(side) } else { BTreeMap::new() },
             trusted: node.trusts.iter().map(|key| (key.clone(), self.trust(key))).collect(),
             fence: node.trigger.as_ref().map(|(facts, _)| facts.clone()),
@@ -170,7 +179,7 @@ impl World {
         let suspended =
             state.suspended && ordinal != state.primary || ordinal == state.primary && self.stands_still(side);
         let copy = CopyFacts { state: "SYNCHRONIZED".into(), suspended, ..CopyFacts::default() };
-        let there = self.has_databases(side);
+        let there = self.has_databases(side) && self.lent.lacks(side) != Some(ordinal);
         Member {
             mode: Mode::Synchronous,
             connected: true,

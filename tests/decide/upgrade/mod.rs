@@ -2,8 +2,11 @@
 
 mod discard;
 mod geo;
+mod histories;
 mod instances;
+mod lent;
 mod looks;
+mod rehearsal;
 mod world;
 
 use quorate::{
@@ -12,7 +15,10 @@ use quorate::{
         facts::{LoginFacts, Session},
         observation::{Answer, Job, Script},
     },
-    model::{ActiveUpgrade, FenceState, LoginName, Slot, upgrade::Approval},
+    model::{
+        ActiveUpgrade, FenceState, LoginName, Slot,
+        upgrade::{Approval, RehearsalMode},
+    },
 };
 use world::{TICK, World};
 
@@ -38,7 +44,10 @@ fn goes_on(world: &mut World) {
 
 fn scripts_end(world: &mut World) {
     if world.step() == UpgradeStep::RunningScript && world.job == Job::Running && world.at % 3 == 0 {
-        world.job = Job::Complete;
+        world.job = Job::Complete { words: String::new(), seconds: 1 };
+    }
+    if world.lent.job == Some(Job::Running) && world.at % 3 == 0 {
+        world.lent.job = Some(Job::Complete { words: "02-backfill.sql".into(), seconds: 1 });
     }
     world.answers = vec![Answer::Value("1".into())];
 }
@@ -79,6 +88,7 @@ fn fails_in_its_script(world: &mut World) {
 #[test]
 fn an_upgrade_goes_through_every_step_and_loses_nothing() {
     let mut world = World::new();
+    world.desired.rehearsal = Some(RehearsalMode::First);
     succeeds(&mut world);
     let record = world.record.clone().unwrap();
     let steps: Vec<_> = record.took.iter().map(|(step, _)| *step).collect();
@@ -127,6 +137,17 @@ fn it_waits_for_people_where_they_want_to_be_asked() {
 }
 
 #[test]
+fn a_step_that_became_manual_after_the_attempt_began_waits() {
+    let mut world = World::new();
+    reaches(&mut world, UpgradeStep::Seeding);
+    world.desired.manual = [Approval::Start].into();
+    (0..100).for_each(|_| goes_on(&mut world));
+    assert_eq!(world.step(), UpgradeStep::ReadyForUpgrade);
+    world.approve(Approval::Start);
+    succeeds(&mut world);
+}
+
+#[test]
 fn a_transaction_that_is_open_for_long_is_waited_for_before_production_is_read_only() {
     let mut world = World::new();
     let seconds = |age| Session {
@@ -155,6 +176,7 @@ fn a_person_may_give_up_until_users_are_led_away() {
         .filter(|step| (UpgradeStep::PreparingStage..=UpgradeStep::Switching).contains(step))
     {
         let mut world = World::new();
+        world.desired.rehearsal = (step == UpgradeStep::Rehearsing).then_some(RehearsalMode::First);
         if step == UpgradeStep::Switching {
             world.desired.manual = [Approval::Switch].into();
         }
@@ -331,85 +353,13 @@ fn an_operator_that_dies_after_the_checks_asks_nobody_who_is_gone() {
 /// The entry of another upgrade in the status of its production.
 fn another(name: &str) -> ActiveUpgrade {
     let (namespace, uid) = ("shop".into(), "another".into());
-    ActiveUpgrade { name: name.into(), namespace, uid, slot: Slot::Production, fence: None, switched: false }
-}
-
-/// A small random generator. One seed gives one history.
-struct Chance(u64);
-
-impl Chance {
-    fn below(&mut self, limit: u64) -> u64 {
-        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (self.0 >> 33) % limit
+    ActiveUpgrade {
+        name: name.into(),
+        namespace,
+        uid,
+        slot: Slot::Production,
+        fence: None,
+        switched: false,
+        lent: None,
     }
-}
-
-/// Runs a random history. Returns the step in which the upgrade ended.
-fn history(seed: u64) -> UpgradeStep {
-    let mut world = if seed.is_multiple_of(2) { World::new() } else { World::in_two_regions() };
-    let sides = if world.desired.geo.is_some() { 4 } else { 2 };
-    let mut chance = Chance(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) + 1);
-    let faulty = 200 + chance.below(200) as i64;
-    let mut corrected = chance.below(2) == 0;
-    world.desired.pauses = chance.below(3) == 0;
-    for tick in 0..3_000 {
-        world.lives();
-        if tick < faulty {
-            match chance.below(60) {
-                0 => world.fail_over(0),
-                1 => world.fail_over(1 + chance.below(sides - 1) as usize),
-                2 | 3 => {
-                    let (side, node, up) = (chance.below(sides), chance.below(3), chance.below(2) == 0);
-                    world.power(side as usize, node as usize, up);
-                }
-                4 if chance.below(8) == 0 => world.desired.abort = true,
-                8 if chance.below(4) == 0 => (world.desired.abort, world.desired.discards) = (true, true),
-                6 if chance.below(8) == 0 => world.slips_through(),
-                7 if matches!(world.job, Job::Failed(_)) => world.approve(Approval::Script),
-                5 if chance.below(4) == 0 && world.job == Job::Running => world.job = Job::Failed("error 208".into()),
-                _ => {}
-            }
-        } else if tick == faulty {
-            (0..12).for_each(|node| world.power(node / 3, node % 3, true));
-        }
-        // Now and then the operator process ends in the middle of a pass.
-        let lost = (tick < faulty && chance.below(4) == 0).then(|| chance.below(4) as usize);
-        let plan = world.pass(lost);
-        if chance.below(3) == 0 {
-            scripts_end(&mut world);
-        }
-        world.keeps_the_rules();
-        if world.step() == UpgradeStep::RolledBack && !corrected {
-            // A user corrects the script and asks for another attempt.
-            (corrected, world.desired.abort, world.script) = (true, false, Script::Ready("another hash".into()));
-        } else if world.step().is_last() && tick > faulty && plan.waves.is_empty() {
-            break;
-        }
-    }
-    match world.step() {
-        UpgradeStep::Succeeded => world.check(world.online() == "shop-v2" && world.stage_has_all(), "not on the stage"),
-        UpgradeStep::RolledBack => {
-            (0..20).for_each(|_| world.lives());
-            world.check(world.online() == "shop-v1" && world.is_open(0), "production is not open");
-            world.check(!world.has_link(0), "production has the link");
-        }
-        step => world.fail(&format!("it hangs in {step:?} after {} s", 3_000 * TICK / 1_000)),
-    }
-    world.step()
-}
-
-#[test]
-fn whatever_dies_an_upgrade_ends_on_one_side_and_loses_nothing() {
-    let count = if std::env::var_os("QUORATE_LONG").is_some() { 20_000 } else { 400 };
-    let mut ends = std::collections::BTreeMap::new();
-    for seed in 0..count {
-        match std::panic::catch_unwind(|| history(seed)) {
-            Ok(step) => *ends.entry(step).or_insert(0) += 1,
-            Err(panic) => {
-                eprintln!("seed {seed}");
-                std::panic::resume_unwind(panic);
-            }
-        }
-    }
-    assert!(ends.len() == 2 && ends.values().all(|times| *times > count / 20), "{ends:?}");
 }

@@ -1,5 +1,6 @@
 //! Two groups, a link, a fence and users: the smallest model with which the policy of an upgrade can be tested.
 
+use super::lent::Lent;
 use crate::world::has_empty_map;
 use quorate::{
     decide::{
@@ -62,6 +63,7 @@ pub struct World {
     pub desired: DesiredUpgrade,
     pub record: Option<Record>,
     pub job: Job,
+    pub lent: Lent,
     pub script: Script,
     pub answers: Vec<Answer>,
     /// Whether the script's login exists on the stage. The operator runs the verification queries with this login.
@@ -131,6 +133,7 @@ impl World {
             approved: BTreeSet::new(),
             abort: false,
             discards: false,
+            rehearsal: None,
             verify: vec![Verification { database: database(), query: "SELECT 1".into(), expect: "1".into() }],
         };
         Self {
@@ -138,6 +141,7 @@ impl World {
             desired,
             record: None,
             job: Job::Absent,
+            lent: Lent::default(),
             script: Script::Ready("hash".into()),
             answers: Vec::new(),
             runner: false,
@@ -204,8 +208,8 @@ impl World {
 
     /// Makes another replica primary, at once.
     pub fn fail_over(&mut self, side: usize) {
-        let group = &mut self.sides[side];
-        let next = (1..3).map(|step| (group.primary + step) % 3).find(|node| group.nodes[*node].up);
+        let (lacks, group) = (self.lent.lacks(side), &mut self.sides[side]);
+        let next = (1..3).map(|n| (group.primary + n) % 3).find(|node| group.nodes[*node].up && lacks != Some(*node));
         let Some(next) = next else { return };
         group.primary = next;
         self.journal.push(format!("{}: {} is primary", self.at, replica(side, group.primary)));
@@ -261,6 +265,7 @@ impl World {
             }
         }
         self.sends_on();
+        self.seeds_again();
     }
 
     /// Sends the commits to the other region.
@@ -354,7 +359,7 @@ impl World {
         match step {
             Step::Record(record) => {
                 if self.record.as_ref().is_some_and(|before| before.attempt != record.attempt) {
-                    self.job = Job::Absent;
+                    (self.job, self.lent.job) = (Job::Absent, None);
                 }
                 self.record = Some((**record).clone());
             }
@@ -364,9 +369,10 @@ impl World {
                 self.sides[side].upgrade = upgrade.as_deref().cloned();
             }
             Step::Lead { endpoint, .. } => self.front = Some(endpoint.clone()),
+            Step::RunScript(order) if order.lent.is_some() => self.rehearses(),
             Step::RunScript(_) => self.job = Job::Running,
-            Step::ForgetScript => {}
-            Step::Announce(..) => {}
+            Step::ForgetRehearsal => self.lent.job = None,
+            Step::ForgetScript | Step::Announce(..) => {}
             Step::Sql(statement) => return self.tell(statement),
         }
         true

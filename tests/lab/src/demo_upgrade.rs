@@ -98,6 +98,10 @@ fn tell(status: &Value) -> Result<()> {
         text("/readOnly/seconds"),
         parts.join(", ")
     );
+    println!(
+        "The rehearsal had predicted {} s at most, with time for open transactions.",
+        text("/rehearsal/predicted")
+    );
     println!("Every order of the old version is there in the new one.");
     println!("\nThe cluster is yours. Try:");
     println!("  cargo lab kubectl describe rup {UPGRADE} -n {SHOP}   # each step and how long it took");

@@ -228,6 +228,24 @@ pub struct Switches {
     /// A forwarder that has hardened more log than the global primary cannot continue. Its database is suspended and
     /// has to be seeded again. Otherwise the surplus log is cut off, as on every other secondary.
     pub forwarder_ahead_is_stuck: bool,
+    /// SET HADR OFF is accepted on a secondary of a forwarder, as the documentation says of every secondary ("Remove a
+    /// secondary database from an availability group"). Otherwise it fails with 41190, as REMOVE DATABASE does on the
+    /// forwarder. Nobody is known to have tried it.
+    pub secondaries_of_forwarders_leave: bool,
+    /// The side that led a distributed group leads it again after its instance has restarted, and takes writes as soon as its
+    /// own group has a primary. Otherwise it is RESOLVING until a statement gives it a role. The default is the dangerous
+    /// one: the documentation of links to Azure describes two sides that both are PRIMARY after an outage.
+    pub side_keeps_its_role: bool,
+    /// A commit quorum on a distributed group holds, as the documentation says of 2022 and later ("Configure a distributed
+    /// availability group"). Otherwise the statement is accepted without effect. Nobody is known to have tried it between
+    /// groups of type EXTERNAL.
+    pub quorum_of_a_link_holds: bool,
+    /// FAILOVER within the secondary side is accepted while the distributed group is asynchronous, as the documentation says of
+    /// Windows clusters. Otherwise it fails with 41142.
+    pub asynchronous_side_fails_over: bool,
+    /// A copy that was left RESTORING when its distributed group was dropped can join a new one. Otherwise that fails with
+    /// 1478, and only a copy that was restored from backups can, of which alone the documentation speaks.
+    pub dropped_copies_join_links: bool,
 }
 
 const DEFAULTS: Switches = Switches {
@@ -295,6 +313,11 @@ const DEFAULTS: Switches = Switches {
     forced_side_suspends: true,
     forced_side_needs_session_key: true,
     forwarder_ahead_is_stuck: true,
+    secondaries_of_forwarders_leave: true,
+    side_keeps_its_role: true,
+    quorum_of_a_link_holds: true,
+    asynchronous_side_fails_over: true,
+    dropped_copies_join_links: false,
 };
 
 impl Default for Switches {

@@ -60,7 +60,7 @@ async fn a_login_whose_name_or_sid_is_taken_is_not_carried() {
 
 fn create_runner(pod: &str, value: &str) -> SqlStep {
     let databases = BTreeMap::from([(shop(), value.to_string())]);
-    SqlStep::CreateRunner { at: at(pod), attempt: "uid_1".into(), databases }
+    SqlStep::CreateRunner { at: at(pod), attempt: "uid_1".into(), databases, lent: false }
 }
 
 #[tokio::test(start_paused = true)]

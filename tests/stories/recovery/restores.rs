@@ -121,6 +121,24 @@ async fn a_restore_without_room_stalls_and_goes_on_when_there_is_some() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn backups_of_a_newer_version_stall_a_new_group_until_it_has_that_version() {
+    let image = |year: u32| Value::from(format!("mcr.microsoft.com/mssql/server:{year}-latest"));
+    let (stage, _bucket) = protected(setup(1192).spec(|spec| spec["image"] = image(2025))).await;
+    write(&stage, 1).await;
+    stage.pass(SAVED).await;
+    burn(&stage).await;
+    stage.change(|spec| (spec["image"], spec["restoreFrom"]) = (image(2022), json!({})));
+    let message = says(&stage, "Stalled", "VersionTooOld", 200).await;
+    stage.check(message.contains("to go on") && !exists(&stage, "orders").await, &message);
+    stage.change(|spec| spec["image"] = image(2025));
+    stage.until("it waits", seconds(900), |stage| stage.message("Ready").contains("converts the databases")).await;
+    says(&stage, "Stalled", "VersionTooOld", 0).await;
+    stage.ask("now", "orders-1");
+    stage.becomes_ready_within(seconds(900)).await;
+    stage.accounts().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_store_that_cannot_be_read_is_not_taken_for_an_empty_one() {
     let (stage, bucket) = protected(setup(1144)).await;
     write(&stage, 1).await;

@@ -78,9 +78,22 @@ async fn a_store_that_refuses_to_delete_is_told_once_and_backups_go_on() {
     skip_days(&shop, 2).await;
     shop.bucket.fail(Fault::DeletesRefused);
     let _pod = shop.pod();
-    shop.told(Cause::RetentionRefused).await;
+    shop.told(Cause::RetentionFailed).await;
     shop.is_whole(&[]).await;
     assert_eq!((shop.bucket.requests("Delete"), shop.said("are not deleted")), (1, 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_store_that_is_busy_when_old_backups_are_due_is_told_and_emptied_minutes_later() {
+    let shop = Shop::new(1, VERSION).await;
+    three_fulls(&shop).await;
+    skip_days(&shop, 2).await;
+    shop.bucket.fail(Fault::Busy);
+    let _pod = shop.pod();
+    shop.told(Cause::RetentionFailed).await;
+    shop.bucket.heal();
+    tokio::time::sleep(std::time::Duration::from_mins(6)).await;
+    assert!(shop.bucket.requests("Delete") > 0 && shop.said("objects deleted") == 1);
 }
 
 #[tokio::test(start_paused = true)]

@@ -62,19 +62,18 @@ impl Containers {
                 script::run(&dialer, &script, &order, stop, &mut say).await.map_err(|failed| failed.to_string())
             }
         };
-        let Err(why) = ended else { return 0 };
-        self.scripts.lock().unwrap().words.insert(container.uid, why);
-        FAILED
+        let (code, words) = ended.map_or_else(|why| (FAILED, why), |slowest| (0, slowest));
+        self.scripts.lock().unwrap().words.insert(container.uid, words);
+        code
     }
 
     /// Reads the order from the arguments of the container and the files in its volumes.
     fn order(&self, container: &Container) -> Result<(Script, Order), String> {
-        let argument = |name: &str| {
+        let values = |name: &str| -> Vec<_> {
             let arguments = container.object["spec"]["containers"][0]["args"].as_array().into_iter().flatten();
-            let mut values =
-                arguments.filter_map(|it| it.as_str()?.strip_prefix(&format!("--{name}=")).map(str::to_owned));
-            values.next().ok_or_else(|| format!("--{name} is not given"))
+            arguments.filter_map(|it| it.as_str()?.strip_prefix(&format!("--{name}=")).map(str::to_owned)).collect()
         };
+        let argument = |name: &str| values(name).pop().ok_or_else(|| format!("--{name} is not given"));
         let folder = volume_at(container, &argument("folder")?)?;
         let script = Script::new(self.files(container, &folder)?).map_err(|faults| format!("{faults:?}"))?;
         if argument("sha256")? != script.sha256 {
@@ -82,7 +81,7 @@ impl Containers {
         }
         let password = self.file(container, &argument("password-file")?)?;
         let authorities = self.file(container, &argument("authorities")?)?;
-        let link = argument("link").ok().map(TryInto::try_into).transpose();
+        let links: Result<_, _> = values("link").into_iter().map(TryInto::try_into).collect();
         let number = |text: String| text.parse().map_err(|error| format!("{text}: {error}"));
         Ok((
             script,
@@ -96,7 +95,7 @@ impl Containers {
                 barrier: argument("barrier")?,
                 attempt: argument("attempt")?,
                 completion: argument("completion")?,
-                links: link.map_err(|error| format!("--link: {error}"))?.into_iter().collect(),
+                links: links.map_err(|error| format!("--link: {error}"))?,
                 within: Duration::from_secs(number(argument("timeout")?)?),
                 batch_within: None,
             },

@@ -7,6 +7,7 @@ use super::{
         role::{in_turn, refuse_if},
     },
     Batch, Context, Login, Unbuildable, indented, leads,
+    lent::only_taken_out,
     mark::{is_writable, only_stage, only_writable},
     only_where_it_leads,
     session::kill_all,
@@ -100,7 +101,7 @@ fn runner_name(attempt: &str) -> Result<LoginName, Unbuildable> {
 
 /// Creates the login if every database belongs to this stage, then its user in each database.
 pub(super) fn create_runner(
-    at: &Instance,
+    (at, lent): (&Instance, bool),
     attempt: &str,
     databases: &BTreeMap<DatabaseName, String>,
     context: &Context<'_>,
@@ -108,7 +109,10 @@ pub(super) fn create_runner(
     let name = runner_name(attempt)?;
     let password = context.runner.ok_or_else(|| Unbuildable::NoPassword(name.clone()))?;
     let (quoted, text, password) = (name.quoted(), name.literal(), literal(password.reveal()));
-    let mut lines = vec![only_where_it_leads(&at.group)];
+    let mut lines: Vec<_> = match lent {
+        true => databases.keys().map(|database| only_taken_out(&at.group, database)).collect(),
+        false => vec![only_where_it_leads(&at.group)],
+    };
     lines.extend(databases.iter().map(|(database, mark)| only_stage(database, mark)));
     lines.push(format!(
         "\
@@ -123,12 +127,11 @@ GRANT VIEW ANY DEFINITION TO {quoted};"
     ));
     let mut batches = vec![Batch::new(Login::Admin, in_turn(&lines)).within(10)];
     batches.extend(databases.iter().map(|(database, mark)| {
-        let guards = [
-            "SET XACT_ABORT ON;".to_string(),
-            only_where_it_leads(&at.group),
-            only_writable(&at.group),
-            only_stage(database, mark),
-        ];
+        let place = match lent {
+            true => vec![only_taken_out(&at.group, database)],
+            false => vec![only_where_it_leads(&at.group), only_writable(&at.group)],
+        };
+        let guards = [vec!["SET XACT_ABORT ON;".to_string()], place, vec![only_stage(database, mark)]].concat();
         let definition = format!(
             "IF USER_ID({text}) IS NULL\n    CREATE USER {quoted} FOR LOGIN {quoted};\n\
              ELSE\n    ALTER USER {quoted} WITH LOGIN = {quoted};\n\

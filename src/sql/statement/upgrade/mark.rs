@@ -16,9 +16,18 @@ use crate::{
 /// Longest value, in characters. SQL Server allows 7500 bytes.
 const LONGEST: usize = 3500;
 
-/// Checks role and database, then adds or updates the property. A value that is already there is not written again,
-/// because that would be another commit.
+/// Checks role and database, then writes the property.
 pub(super) fn write(at: &Instance, database: &DatabaseName, mark: Mark, value: &str) -> Result<Batch, Unbuildable> {
+    guarded(&[only_where_it_leads(&at.group), only_writable(&at.group)], database, mark, value)
+}
+
+/// Adds or updates the property. A value that is already there is not written again, because that would be another commit.
+pub(super) fn guarded(
+    guards: &[String],
+    database: &DatabaseName,
+    mark: Mark,
+    value: &str,
+) -> Result<Batch, Unbuildable> {
     if value.chars().count() > LONGEST {
         return Err(Unbuildable::TooLong("value of a mark"));
     }
@@ -27,7 +36,7 @@ pub(super) fn write(at: &Instance, database: &DatabaseName, mark: Mark, value: &
     }
     let (name, value) = (literal(mark.property()), literal(value));
     let of = format!("sys.extended_properties AS p WHERE p.class = 0 AND p.name = {name}");
-    let guards = ["SET XACT_ABORT ON;".to_string(), only_where_it_leads(&at.group), only_writable(&at.group)];
+    let guards = [&["SET XACT_ABORT ON;".to_string()], guards].concat();
     let definition = format!(
         "\
 DECLARE @value sql_variant = {value};

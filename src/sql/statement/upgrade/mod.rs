@@ -7,6 +7,7 @@
 //! | `link.rs` | SetLinkMode, DropLink, Promote | `quorate_act` | ALTER ANY AVAILABILITY GROUP is enough |
 //! | `link.rs` | Resume | `quorate_admin` | no other login can be a user of a database that cannot be opened |
 //! | `discard.rs` | Discard | `quorate_admin` | DROP DATABASE, KILL |
+//! | `lent.rs` | TakeOutCopy, DropLentCopy | `quorate_admin` | RESTORE, DROP DATABASE, KILL |
 //! | `mark.rs` | WriteMark | `quorate_admin` | `quorate_act` is no user of the databases |
 //! | `login.rs` | CarryLogin, CreateRunner, DropRunner | `quorate_admin` | password hashes, users |
 //! | `session.rs` | KillSessions | `quorate_admin` | `quorate_act` has no ALTER ANY CONNECTION |
@@ -15,6 +16,7 @@
 //! wrong role, or a name is already taken, the batch fails with a number of [`crate::sql::error::guard`].
 
 mod discard;
+mod lent;
 mod link;
 mod login;
 mod mark;
@@ -52,9 +54,13 @@ pub fn batches(step: &SqlStep, context: &Context<'_>) -> Result<Vec<Batch>, Unbu
         SqlStep::Promote { at, link, unless_connected } => one(link::promote(at, link, *unless_connected)),
         SqlStep::Resume { at, database } => one(link::resume(&at.group, database)),
         SqlStep::Discard { at, database, mark } => one(discard::discard(at, database, mark.as_deref())),
+        SqlStep::TakeOutCopy { at, database, mark } => lent::take_out(at, database, mark),
+        SqlStep::DropLentCopy { at, database, mark } => one(lent::drop(at, database, mark.as_deref())),
         SqlStep::WriteMark { at, database, mark, value } => one(mark::write(at, database, *mark, value)?),
         SqlStep::CarryLogin { login, facts, .. } => one(login::carry(login, facts, context)?),
-        SqlStep::CreateRunner { at, attempt, databases } => login::create_runner(at, attempt, databases, context),
+        SqlStep::CreateRunner { at, attempt, databases, lent } => {
+            login::create_runner((at, *lent), attempt, databases, context)
+        }
         SqlStep::DropRunner { at, attempt, databases } => login::drop_runner(at, attempt, databases),
         SqlStep::KillSessions { sessions, .. } => one(session::kill(sessions)),
     }

@@ -118,7 +118,7 @@ fn a_login_is_carried_with_sid_and_hash() {
 #[test]
 fn a_script_has_a_login_where_its_stage_is_and_nowhere_afterwards() {
     let marks = [(database("ord]ers"), "uid/1".to_string())];
-    let create = SqlStep::CreateRunner { at: stage(), attempt: "shop_1".into(), databases: marks.into() };
+    let create = SqlStep::CreateRunner { at: stage(), attempt: "shop_1".into(), databases: marks.into(), lent: false };
     let drop = SqlStep::DropRunner { at: stage(), attempt: "shop_1".into(), databases: [database("ord]ers")].into() };
     insta::assert_snapshot!(text(&create) + &text(&drop));
 }
@@ -129,6 +129,23 @@ fn a_copy_that_is_given_up_goes_by_its_mark_or_because_it_belongs_to_nobody() {
         text(&SqlStep::Discard { at: stage(), database: database("ord]e'rs"), mark: mark.map(Into::into) })
     };
     insta::assert_snapshot!(discard(Some("u'id/1")) + &discard(None));
+}
+
+#[test]
+fn a_lent_copy_leaves_its_group_gets_a_login_and_is_dropped() {
+    let (at, of, mark) = (at("shop", "orders-v2", "orders-v2-2"), database("ord]e'rs"), "uid/1/rehearsal".to_string());
+    let steps = [
+        SqlStep::TakeOutCopy { at: at.clone(), database: of.clone(), mark: mark.clone() },
+        SqlStep::CreateRunner {
+            at: at.clone(),
+            attempt: "shop_1".into(),
+            databases: [(of.clone(), mark.clone())].into(),
+            lent: true,
+        },
+        SqlStep::DropLentCopy { at: at.clone(), database: of.clone(), mark: Some(mark) },
+        SqlStep::DropLentCopy { at, database: of, mark: None },
+    ];
+    insta::assert_snapshot!(steps.iter().map(text).collect::<String>());
 }
 
 #[test]
@@ -190,7 +207,17 @@ fn steps(evil: &str) -> Vec<SqlStep> {
             at: at.clone(),
             attempt: evil.into(),
             databases: [(of.clone(), evil.to_string())].into(),
+            lent: false,
         },
+        SqlStep::CreateRunner {
+            at: at.clone(),
+            attempt: evil.into(),
+            databases: [(of.clone(), evil.to_string())].into(),
+            lent: true,
+        },
+        SqlStep::TakeOutCopy { at: at.clone(), database: of.clone(), mark: evil.into() },
+        SqlStep::DropLentCopy { at: at.clone(), database: of.clone(), mark: Some(evil.into()) },
+        SqlStep::DropLentCopy { at: at.clone(), database: of.clone(), mark: None },
         SqlStep::DropRunner { at: at.clone(), attempt: evil.into(), databases: [of.clone()].into() },
         SqlStep::KillSessions { at: at.clone(), sessions: [(57, evil.to_string())].into() },
     ];
@@ -251,8 +278,9 @@ fn plain(step: &SqlStep) -> SqlStep {
     let wanted = word(step);
     let kind = |value: &serde_json::Value| {
         let (name, fields) = value.as_object().unwrap().iter().next().unwrap();
-        let mark = fields.get("mark").map(|mark| if name == "Discard" { mark.is_null().into() } else { mark.clone() });
-        (name.clone(), fields.get("as_what").cloned(), mark)
+        let mark =
+            fields.get("mark").map(|mark| if name != "WriteMark" { mark.is_null().into() } else { mark.clone() });
+        (name.clone(), fields.get("as_what").or(fields.get("lent")).cloned(), mark)
     };
     steps("plain").into_iter().find(|other| kind(&word(other)) == kind(&wanted)).unwrap()
 }

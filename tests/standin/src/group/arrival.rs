@@ -90,6 +90,8 @@ impl Following<'_> {
             local.seed(image.lsn, image.fork, image.bytes, &image.earlier)?;
             let end = |copy: &mut super::Copy| {
                 copy.seeding.remove(&image.database);
+                // SET HADR OFF concerned the copy that was dropped.
+                copy.asked.remove(&image.database);
                 copy.local.insert(image.database.clone());
             };
             self.group.persist(state, end).map_err(io::Error::other)?;

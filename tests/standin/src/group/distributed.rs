@@ -221,6 +221,7 @@ pub async fn alter(
             step_down(shared, link, &member);
             Ok(())
         }
+        GroupStatement::Set(_) if !shared.faults.get().quorum_of_a_link_holds => Ok(()),
         GroupStatement::Set(options) => membership::set(shared, link, options).await,
         GroupStatement::ModifyGroups(groups) => modify(link, &member, groups),
         _ => Err(not_supported("This statement on a distributed availability group")),
@@ -268,7 +269,7 @@ fn modify(link: &Arc<Group>, member: &Arc<Group>, groups: Vec<(String, ReplicaOp
 
 /// FORCE_FAILOVER_ALLOW_DATA_LOSS. This side becomes the primary one, with everything that is hardened here.
 fn force(shared: &Arc<Shared>, link: &Arc<Group>, member: &Arc<Group>) -> SqlResult<()> {
-    if link.state().copy.was_primary {
+    if link.state().role == Role::Primary {
         return Err(Message::new(
             41_122,
             16,

@@ -176,7 +176,11 @@ fn check(group: &Arc<Group>, state: &State, force: bool) -> SqlResult<()> {
     }
     let synchronous = own.is_some_and(|own| own.availability_mode == 1);
     let set_aside = state.set_aside && !shared.faults.get().offline_secondary_fails_over;
-    if force || synchronous && !set_aside && state.copy.ready(&group.me) { Ok(()) } else { Err(refused(name)) }
+    let lags = |link: &super::config::Link| {
+        !link.primary && link.config.replicas.values().any(|side| side.availability_mode == 0)
+    };
+    let lags = state.copy.config.links.values().any(lags) && !shared.faults.get().asynchronous_side_fails_over;
+    if force || synchronous && !set_aside && !lags && state.copy.ready(&group.me) { Ok(()) } else { Err(refused(name)) }
 }
 
 /// Error 41131: seen (W) as an error of severity 16, support article 2847723.

@@ -36,6 +36,9 @@ pub async fn execute(shared: &Arc<Shared>, database: &str, statement: HadrStatem
     match statement {
         HadrStatement::Off if forwards => forget(shared, &group, &name),
         HadrStatement::Off if role == Role::Primary => Err(on_primary(&name, &group.name)),
+        HadrStatement::Off if follows_a_forwarder(&group) && !shared.faults.get().secondaries_of_forwarders_leave => {
+            Err(group.not_primary("remove-database"))
+        }
         HadrStatement::Off => leave(shared, &group, &name),
         HadrStatement::Suspend | HadrStatement::Resume if role == Role::Resolving => {
             Err(not_started(&name, &group.name))
@@ -46,6 +49,10 @@ pub async fn execute(shared: &Arc<Shared>, database: &str, statement: HadrStatem
         HadrStatement::Resume => resume(&group, &name),
         HadrStatement::Join(_) => Ok(vec![]),
     }
+}
+
+fn follows_a_forwarder(group: &Group) -> bool {
+    group.state().copy.config.links.values().any(|link| !link.primary)
 }
 
 fn join(shared: &Arc<Shared>, asked: &str, known: Option<String>, group: &str) -> SqlResult<Vec<Message>> {
@@ -75,6 +82,10 @@ fn join(shared: &Arc<Shared>, asked: &str, known: Option<String>, group: &str) -
     let Some(id) = state.copy.config.databases.get(&database).map(|config| config.id) else {
         return Err(not_a_member(&database, &group.name));
     };
+    if group.distributed {
+        drop(state);
+        return join_link(shared, &group, &database);
+    }
     takes_log(shared, &database, id)?;
     // A copy that left the group is adopted again when a new session begins.
     group.persist(&mut state, |copy| {
@@ -86,26 +97,50 @@ fn join(shared: &Arc<Shared>, asked: &str, known: Option<String>, group: &str) -
     Ok(vec![])
 }
 
+/// On a forwarder: a copy that is RESTORING joins the distributed group, and continues from the log that it has (SQL Server
+/// docs, "Configure a distributed availability group": manual seeding).
+fn join_link(shared: &Arc<Shared>, link: &Arc<Group>, name: &str) -> SqlResult<Vec<Message>> {
+    let restoring = shared.entries().get(name).is_some_and(|entry| entry.restoring);
+    let database = shared.database(name).filter(|_| restoring).ok_or_else(|| not_restoring(name))?;
+    if shared.left(name).is_some() && !shared.faults.get().dropped_copies_join_links {
+        return Err(lacks_log(name));
+    }
+    shared.set_restoring(name, None)?;
+    super::sides::take_in(shared, link, &database)?;
+    // The other side learns of it in a new session.
+    link.state().again += 1;
+    link.touch();
+    Ok(vec![])
+}
+
 /// Checks whether a database can join. It has to be RESTORING (1464) and to contain the log of this database of the
 /// group (1478).
 fn takes_log(shared: &Shared, database: &str, id: uuid::Uuid) -> SqlResult<()> {
     match shared.left(database) {
         Some(left) if left == id => Ok(()),
-        Some(_) => Err(Message::new(
-            1478,
-            16,
-            format!(
-                "The mirror database, \"{database}\", has insufficient transaction log data to preserve the log backup chain of the principal database. This may happen if a log backup from the principal database has not been taken or has not been restored on the mirror database."
-            ),
-        )),
-        None => Err(Message::new(
-            1464,
-            16,
-            format!(
-                "Database \"{database}\" is not in a recovering state which is required for a mirror database or secondary database. The remote database must be restored using WITH NORECOVERY."
-            ),
-        )),
+        Some(_) => Err(lacks_log(database)),
+        None => Err(not_restoring(database)),
     }
+}
+
+fn lacks_log(database: &str) -> Message {
+    Message::new(
+        1478,
+        16,
+        format!(
+            "The mirror database, \"{database}\", has insufficient transaction log data to preserve the log backup chain of the principal database. This may happen if a log backup from the principal database has not been taken or has not been restored on the mirror database."
+        ),
+    )
+}
+
+fn not_restoring(database: &str) -> Message {
+    Message::new(
+        1464,
+        16,
+        format!(
+            "Database \"{database}\" is not in a recovering state which is required for a mirror database or secondary database. The remote database must be restored using WITH NORECOVERY."
+        ),
+    )
 }
 
 /// On a forwarder: removes the database from this side of the distributed group.

@@ -32,7 +32,13 @@ impl Owner for GroupOwner {
                 let leased = state.lease.is_some_and(|end| end > Instant::now());
                 lacks |= write && state.copy.config.external_lease && !leased;
                 drop(state);
-                lacks |= links(&self.0).iter().any(|link| short(link, &link.state()));
+                for link in self.0.instance().map(|shared| shared.links_of(&self.0.name)).unwrap_or_default() {
+                    let state = link.state();
+                    if state.undecided {
+                        return Err(not_in_role(database));
+                    }
+                    lacks |= state.role == Role::Primary && short(&link, &state);
+                }
                 if lacks { Err(no_quorum(database)) } else { Ok(reign) }
             }
             Role::Secondary if write => Err(Message::new(

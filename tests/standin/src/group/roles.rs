@@ -122,6 +122,8 @@ pub struct State {
     pub idle: bool,
     /// The replica was taken OFFLINE as a secondary, and has followed no primary since.
     pub set_aside: bool,
+    /// In a distributed group: this side led before a restart, and waits for a statement that gives it a role.
+    pub undecided: bool,
     /// Grows when a secondary has to open a new session.
     pub again: u64,
     /// Partners that refused a seeding, with the databases. No replica tries again by itself. Seen (E, N), kuberic,
@@ -197,6 +199,7 @@ impl Group {
             offline_since: None,
             idle: false,
             set_aside: false,
+            undecided: false,
             again: 0,
             refused: BTreeMap::new(),
             granted: false,

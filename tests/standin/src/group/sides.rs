@@ -61,6 +61,7 @@ pub(super) fn change_side(
     {
         let mut state = link.state();
         link.persist(&mut state, |copy| copy.was_primary = primary)?;
+        state.undecided = false;
     }
     // A side that steps down acknowledges nothing from here on, no matter what the other side has received.
     refresh(shared, member);
@@ -96,7 +97,9 @@ fn suspend_others(group: &Arc<Group>) {
 /// Adds the distributed groups when an instance starts, after the groups that are their members.
 pub fn start(shared: &Arc<Shared>, copies: Vec<(String, Copy)>) {
     for (name, copy) in copies {
+        let undecided = copy.was_primary && !shared.faults.get().side_keeps_its_role;
         let group = Group::new(shared, &name, copy);
+        group.state().undecided = undecided;
         shared.groups().insert(name, group);
     }
     for group in shared.all_groups().iter().filter(|group| !group.distributed) {
@@ -115,11 +118,11 @@ pub fn refresh(shared: &Arc<Shared>, member: &Arc<Group>) {
 pub fn align(shared: &Arc<Shared>, member: &Arc<Group>) {
     let leads = member.state().role == Role::Primary;
     for link in shared.links_of(&member.name) {
-        let (role, primary) = {
+        let (role, primary, undecided) = {
             let state = link.state();
-            (state.role, state.copy.was_primary)
+            (state.role, state.copy.was_primary, state.undecided)
         };
-        let wanted = match (leads, primary) {
+        let wanted = match (leads && !undecided, primary) {
             (false, _) => Role::Resolving,
             (true, true) => Role::Primary,
             (true, false) => Role::Secondary,
@@ -158,7 +161,7 @@ pub fn learn(shared: &Arc<Shared>, member: &Arc<Group>, links: &BTreeMap<String,
     Ok(())
 }
 
-/// Adds a seeded database to the local group, which then seeds its own replicas.
+/// Adds a seeded or restored database to the local group, which then seeds its own replicas.
 pub fn take_in(shared: &Arc<Shared>, link: &Arc<Group>, database: &Arc<Database>) -> SqlResult<()> {
     let Some(member) = shared.group(&link.me) else { return Ok(()) };
     let name = database.name().to_string();

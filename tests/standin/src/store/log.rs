@@ -170,8 +170,8 @@ impl Log {
     /// off.
     pub fn read(disk: &Disk, name: &str, image: u64, image_fork: u64) -> io::Result<Self> {
         let bytes = disk.read(name)?.unwrap_or_default();
-        let (base, mut rest) = parse_base(&bytes).unwrap_or(((image, image_fork), &bytes));
-        let mut log = Self { base: base.0, base_fork: base.1, ..Self::default() };
+        let ([base, base_fork, truncated], mut rest) = parse_base(&bytes).unwrap_or(([image, image_fork, 0], &bytes));
+        let mut log = Self { base, base_fork, truncated, records: Vec::new() };
         while let Some((record, tail)) = parse(rest) {
             if record.lsn == log.end() + 1 {
                 log.records.push(record);
@@ -203,8 +203,7 @@ impl Log {
     pub fn rewrite(&self, disk: &Disk, name: &str) -> io::Result<()> {
         let mut bytes = Vec::new();
         bytes.extend(BASE);
-        bytes.extend(self.base.to_le_bytes());
-        bytes.extend(self.base_fork.to_le_bytes());
+        bytes.extend([self.base, self.base_fork, self.truncated].into_iter().flat_map(u64::to_le_bytes));
         for record in &self.records {
             frame(record, &mut bytes)?;
         }
@@ -212,14 +211,15 @@ impl Log {
     }
 }
 
-/// The first bytes of a log file that was written as a whole. Position and fork of its base follow.
-const BASE: &[u8; 8] = b"LOGBASE1";
+/// The first bytes of a log file that was written as a whole. `base`, `base_fork` and `truncated` follow.
+const BASE: &[u8; 8] = b"LOGBASE2";
 
-fn parse_base(bytes: &[u8]) -> Option<((u64, u64), &[u8])> {
+fn parse_base(bytes: &[u8]) -> Option<([u64; 3], &[u8])> {
     let rest = bytes.strip_prefix(BASE)?;
     let (base, rest) = rest.split_first_chunk::<8>()?;
     let (fork, rest) = rest.split_first_chunk::<8>()?;
-    Some(((u64::from_le_bytes(*base), u64::from_le_bytes(*fork)), rest))
+    let (truncated, rest) = rest.split_first_chunk::<8>()?;
+    Some(([*base, *fork, *truncated].map(u64::from_le_bytes), rest))
 }
 
 /// Writes a record as its length, its checksum and JSON.

@@ -41,7 +41,8 @@ async fn a_log_is_truncated_while_a_transaction_is_open_and_what_was_committed_s
 
 #[tokio::test]
 async fn a_partner_gets_no_truncated_log_of_a_large_database_although_no_image_has_it_yet() {
-    let database = Database::open(&Disk::memory(), "shop", true, clock()).unwrap();
+    let disk = Disk::memory();
+    let database = Database::open(&disk, "shop", true, clock()).unwrap();
     let away = database.forks();
     let mut transaction = database.begin().await.unwrap();
     transaction.execute("CREATE TABLE t AS SELECT zeroblob(33 << 20) AS ballast", &[]).await.unwrap();
@@ -50,6 +51,8 @@ async fn a_partner_gets_no_truncated_log_of_a_large_database_although_no_image_h
     database.truncate_log(u64::MAX).unwrap();
     assert_eq!((database.truncated(), database.common(&away)), (1, None));
     assert_eq!(database.common(&database.forks()), Some(1));
+    let restarted = Database::open(&disk, "shop", false, clock()).unwrap();
+    assert_eq!((restarted.truncated(), restarted.common(&away)), (1, None));
 }
 
 async fn insert(database: &Arc<Database>, id: i64) -> Transaction {

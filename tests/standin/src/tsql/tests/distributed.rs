@@ -141,13 +141,15 @@ impl Fleet {
         listeners.insert(format!("{group}-listener"), name.into());
     }
 
-    async fn start(&mut self, name: &str) {
+    pub(super) async fn start(&mut self, name: &str) {
         self.sessions.remove(name);
+        let mut faults = Faults::default();
         if let Some(old) = self.servers.remove(name) {
+            faults = old.instance.faults().clone();
             old.instance.crash();
             self.net.kill(name);
         }
-        let server = serve(config(name, &self.disks[name]), self.net.host(name)).await;
+        let server = serve_with(config(name, &self.disks[name]), self.net.host(name), faults).await;
         self.sessions.insert(name.into(), login(&server, "sa", "").await.unwrap());
         self.servers.insert(name.into(), server);
     }

@@ -13,6 +13,7 @@ mod groups;
 mod log;
 mod logins;
 mod queries;
+mod regions;
 mod replicas;
 mod restores;
 mod server;
@@ -87,17 +88,14 @@ pub fn config(name: &str, disk: &Disk) -> Config {
 }
 
 pub async fn serve(config: Config, network: Arc<dyn Network>) -> Server {
+    serve_with(config, network, Faults::default()).await
+}
+
+pub async fn serve_with(config: Config, network: Arc<dyn Network>, faults: Faults) -> Server {
     let sa_password = PASSWORD.into();
-    Server::start(ServerOptions {
-        config,
-        network,
-        faults: Faults::default(),
-        sa_password,
-        uptime: 1_000,
-        wall: crate::server::wall(),
-    })
-    .await
-    .unwrap()
+    Server::start(ServerOptions { config, network, faults, sa_password, uptime: 1_000, wall: crate::server::wall() })
+        .await
+        .unwrap()
 }
 
 /// Waits until a query returns these values, which are in the order of rows and columns.

@@ -309,3 +309,26 @@ fn ready(group: &str) -> String {
         JOIN sys.availability_groups AS g ON g.group_id = r.group_id WHERE g.name = N'{group}' AND c.database_name = N'shop' AND c.is_failover_ready = 1"
     )
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_secondary_of_a_forwarder_lets_its_copy_go_and_keeps_the_one_that_is_seeded_afterwards() {
+    let mut fleet = Fleet::synchronized().await;
+    let off = "ALTER DATABASE shop SET HADR OFF";
+    let faults = fleet.servers["s-1"].instance.faults().clone();
+    faults.set(|switches| switches.secondaries_of_forwarders_leave = false);
+    let mut session = login(&fleet.servers["s-1"], "sa", "").await.unwrap();
+    assert_eq!(run(&mut session, off).await.numbers(), [41_190]);
+    faults.set(|switches| switches.secondaries_of_forwarders_leave = true);
+    fleet.fine("s-1", &format!("{off}; RESTORE DATABASE shop WITH RECOVERY")).await;
+    fleet.fine("s-1", "INSERT INTO shop.dbo.t VALUES (20), (21)").await;
+    fleet.fine("p-0", "INSERT INTO shop.dbo.t VALUES (2)").await;
+    fleet.until("s-0", ROWS, &["2"]).await;
+    fleet.until("s-1", ROWS, &["3"]).await;
+    fleet.fine("s-1", "DROP DATABASE shop; ALTER AVAILABILITY GROUP ag2 GRANT CREATE ANY DATABASE").await;
+    fleet.until("s-1", ROWS, &["2"]).await;
+    // RESUME opens a new session.
+    fleet.fine("s-1", "ALTER DATABASE shop SET HADR RESUME").await;
+    tokio::time::sleep(Duration::from_secs(30)).await;
+    fleet.fine("p-0", "INSERT INTO shop.dbo.t VALUES (3)").await;
+    fleet.until("s-1", ROWS, &["3"]).await;
+}

@@ -1,0 +1,206 @@
+//! What is recorded of a rehearsal, and what follows from it (docs/design/upgrades.md, "Rehearsal").
+
+use super::{Inputs, Reason, Record};
+use crate::model::{
+    ReplicaName,
+    name::hash,
+    upgrade::{DesiredUpgrade, RehearsalMode},
+};
+use serde::{Deserialize, Serialize};
+
+/// A result counts for this many milliseconds, because data grows.
+pub const COUNTS: i64 = 7 * 24 * 3_600_000;
+/// Seconds of the steps that are not rehearsed. They are those of the lab (docs/upgrades.md, "Steps"), rounded up.
+const SYNCHRONIZE: i64 = 3;
+const TERMINATE: i64 = 5;
+const SWITCH: i64 = 2;
+/// Percent that are added to the sum of the parts.
+const MARGIN: i64 = 30;
+
+/// One rehearsal. Times are milliseconds, and moments count from 1970.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Rehearsal {
+    /// When it began.
+    pub at: i64,
+    /// Hash of the script.
+    pub script: String,
+    /// Hash of everything that is tried, see [`subject`].
+    pub subject: String,
+    /// `spec.script.timeoutSeconds` when it began.
+    pub timeout: u64,
+    /// The secondary of the stage on which it runs.
+    pub lent: ReplicaName,
+    pub phase: Phase,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all_fields = "camelCase")]
+pub enum Phase {
+    /// The replica's copies leave the group and are recovered.
+    TakingOut,
+    /// The Job runs. `log_before` is the sum of [`super::facts::Marks::log_bytes`] before it.
+    Running { since: i64, log_before: i64 },
+    /// The queries of `spec.verify` run.
+    Verifying { since: i64, measured: Measured },
+    /// The copies are dropped, and made again from the stage's primary.
+    Returning(Outcome),
+    /// The stage is whole again.
+    Over(Outcome),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Outcome {
+    Passed(Measured),
+    /// The value is the error of the script, or says which query gave another answer.
+    Failed(String),
+    /// It was ended early, and has no result.
+    Abandoned,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Measured {
+    /// Milliseconds of the Job, the start of its pod included.
+    pub script: i64,
+    /// Milliseconds of the queries.
+    pub verify: i64,
+    /// Bytes of log that the script wrote.
+    pub log_bytes: i64,
+    /// Bytes of log that the stage had not received or redone at the end.
+    pub lag_bytes: i64,
+    /// Bytes a second at which the stage's primary made the copies again. `None`: SQL Server did not tell.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rate: Option<i64>,
+    /// The file that took longest. `None`: the Job is the user's own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub slowest: Option<String>,
+}
+
+/// A hash of what a rehearsal tries. Time limits are not in it: they change no measurement.
+pub fn subject(inputs: &Inputs) -> String {
+    let DesiredUpgrade { script, verify, .. } = &inputs.desired;
+    hash(&serde_json::json!([inputs.script, inputs.databases, script, verify]).to_string())
+}
+
+impl Rehearsal {
+    /// Whether its result counts for these inputs at this moment. A script that has failed may pass with more time.
+    pub fn counts(&self, inputs: &Inputs, at: i64) -> bool {
+        let has_passed = matches!(self.phase, Phase::Over(Outcome::Passed(_)));
+        (has_passed || self.timeout == inputs.desired.script_time.as_secs())
+            && self.subject == subject(inputs)
+            && at.saturating_sub(self.at) < COUNTS
+    }
+
+    pub fn is_over(&self) -> bool {
+        matches!(self.phase, Phase::Over(_))
+    }
+}
+
+/// Whole seconds, rounded up.
+fn seconds(amount: i64, per_second: i64) -> i64 {
+    amount.max(0).saturating_add(per_second - 1) / per_second
+}
+
+impl Measured {
+    /// Seconds that it takes to send this much log to a replica.
+    fn sending(&self, bytes: i64) -> i64 {
+        self.rate.filter(|rate| *rate > 0).map_or(0, |rate| seconds(bytes, rate))
+    }
+
+    /// Seconds of the script in the real run. Alone, the lent replica did not wait for secondaries.
+    fn script_seconds(&self) -> i64 {
+        seconds(self.script, 1_000).max(self.sending(self.log_bytes))
+    }
+
+    /// Predicted seconds of each part of the read-only time, by the names of `status.readOnly.parts`.
+    pub fn parts(&self, desired: &DesiredUpgrade) -> [(&'static str, i64); 6] {
+        [
+            ("drain", desired.drain.as_secs() as i64),
+            ("synchronize", self.sending(self.lag_bytes).saturating_add(SYNCHRONIZE)),
+            ("terminate", TERMINATE),
+            ("script", self.script_seconds()),
+            ("verify", seconds(self.verify, 1_000)),
+            ("switch", SWITCH),
+        ]
+    }
+
+    /// Predicted seconds for which production is read-only.
+    pub fn predicted(&self, desired: &DesiredUpgrade) -> i64 {
+        let sum = self.parts(desired).iter().fold(0, |sum: i64, (_, seconds)| sum.saturating_add(*seconds));
+        seconds(sum.saturating_mul(100 + MARGIN), 100)
+    }
+
+    /// The prediction beside the limit.
+    pub fn in_words(&self, desired: &DesiredUpgrade) -> String {
+        let (predicted, allowed) = (self.predicted(desired), desired.read_only.as_secs());
+        format!("the rehearsal predicts {predicted} s without writes, and {allowed} s are allowed")
+    }
+
+    /// Says which limit the real run would exceed, with the remedy.
+    fn too_long(&self, desired: &DesiredUpgrade) -> Option<String> {
+        let (script, timeout) = (self.script_seconds(), desired.script_time.as_secs() as i64);
+        let (what, limit) = if self.predicted(desired) > desired.read_only.as_secs() as i64 {
+            (format!("{}; the script takes {script} s of them", self.in_words(desired)), "readOnly.maximumSeconds")
+        } else if script > timeout {
+            (
+                format!("the rehearsal predicts {script} s for the script, and {timeout} s are allowed"),
+                "script.timeoutSeconds",
+            )
+        } else {
+            return None;
+        };
+        let faster = if script > seconds(self.script, 1_000) {
+            format!("write less log (sending its {} MiB to the secondaries takes that long)", self.log_bytes >> 20)
+        } else {
+            self.slowest.as_ref().map_or("make it faster".into(), |file| format!("make its slowest file {file} faster"))
+        };
+        Some(format!("{what}; to go on: {faster}, or raise spec.{limit}"))
+    }
+}
+
+/// The message about a rehearsal that failed with this error.
+pub fn failed(why: &str) -> String {
+    format!(
+        "{}; production was not touched; to go on: correct the script or spec.verify, and it is rehearsed again; to repeat \
+         it as it is, change spec.script.timeoutSeconds",
+        why.trim_end_matches('.')
+    )
+}
+
+/// What an attempt has to do about rehearsals before production becomes read-only.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    GoOn,
+    Rehearse,
+    /// Wait for a person.
+    Wait(Reason, String),
+}
+
+impl Verdict {
+    /// A prediction that is too long holds the upgrade even when `spec.rehearsal` was removed, which is how `Only` ends, and
+    /// until there is a newer one. A failure does not: its cause may lie in the rehearsal itself, and the real run can be
+    /// rolled back.
+    pub fn of(record: &Record, at: i64) -> Self {
+        let desired = &record.inputs.desired;
+        let counts = record.rehearsal.as_ref().is_some_and(|last| last.counts(&record.inputs, at));
+        match (record.rehearsal.as_ref().map(|last| &last.phase), desired.rehearsal) {
+            (_, Some(_)) if !counts => Self::Rehearse,
+            (Some(Phase::Over(Outcome::Passed(measured))), mode) => match measured.too_long(desired) {
+                Some(message) => {
+                    let old = if counts { "" } else { "; this result is outdated: set spec.rehearsal for a new one" };
+                    Self::Wait(Reason::WindowTooLong, message + old)
+                }
+                None if mode == Some(RehearsalMode::Only) => {
+                    let message =
+                        format!("{}; to start the upgrade, remove spec.rehearsal", measured.in_words(desired));
+                    Self::Wait(Reason::Rehearsed, message)
+                }
+                None => Self::GoOn,
+            },
+            (_, None) => Self::GoOn,
+            (Some(Phase::Over(Outcome::Failed(why))), Some(_)) => Self::Wait(Reason::RehearsalFailed, failed(why)),
+            (_, Some(_)) => Self::Rehearse,
+        }
+    }
+}

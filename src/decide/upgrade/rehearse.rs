@@ -1,0 +1,290 @@
+//! Rehearsing: the script runs on the copies of one secondary of the stage, which leave the group for that. Nothing here is
+//! sent to production (docs/design/upgrades.md, "Rehearsal").
+
+use super::{
+    Facts, Plan, Reason, Record, SqlStep, Step, UpgradeStep, View, at, chain_name,
+    observation::{Group, Job, Script},
+    prepare,
+    rehearsal::{self, Measured, Outcome, Phase, Rehearsal, Verdict, subject},
+    release::{self, Unverified},
+    retry::RESTORING,
+};
+use crate::model::{
+    ActiveUpgrade, DatabaseName, ReplicaName, Slot,
+    upgrade::{self, ScriptOrder},
+};
+use std::collections::BTreeSet;
+
+/// Characters of a file's name that are recorded. A key of a ConfigMap has no more.
+const LONGEST_NAME: usize = 253;
+/// Seconds that are added to the time of the Job: Kubernetes counts whole ones, and the real step also creates a login.
+const AROUND_THE_JOB: i64 = 1;
+
+pub fn rehearse(view: &View<'_>) -> Plan {
+    if let Some(plan) = prepare::held_back(view) {
+        return plan;
+    }
+    let Some(rehearsal) = view.record.rehearsal.as_ref().filter(|rehearsal| !rehearsal.is_over()) else {
+        return between(view);
+    };
+    let Some(facts) = view.stage.facts.get(&rehearsal.lent) else {
+        return view.wait(Reason::Unreachable, format!("the rehearsal waits for {}", rehearsal.lent));
+    };
+    let run = Run { view, rehearsal, facts };
+    match &rehearsal.phase {
+        Phase::Returning(outcome) | Phase::Over(outcome) => run.give_back(outcome),
+        _ if run.is_in_vain() => run.to(Phase::Returning(Outcome::Abandoned), "the rehearsal is ended early"),
+        Phase::TakingOut => run.take_out(),
+        Phase::Running { since, log_before } => run.script(*since, *log_before),
+        Phase::Verifying { since, measured } => run.verify(*since, measured),
+    }
+}
+
+/// No rehearsal is under way.
+fn between(view: &View<'_>) -> Plan {
+    if let Some(plan) = prepare::changed(view) {
+        return plan;
+    }
+    match Verdict::of(view.record, view.seen.at) {
+        Verdict::Rehearse => begin(view),
+        Verdict::Wait(reason, message) => view.wait(reason, message),
+        Verdict::GoOn => {
+            let last = view.record.rehearsal.as_ref().filter(|last| last.counts(&view.record.inputs, view.seen.at));
+            let (reason, message) = match last.map(|last| &last.phase) {
+                Some(Phase::Over(Outcome::Passed(measured))) => {
+                    (Reason::Rehearsed, measured.in_words(&view.seen.desired))
+                }
+                _ => (Reason::Seeding, "no rehearsal is asked for any more".into()),
+            };
+            view.next(UpgradeStep::EndpointsOffline, reason, message)
+        }
+    }
+}
+
+/// Chooses the last secondary, once the stage can spare it.
+fn begin(view: &View<'_>) -> Plan {
+    let (stage, inputs) = (view.stage, &view.record.inputs);
+    let waits = |why: String| view.wait(Reason::Rehearsing, format!("the rehearsal has not begun: {why}"));
+    if !stage.ready {
+        return waits(format!("AvailabilityGroup {} is not ready: {}", stage.name, stage.message));
+    }
+    if let Some(why) = prepare::behind(view) {
+        return waits(why);
+    }
+    let is_secondary = |name: &&ReplicaName| stage.facts.get(*name).is_some_and(|facts| !facts.leads());
+    let Some(lent) = stage.with_data().filter(is_secondary).last().cloned() else {
+        return waits("no secondary of the stage answers".into());
+    };
+    let message = format!("the script is rehearsed on {lent}");
+    let (script, subject, timeout) = (inputs.script.clone(), subject(inputs), inputs.desired.script_time.as_secs());
+    let rehearsal = Some(Rehearsal { at: view.seen.at, script, subject, timeout, lent, phase: Phase::TakingOut });
+    view.write(Record { rehearsal, ..view.record.clone() }, Reason::Rehearsing, message)
+}
+
+/// A rehearsal that is under way, with the answer of its replica.
+struct Run<'a> {
+    view: &'a View<'a>,
+    rehearsal: &'a Rehearsal,
+    facts: &'a Facts,
+}
+
+impl Run<'_> {
+    /// The mark of the lent copies. The real run accepts no copy with it.
+    fn token(&self) -> String {
+        format!("{}/rehearsal", self.view.token())
+    }
+
+    fn to(&self, phase: Phase, message: &str) -> Plan {
+        let rehearsal = Some(Rehearsal { phase, ..self.rehearsal.clone() });
+        self.view.write(Record { rehearsal, ..self.view.record.clone() }, Reason::Rehearsing, message)
+    }
+
+    fn wait(&self, message: impl Into<String>) -> Plan {
+        self.view.wait(Reason::Rehearsing, message)
+    }
+
+    fn fail(&self, why: &str) -> Plan {
+        let plan = self.to(Phase::Returning(Outcome::Failed(why.into())), &rehearsal::failed(why));
+        Plan { reason: Reason::RehearsalFailed, ..plan }
+    }
+
+    /// Waits no longer than the real run could.
+    fn unless_late(&self, since: i64, waits: Plan) -> Plan {
+        let limit = self.view.seen.desired.read_only.as_secs() as i64;
+        let is_late = self.view.seen.at.saturating_sub(since) > limit * 1_000;
+        if is_late { self.fail(&format!("after {limit} s: {}", waits.message)) } else { waits }
+    }
+
+    /// Whether its result would not count, or its replica has lost its volume or was made primary.
+    fn is_in_vain(&self) -> bool {
+        let inputs = &self.view.record.inputs;
+        let is_corrected = matches!(&self.view.seen.script, Script::Ready(hash) if *hash != inputs.script);
+        let is_unwanted = inputs.desired.rehearsal.is_none() || self.rehearsal.subject != subject(inputs);
+        is_corrected || is_unwanted || self.facts.group.is_none() || self.facts.leads()
+    }
+
+    /// Tells the stage's group whether the replica is lent. `None`: it knows.
+    fn claim(&self, is_lent: bool) -> Option<Step> {
+        let lent = is_lent.then(|| self.rehearsal.lent.clone());
+        let active = ActiveUpgrade { lent, ..self.view.active(Slot::Stage, None) };
+        (self.view.stage.upgrade.as_ref() != Some(&active)).then(|| Step::Claim(Slot::Stage, Some(Box::new(active))))
+    }
+
+    /// Bytes of log in all lent copies. `None`: one of them was not read.
+    fn log_bytes(&self) -> Option<i64> {
+        let mut databases = self.view.record.inputs.databases.iter();
+        databases.try_fold(0, |sum: i64, name| Some(sum.saturating_add(self.facts.marks(name)?.log_bytes.unwrap_or(0))))
+    }
+
+    fn take_out(&self) -> Plan {
+        let (view, lent, mark) = (self.view, &self.rehearsal.lent, self.token());
+        let is_out = |name: &&DatabaseName| self.facts.marks(name).is_some_and(|it| it.stage.as_ref() == Some(&mark));
+        let take_out = |database: &DatabaseName| {
+            Step::Sql(SqlStep::TakeOutCopy { at: at(view.stage, lent), database: database.clone(), mark: mark.clone() })
+        };
+        let copies = view.record.inputs.databases.iter().filter(|name| !is_out(name)).map(take_out);
+        // The Job of the last rehearsal has stayed for its log.
+        let old = (view.seen.job != Job::Absent).then_some(Step::ForgetRehearsal);
+        let plan = self.wait(format!("the copies on {lent} leave the group and are recovered"));
+        let plan = plan.wave(self.claim(true)).wave(old).wave(copies);
+        match self.log_bytes().filter(|_| plan.waves.is_empty()) {
+            Some(log_before) => self.to(Phase::Running { since: view.seen.at, log_before }, "the script is started"),
+            None => plan,
+        }
+    }
+
+    fn script(&self, since: i64, log_before: i64) -> Plan {
+        let (view, lent) = (self.view, &self.rehearsal.lent);
+        match &view.seen.job {
+            Job::Unknown(why) => {
+                view.wait(Reason::Unreachable, format!("the Job of the rehearsal was not read: {why}"))
+            }
+            Job::Absent => {
+                let Some(database) = release::start(view).cloned() else {
+                    return self.fail("production's group has no databases");
+                };
+                let (barrier, hash) = (self.token(), self.rehearsal.script.clone());
+                let (completion, links) =
+                    (format!("{barrier}/done"), vec![view.link(), chain_name(&view.seen.desired.uid)]);
+                let order = ScriptOrder { database, barrier, completion, hash, links, lent: Some(lent.clone()) };
+                self.wait("the script is started").waves(release::starts(view, lent, order))
+            }
+            Job::Running => {
+                self.wait(format!("the script runs on {lent}; kubectl logs of its Job shows how far it is"))
+            }
+            Job::Waiting(why) => {
+                self.wait(format!("the script has not begun, its pod does not run: {why}; to go on: correct that"))
+            }
+            Job::Failed(words) => self.fail(words),
+            Job::Complete { words, seconds } => {
+                let script = seconds.saturating_add(AROUND_THE_JOB).saturating_mul(1_000);
+                let Some(log_after) = self.log_bytes() else {
+                    let waits = self.wait(format!("the script has ended, and a database on {lent} cannot be read"));
+                    return self.unless_late(since.saturating_add(script), waits);
+                };
+                let is_ours = matches!(view.seen.desired.script, upgrade::Script::Files { .. }) && !words.is_empty();
+                let measured = Measured {
+                    script,
+                    log_bytes: log_after.saturating_sub(log_before).max(0),
+                    slowest: is_ours.then(|| words.chars().take(LONGEST_NAME).collect()),
+                    ..Measured::default()
+                };
+                self.to(Phase::Verifying { since: view.seen.at, measured }, "the script ended well")
+            }
+        }
+    }
+
+    fn verify(&self, since: i64, measured: &Measured) -> Plan {
+        match release::answered(self.view, Reason::Rehearsing) {
+            Ok(()) => {
+                let measured = Measured { verify: self.view.seen.answered_in, ..measured.clone() };
+                self.to(Phase::Returning(Outcome::Passed(measured)), "every query gave the expected answer")
+            }
+            Err(Unverified::Waits(plan)) => self.unless_late(since, plan),
+            Err(Unverified::Wrong(why)) => self.fail(&why),
+        }
+    }
+
+    /// Drops the copies. The stage's own controller then has them made again, as for any replica that lacks one.
+    fn give_back(&self, outcome: &Outcome) -> Plan {
+        let (view, lent) = (self.view, &self.rehearsal.lent);
+        let told = |plan: Plan| match outcome {
+            // People can begin to correct the script at once.
+            Outcome::Failed(why) => {
+                let message = format!("{}; meanwhile {}", rehearsal::failed(why), plan.message);
+                Plan { reason: Reason::RehearsalFailed, message, ..plan }
+            }
+            Outcome::Passed(_) | Outcome::Abandoned => plan,
+        };
+        let release = self.claim(false);
+        // Once the replica is lent no more, a copy that is RESTORING is the new one.
+        let drops = drops(view.stage, lent, &view.record.inputs.databases, release.is_some());
+        if !drops.is_empty() {
+            return told(self.wait(format!("the copies on {lent} are dropped")).wave(stops(view)).wave(drops));
+        }
+        let behind = prepare::behind(view);
+        if release.is_some() || behind.is_some() {
+            let what = behind.unwrap_or_else(|| format!("{lent} is lent no more"));
+            return told(self.wait(format!("the stage becomes whole again: {what}")).wave(release));
+        }
+        let outcome = match outcome {
+            Outcome::Passed(measured) => {
+                Outcome::Passed(Measured { rate: self.rate(), lag_bytes: lag(view), ..measured.clone() })
+            }
+            other => other.clone(),
+        };
+        told(self.to(Phase::Over(outcome), "the stage is whole again"))
+    }
+
+    /// Bytes a second at which the largest database was copied to the replica.
+    fn rate(&self) -> Option<i64> {
+        let last = |name: &DatabaseName| {
+            let seeding = self.facts.seedings.iter().rfind(|it| !it.source && it.database.as_ref() == Some(name))?;
+            // SQL Server may no longer show the size of a transfer that has ended.
+            let bytes = seeding.total.or(self.facts.databases.get(name)?.bytes);
+            bytes.zip(seeding.took).filter(|_| seeding.state == "COMPLETED")
+        };
+        let (bytes, took) = self.view.record.inputs.databases.iter().filter_map(last).max()?;
+        Some(bytes.saturating_mul(1_000) / took.max(1))
+    }
+}
+
+/// Bytes of log that the stage has not received or redone yet.
+fn lag(view: &View<'_>) -> i64 {
+    let link = view.production.primary().and_then(|(_, own)| own.links.get(&view.link()));
+    let queues = link.iter().flat_map(|link| link.databases.values()).flat_map(|it| [it.send_queue, it.redo_queue]);
+    queues.fold(0, i64::saturating_add).saturating_mul(1_024)
+}
+
+/// Drops the copies of a replica that are outside its group and are not being seeded. Those that are RESTORING only with `all`.
+fn drops(stage: &Group, lent: &ReplicaName, databases: &BTreeSet<DatabaseName>, all: bool) -> Vec<Step> {
+    let Some(facts) = stage.facts.get(lent) else { return Vec::new() };
+    let is_out = |name: &&DatabaseName| {
+        let arrives = facts.seedings.iter().any(|it| it.database.as_ref() == Some(*name) && it.state == "SEEDING");
+        !arrives
+            && facts.databases.get(*name).is_some_and(|copy| copy.group.is_none() && (all || copy.state != RESTORING))
+    };
+    let drop = |database: &DatabaseName| {
+        let mark = facts.marks(database).and_then(|marks| marks.stage.clone()).filter(|it| it.ends_with("/rehearsal"));
+        Step::Sql(SqlStep::DropLentCopy { at: at(stage, lent), database: database.clone(), mark })
+    };
+    databases.iter().filter(is_out).map(drop).collect()
+}
+
+/// Drops the login of a rehearsal that is under way, and deletes its Job unless that has ended.
+pub fn stops(view: &View<'_>) -> Vec<Step> {
+    let Some(rehearsal) = view.record.rehearsal.as_ref().filter(|rehearsal| !rehearsal.is_over()) else {
+        return vec![];
+    };
+    // Its users go with the copies.
+    let (at, attempt, databases) = (at(view.stage, &rehearsal.lent), release::attempt(view), BTreeSet::new());
+    let has_ended = matches!(view.seen.job, Job::Complete { .. } | Job::Failed(_));
+    let job = (!has_ended).then_some(Step::ForgetRehearsal);
+    job.into_iter().chain([Step::Sql(SqlStep::DropRunner { at, attempt, databases })]).collect()
+}
+
+/// Drops the recovered copies of an attempt that was given up during its rehearsal.
+pub fn left_over(stage: &Group, record: &Record) -> Vec<Step> {
+    let under_way = record.rehearsal.iter().filter(|rehearsal| !rehearsal.is_over());
+    under_way.flat_map(|it| drops(stage, &it.lent, &record.inputs.databases, false)).collect()
+}
