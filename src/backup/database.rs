@@ -257,10 +257,15 @@ impl<'a> DatabaseLoops<'a> {
     async fn tidy(&self) {
         // The first backups of a new pod go first.
         sleep(MINUTE).await;
+        let mut failures = 0_u32;
         loop {
             let trouble = self.retire().await.err();
-            let pause = if trouble.as_ref().is_some_and(|trouble| trouble.passes) { 5 * MINUTE } else { TIDY };
-            let problem = trouble.map(|trouble| {
+            let is_refused = trouble.as_ref().is_some_and(|trouble| trouble.cause == Some(Cause::RetentionFailed));
+            let pause = if trouble.is_some() && !is_refused { 5 * MINUTE } else { TIDY };
+            // A store that fails altogether is reported with the log backups. A single other failure is not reported.
+            let is_own = trouble.is_some() && locked(&self.known).failures.log.is_none();
+            failures = if is_own { failures.saturating_add(1) } else { 0 };
+            let problem = trouble.filter(|_| is_refused || failures > 1).map(|trouble| {
                 let message = format!("old backups of {} are not deleted: {}", self.folder.name, trouble.message);
                 Problem { cause: Cause::RetentionFailed, message }
             });
@@ -285,7 +290,7 @@ impl<'a> DatabaseLoops<'a> {
                 Err(error) if error.cause() == Cause::StoreRefused => {
                     let remedy =
                         "let the key delete, or raise retentionDays above the time for which the bucket locks objects";
-                    return Err(Trouble::new(Cause::StoreRefused, format!("the store {error}; to go on: {remedy}")));
+                    return Err(Trouble::new(Cause::RetentionFailed, format!("the store {error}; to go on: {remedy}")));
                 }
                 answer => pod.stored(answer)?,
             }

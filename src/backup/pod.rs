@@ -58,7 +58,12 @@ pub(super) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 impl Pod {
     pub fn new(order: Order, world: World) -> Self {
-        Self { servers: Servers::new(world.dialer.clone()), bucket: Mutex::default(), order, world }
+        Self {
+            servers: Servers::new(world.dialer.clone()).closing_after_errors(),
+            bucket: Mutex::default(),
+            order,
+            world,
+        }
     }
 
     pub fn say(&self, line: impl AsRef<str>) {

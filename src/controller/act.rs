@@ -290,7 +290,7 @@ fn remember_failure(step: &Step, replica: &ReplicaName, answer: &Result<(), Erro
         Err(error) => {
             let number = error.number().unwrap_or_default();
             let told = error.is_login_refused()
-                || guard::ALL.contains(&number) && !matches!(step, Step::EndSessions { .. })
+                || guard::ALL.contains(&number) && number != guard::BUSY
                 || WAITS.contains(&number)
                 || COMMIT_QUORUM.contains(&number)
                 || matches!(step, Step::Failover { .. });

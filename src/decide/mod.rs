@@ -13,6 +13,7 @@ mod forced;
 pub mod gate;
 mod housekeeping;
 mod image;
+mod logins;
 mod membership;
 pub mod observation;
 mod opening;

@@ -4,6 +4,7 @@
 use super::{
     Election, Observation, Plan, Reason, Step, commit_quorum, databases,
     diagnose::View,
+    logins,
     observation::Facts,
     protection::restore,
     reason::Severity,
@@ -182,7 +183,7 @@ fn conditions(view: &View<'_>, plan: &Plan, routed: bool, synchronized: u32, wan
     conditions.extend((plan.reason.severity() == Severity::Blocked).then(|| because("FailoverBlocked")));
     conditions.extend((!complete && !stalled).then(|| because("Reconciling")));
     conditions.extend(stalled.then(|| because("Stalled")));
-    conditions.extend(databases::differing_logins(view).map(|message| Condition {
+    conditions.extend(logins::differing_logins(view).map(|message| Condition {
         kind: "LoginsDiffer",
         status: ConditionStatus::True,
         reason: Reason::LoginsDiffer,

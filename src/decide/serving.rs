@@ -4,7 +4,7 @@ use super::{
     commit_quorum, databases,
     diagnose::{View, utc},
     election::Election,
-    fence, housekeeping, membership,
+    fence, housekeeping, logins, membership,
     plan::{Plan, Reason, Step},
     protection::{self, restore},
     rejoin, requirements, routing, setup, switchover,
@@ -51,6 +51,7 @@ pub fn keep(view: &View<'_>) -> Plan {
     steps.extend(store_settled(view, &record));
     steps.extend(setup::rotate(view));
     steps.extend(databases::steps(view));
+    steps.extend(logins::steps(view));
     steps.extend(databases::resume(view));
     steps.extend(housekeeping::labels(view));
     steps.extend(housekeeping::gates(view));
@@ -133,11 +134,11 @@ fn not_in_force(view: &View<'_>) -> Option<(Reason, String)> {
     let told = |reason, message: Option<String>| message.map(|message| (reason, message));
     let restore = restore::state(view.seen);
     // Logins wait for the databases of a restore.
-    let login = databases::missing_login(view).filter(|_| restore.is_none());
+    let login = logins::missing_login(view).filter(|_| restore.is_none());
     restore
         .filter(|(reason, _)| *reason == Reason::Restoring)
         .or_else(|| told(Reason::LoginMissing, login))
-        .or_else(|| told(Reason::LoginsDiffer, databases::differing_logins(view)))
+        .or_else(|| told(Reason::LoginsDiffer, logins::differing_logins(view)))
         .or_else(|| told(Reason::ReadOnly, fence::in_words(view.seen)))
         .or_else(|| told(Reason::ReplicasDiffer, membership::difference(view)))
         .or_else(|| told(Reason::Unsupported, membership::unreadable(view)))

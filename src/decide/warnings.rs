@@ -1,8 +1,9 @@
 //! Warnings about things that work, but not as well as users may expect.
 
 use super::{
-    Reason, databases,
+    Reason,
     diagnose::{View, utc},
+    logins,
     observation::Failing,
     routing,
 };
@@ -44,7 +45,7 @@ pub fn warnings(view: &View<'_>) -> Vec<(Reason, String)> {
     warnings.extend(overdue(view).map(|message| (Reason::LogBackupOverdue, message)));
     warnings.extend(unlisted(&view.seen.unlisted_logins).map(|message| (Reason::UnlistedLogin, message)));
     warnings.extend(failing(&view.seen.failing).map(|message| (Reason::StepFails, message)));
-    warnings.extend(databases::differing_logins(view).map(|message| (Reason::LoginsDiffer, message)));
+    warnings.extend(logins::differing_logins(view).map(|message| (Reason::LoginsDiffer, message)));
     warnings.extend(routing::not_routed(view).map(|message| (Reason::NotRouted, message)));
     if let Some((kind, why)) = view.seen.unwatched.first_key_value() {
         let message = format!(

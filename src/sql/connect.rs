@@ -142,6 +142,8 @@ pub struct Servers {
     dialer: Arc<dyn Dial>,
     sessions: Mutex<Sessions>,
     answers: Budget,
+    /// Whether a connection is kept after the instance has answered with an error.
+    keeps_after_errors: bool,
 }
 
 pub(super) struct Session {
@@ -154,7 +156,14 @@ impl Servers {
     /// Starts without connections.
     pub fn new(dialer: Arc<dyn Dial>) -> Self {
         let sessions = Mutex::new(Sessions { all: BTreeMap::new(), swept: Instant::now() });
-        Self { dialer, sessions, answers: Budget::default() }
+        Self { dialer, sessions, answers: Budget::default(), keeps_after_errors: true }
+    }
+
+    /// Closes a connection after any error. This is for batches that have nothing to do with each other: one that ended
+    /// halfway may have left a lock, a transaction or another database in its session.
+    #[must_use]
+    pub fn closing_after_errors(self) -> Self {
+        Self { keeps_after_errors: false, ..self }
     }
 
     /// Runs one batch and reads its whole answer, one list of rows per result set.
@@ -186,7 +195,7 @@ impl Servers {
         };
         let usable = match &answer {
             Ok(_) => true,
-            Err(Error::Refused(refusal)) => refusal.class < 20,
+            Err(Error::Refused(refusal)) => self.keeps_after_errors && refusal.class < 20,
             Err(_) => false,
         };
         if usable && target.kept {

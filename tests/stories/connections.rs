@@ -90,3 +90,14 @@ async fn many_small_sets_are_too_large_together() {
     let answer = person.run(&sets(900)).await;
     assert!(answer.as_ref().is_err_and(|error| error.to_string().contains("too large")), "{answer:?}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_batch_that_fails_in_a_database_leaves_the_next_one_in_master() {
+    let stage = Stage::ready(Setup::new(94)).await;
+    let connection = || stage.connection("person", &direct("orders-0")).in_master();
+    for (connection, wanted) in [(connection(), "orders"), (connection().closing_after_errors(), "master")] {
+        connection.run("USE orders; THROW 50100, N'halfway', 1; USE master;").await.unwrap_err();
+        let answer = connection.run("SELECT DB_NAME() AS name").await.unwrap();
+        assert_eq!(answer[0][0].get::<&str, _>(0), Some(wanted));
+    }
+}

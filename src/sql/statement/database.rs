@@ -44,9 +44,10 @@ pub(super) fn resume(database: &DatabaseName, epoch: u64, left_behind: bool, con
     Batch::new(Login::Admin, in_turn(&lines)).within(30)
 }
 
-/// Runs CHECKPOINT, which applies to the current database of the session.
+/// Runs CHECKPOINT, which applies to the current database. When EXEC ends, the session is in `master` again.
 pub(super) fn checkpoint(database: &DatabaseName) -> Batch {
-    Batch::new(Login::Admin, format!("USE {};\nCHECKPOINT;\nUSE master;", database.quoted())).within(60)
+    let inside = format!("USE {}; CHECKPOINT;", database.quoted());
+    Batch::new(Login::Admin, format!("EXEC ({});", literal(&inside))).within(60)
 }
 
 /// Prepares a database for ADD DATABASE, which requires FULL recovery and a backup (error 1475). The backup is written

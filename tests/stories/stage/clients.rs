@@ -72,6 +72,11 @@ impl Connection {
         self
     }
 
+    /// Keeps the connection as the operator does.
+    pub fn closing_after_errors(self) -> Self {
+        Self { servers: Mutex::new(Arc::new(Servers::new(self.way.clone()).closing_after_errors())), ..self }
+    }
+
     pub async fn run(&self, text: &str) -> Result<Vec<Vec<tiberius::Row>>, Error> {
         self.run_within(PATIENCE, text).await
     }

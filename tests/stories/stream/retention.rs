@@ -90,7 +90,9 @@ async fn a_store_that_is_busy_when_old_backups_are_due_is_told_and_emptied_minut
     skip_days(&shop, 2).await;
     shop.bucket.fail(Fault::Busy);
     let _pod = shop.pod();
-    shop.told(Cause::RetentionFailed).await;
+    shop.told(Cause::StoreUnreachable).await;
+    pass(100).await;
+    assert_eq!(shop.report("shop", "there", |_| true).await.warnings, [], "one fault is told once");
     shop.bucket.heal();
     tokio::time::sleep(std::time::Duration::from_mins(6)).await;
     assert!(shop.bucket.requests("Delete") > 0 && shop.said("objects deleted") == 1);

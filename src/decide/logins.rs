@@ -1,0 +1,107 @@
+//! Application logins of a group whose primary serves, and their users in its databases.
+
+use super::{
+    diagnose::View,
+    fence,
+    observation::Facts,
+    plan::{Reason, Step},
+};
+use crate::model::{DatabaseName, Login, ReplicaName, group::unwanted_roles};
+
+/// Creates the logins of the spec and their users.
+pub fn steps(view: &View<'_>) -> Vec<Step> {
+    let primary = view.record.primary();
+    let Some(facts) = view.seen.facts(primary).filter(|facts| facts.group.is_some()) else { return vec![] };
+    view.seen.group.logins.iter().flat_map(|login| login_steps(view, primary, facts, login)).collect()
+}
+
+/// Creates a login with the same SID on all replicas. The SID on the primary counts. If the primary does not have the
+/// login, the SID of the first replica that has it counts.
+fn login_steps(view: &View<'_>, primary: &ReplicaName, own: &Facts, login: &Login) -> Vec<Step> {
+    let anywhere = || view.seen.members().find_map(|(_, facts, _)| facts.logins.get(&login.name));
+    let Some(sid) = own.logins.get(&login.name) else {
+        let sid = anywhere().cloned();
+        return vec![Step::EnsureLogin { replica: primary.clone(), login: login.name.clone(), sid }];
+    };
+    let mut steps = Vec::new();
+    for (name, facts, _) in view.seen.members() {
+        let data = view.seen.replicas.get(name).is_some_and(|replica| replica.mode.holds_data());
+        if data && !facts.logins.contains_key(&login.name) {
+            steps.push(Step::EnsureLogin { replica: name.clone(), login: login.name.clone(), sid: Some(sid.clone()) });
+        }
+    }
+    // While a fence is closed, the operator writes nothing to the databases. An upgrade would mistake it for a late
+    // commit.
+    if !fence::is_closed(view.seen) && unlike_users(own, login).next().is_some() {
+        steps.extend(taken_roles(own, login).map(|message| Step::Announce { reason: Reason::RoleTaken, message }));
+        steps.push(Step::EnsureUsers { replica: primary.clone(), login: login.name.clone() });
+    }
+    steps
+}
+
+/// Sentences about the fixed roles that users of a login lose because the spec does not list them.
+fn taken_roles<'a>(own: &'a Facts, login: &'a Login) -> impl Iterator<Item = String> + 'a {
+    login.databases.iter().flat_map(move |(database, roles)| {
+        let users = own.databases.get(database).and_then(|facts| facts.users.as_ref());
+        let user = users.and_then(|users| users.get(login.name.as_str()));
+        let taken = unwanted_roles(roles).filter(move |role| user.is_some_and(|user| user.roles.contains(*role)));
+        taken.map(move |role| format!("{} loses {role} in {database}: its roles in spec.logins are others", login.name))
+    })
+}
+
+/// A sentence about a login that is not complete on every replica yet, and what it waits for.
+pub fn missing_login(view: &View<'_>) -> Option<String> {
+    let own = view.seen.facts(view.record.primary())?;
+    view.seen.group.logins.iter().find_map(|login| {
+        let lacks = |facts: &Facts| !facts.logins.contains_key(&login.name);
+        let data = |name: &ReplicaName| view.seen.replicas.get(name).is_some_and(|replica| replica.mode.holds_data());
+        let members = view.seen.members().filter(|(name, facts, _)| data(name) && lacks(facts));
+        let without: Vec<_> = members.map(|(name, _, _)| name.as_str()).collect();
+        let (secret, key) = &login.password_secret;
+        if !without.is_empty() {
+            return Some(format!(
+                "login {} is not on {} yet; it needs key {key} of Secret {secret}, with a password that SQL Server's policy accepts",
+                login.name,
+                without.join(", ")
+            ));
+        }
+        if let Some(database) = login.databases.keys().find(|database| !own.databases.contains_key(*database)) {
+            return Some(format!("spec.logins lists {database} for login {}, but the primary has no such database; create it, or remove it from that list", login.name));
+        }
+        let users = unlike_users(own, login).next().filter(|_| !fence::is_closed(view.seen));
+        users.map(|database| {
+            format!("the user of login {} in {database} is not there yet with the roles that the spec lists", login.name)
+        })
+    })
+}
+
+/// Databases in which the user of a login is missing or differs from the spec.
+fn unlike_users<'a>(own: &'a Facts, login: &'a Login) -> impl Iterator<Item = &'a DatabaseName> {
+    let is_unlike = |(database, roles): &(&DatabaseName, &Vec<String>)| {
+        let Some(sid) = own.logins.get(&login.name) else { return false };
+        let Some(users) = own.databases.get(*database).and_then(|facts| facts.users.as_ref()) else { return false };
+        users.get(login.name.as_str()).is_none_or(|user| {
+            let has = |role: &str| user.roles.iter().any(|own| own.eq_ignore_ascii_case(role));
+            user.sid != *sid || !roles.iter().all(|role| has(role)) || unwanted_roles(roles).any(has)
+        })
+    };
+    login.databases.iter().filter(is_unlike).map(|(database, _)| database)
+}
+
+/// A sentence about logins whose SID on a replica differs from that on the primary. After a failover to that replica,
+/// the login could not use its databases.
+pub fn differing_logins(view: &View<'_>) -> Option<String> {
+    let mut found = Vec::new();
+    for login in &view.seen.group.logins {
+        let Some(own) = view.seen.facts(view.record.primary()).and_then(|facts| facts.logins.get(&login.name)) else {
+            continue;
+        };
+        for (name, facts, _) in view.seen.members() {
+            if facts.logins.get(&login.name).is_some_and(|sid| sid != own) {
+                found.push(format!("{} on {name}", login.name));
+            }
+        }
+    }
+    let remedy = "DROP LOGIN there, and it is made anew with the SID that the users of its databases have";
+    (!found.is_empty()).then(|| format!("another SID than on the primary: {}; to go on: {remedy}", found.join(", ")))
+}
