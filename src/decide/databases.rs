@@ -297,12 +297,14 @@ pub fn incomplete_in_words(view: &View<'_>, name: &ReplicaName) -> String {
         Some(format!("{database} could not be copied there ({why})"))
     });
     let failed: Vec<_> = failed.collect();
-    if failed.is_empty() {
-        return format!("{name} has not every database yet");
-    }
     let there = |database: &DatabaseName| view.seen.facts(name)?.databases.get(database);
-    let remedy = match own().find(|(database, _)| there(database).is_some_and(|it| !it.in_group)) {
-        Some((database, _)) => format!("{database} on {name} is outside the group: drop it if nobody needs it"),
+    let outside = own().find(|(database, _)| there(database).is_some_and(|it| !it.in_group && it.state == "ONLINE"));
+    let remedy = match outside
+        .map(|(database, _)| format!("{database} on {name} is outside the group: drop it if nobody needs it"))
+    {
+        Some(remedy) if failed.is_empty() => return format!("{name} has not every database yet; to go on: {remedy}"),
+        None if failed.is_empty() => return format!("{name} has not every database yet"),
+        Some(remedy) => remedy,
         None => format!("see the error log of {name}, and whether its volume is full"),
     };
     let failed = failed.join(", ");
