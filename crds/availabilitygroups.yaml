@@ -57,6 +57,10 @@ spec:
       name: Recoverable
       priority: 1
       type: string
+    - jsonPath: .status.twin.role
+      name: Twin
+      priority: 1
+      type: string
     - jsonPath: .spec.image
       name: Image
       priority: 1
@@ -2334,7 +2338,8 @@ spec:
                     description: |-
                       Clients that may connect to SQL Server, as peers of a NetworkPolicy, such as
                       `podSelector: {matchLabels: {app: shop}}`. The operator itself and the scripts of staged upgrades are always
-                      allowed. An empty list allows no other clients. Without this field there is no NetworkPolicy.
+                      allowed. An empty list allows no other clients. Without this field there is no NetworkPolicy. With `spec.twin`,
+                      list the addresses of the other region, too: these peers may then also reach port 5022.
                     items:
                       description: >-
                         NetworkPolicyPeer describes a peer to allow traffic to/from. Only certain
@@ -2589,6 +2594,72 @@ spec:
                         externalTrafficPolicy is for Services of type LoadBalancer or NodePort; set the
                         type, or remove it
                       rule: (has(self.type) && self.type != 'ClusterIP') || !has(self.externalTrafficPolicy)
+                  twin:
+                    description: >-
+                      Settings of the Service `<name>-twin`, by which the twin reaches the primary on
+                      ports 1433 and 5022.
+                    properties:
+                      annotations:
+                        additionalProperties:
+                          type: string
+                        description: "Annotations of the Service, such as `service.beta.kubernetes.io/azure-load-balancer-internal: \"true\"`."
+                        maxProperties: 64
+                        type: object
+                      externalTrafficPolicy:
+                        description: |-
+                          Local: a connection from outside the cluster goes directly to the node of the pod that serves, and keeps its
+                          source address. Default: Cluster.
+                        enum:
+                        - Cluster
+                        - Local
+                        type: string
+                      loadBalancerClass:
+                        description: |-
+                          Class of the load balancer, such as `service.k8s.aws/nlb`. Kubernetes does not let it change later. Default:
+                          that of the cloud provider.
+                        maxLength: 316
+                        minLength: 1
+                        type: string
+                      loadBalancerSourceRanges:
+                        description: |-
+                          Address ranges that may connect through the load balancer, such as 10.0.0.0/8. Default: all addresses, even from
+                          the internet if the load balancer has a public address.
+                        items:
+                          maxLength: 64
+                          minLength: 1
+                          type: string
+                        maxItems: 64
+                        type: array
+                      port:
+                        description: "Port of the Service. Default: 1433."
+                        format: int32
+                        type: integer
+                        x-kubernetes-validations:
+                        - message: the port of a Service must be from 1 to 65535; leave it out for 1433
+                          rule: self >= 1 && self <= 65535
+                      type:
+                        description: |-
+                          Type of the Service. Default: ClusterIP. Some clouds give a LoadBalancer a public address unless an annotation
+                          prevents it.
+                        enum:
+                        - ClusterIP
+                        - NodePort
+                        - LoadBalancer
+                        type: string
+                    type: object
+                    x-kubernetes-validations:
+                    - message: >-
+                        loadBalancerClass and loadBalancerSourceRanges are for Services of type
+                        LoadBalancer; set the type, or remove them
+                      rule: >-
+                        (has(self.type) && self.type == 'LoadBalancer') ||
+                        (!has(self.loadBalancerClass) && !has(self.loadBalancerSourceRanges))
+                    - message: >-
+                        externalTrafficPolicy is for Services of type LoadBalancer or NodePort; set the
+                        type, or remove it
+                      rule: (has(self.type) && self.type != 'ClusterIP') || !has(self.externalTrafficPolicy)
+                    - message: spec.services.twin has the ports 1433 and 5022; remove port
+                      rule: "!has(self.port)"
                 type: object
               storage:
                 description: Volumes of the replicas.
@@ -3280,6 +3351,49 @@ spec:
                     tls.names are for the certificate that Quorate makes; remove them, or
                     tls.secretName
                   rule: "!has(self.names) || !has(self.secretName) || self.secretName == ''"
+              twin:
+                description: "A group in another region that leads or follows this one. Default: none."
+                properties:
+                  address:
+                    description: |-
+                      Host name or IP address at which the other group reaches Service `<name>-twin`, on ports 1433 and 5022. Default:
+                      the address of its load balancer, or its name in this cluster if it has none.
+                    maxLength: 253
+                    pattern: ^[-A-Za-z0-9.:]*$
+                    type: string
+                  card:
+                    description: |-
+                      Secret with the card of the other group, as `kubectl quorate card` prints it. Until it exists, the first leader
+                      works alone.
+                    maxLength: 253
+                    minLength: 1
+                    pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                    type: string
+                  commit:
+                    description: |-
+                      Whether commits wait for the follower. Asynchronous: never. Synchronous: while it is connected. Required: always,
+                      so that nothing is written while it is away. It counts while this group leads. Default: Asynchronous.
+                    enum:
+                    - Asynchronous
+                    - Synchronous
+                    - Required
+                    type: string
+                  firstLeader:
+                    description: |-
+                      Name of the group that leads at first, the same on both sides. It cannot be changed: only a `Failover` changes
+                      the leader.
+                    maxLength: 40
+                    minLength: 1
+                    type: string
+                    x-kubernetes-validations:
+                    - message: >-
+                        spec.twin.firstLeader is immutable; to change the leader, apply a Failover with
+                        spec.leader
+                      rule: self == oldSelf
+                required:
+                - card
+                - firstLeader
+                type: object
               update:
                 description: How pods get a changed image and other changed settings.
                 properties:
@@ -3420,6 +3534,14 @@ spec:
                 spec.backup.drill.verify names a database that is not in spec.databases; add it
                 there, or correct the name
               rule: "!has(self.backup) || !has(self.backup.drill) || !has(self.backup.drill.verify) || (has(self.databases) && self.backup.drill.verify.all(check, self.databases.exists(database, database.name == check.database)))"
+            - message: >-
+                spec.twin needs distributed availability groups, which edition Standard lacks;
+                set spec.edition to Enterprise
+              rule: "!has(self.twin) || !has(self.edition) || !(self.edition in ['Standard', 'StandardDeveloper'])"
+            - message: >-
+                spec.twin needs spec.secondaryConnections All, because the operator reads the
+                copies; leave that out
+              rule: "!has(self.twin) || !has(self.secondaryConnections) || self.secondaryConnections == 'All'"
           status:
             default:
               observedGeneration: -1
@@ -3789,6 +3911,113 @@ spec:
                         format: int64
                         type: integer
                     type: object
+                  twin:
+                    description: Whether this group or its twin leads.
+                    properties:
+                      change:
+                        description: The last change of the leader that was asked of this group, or given to it.
+                        properties:
+                          commits:
+                            additionalProperties:
+                              description: >-
+                                The last commit of a database. Two logs that have diverged may have different
+                                commits at the same position.
+                              properties:
+                                at:
+                                  description: "Its time by the clock of the instance that made it, in milliseconds since 1970. 0: unknown."
+                                  format: int64
+                                  type: integer
+                                lsn:
+                                  description: Its position in the log.
+                                  type: string
+                              required:
+                              - at
+                              - lsn
+                              type: object
+                            description: The last commit of each database when the leader changed.
+                            type: object
+                          discards:
+                            description: Whether a user allowed this group to discard what only it has.
+                            type: boolean
+                          forced:
+                            description: Whether a user accepted the loss of data.
+                            type: boolean
+                          note:
+                            description: What was known when it was forced, or why it was given up.
+                            type: string
+                          request:
+                            description: >-
+                              UID of the `Failover` that asked for it. In a planned change it is also the
+                              barrier.
+                            type: string
+                        required:
+                        - request
+                        type: object
+                      era:
+                        description: >-
+                          Number of the leadership. Odd eras belong to the group that led first, even
+                          ones to its twin.
+                        format: int64
+                        type: integer
+                      freedLog:
+                        description: Whether the link before it was dropped to free the log.
+                        type: boolean
+                      led:
+                        description: "The last era in which this group led. 0: it never did."
+                        format: int64
+                        type: integer
+                      link:
+                        description: >-
+                          Number of the link, the distributed availability group `quorate_twin_<number>`.
+                          A new link means new copies.
+                        format: int64
+                        type: integer
+                      odd:
+                        description: Whether the odd eras belong to this group.
+                        type: boolean
+                      required:
+                        description: Whether every commit needs the twin.
+                        type: boolean
+                      resumes:
+                        description: Whether copies are resumed that SQL Server suspended when this group took over.
+                        type: boolean
+                      serial:
+                        description: >-
+                          Grows with every change of this record. Instances store it, and refuse
+                          statements that carry another one.
+                        format: int64
+                        type: integer
+                      since:
+                        description: When this state began, in milliseconds since 1970.
+                        format: int64
+                        type: integer
+                      state:
+                        description: >-
+                          Leading, Offering, Fencing, SteppingDown, Following, TakingOver, Superseded or
+                          Alone.
+                        enum:
+                        - Leading
+                        - Offering
+                        - Fencing
+                        - SteppingDown
+                        - Following
+                        - TakingOver
+                        - Superseded
+                        - Alone
+                        type: string
+                      twin:
+                        description: Name of the other group.
+                        type: string
+                    required:
+                    - era
+                    - led
+                    - link
+                    - odd
+                    - serial
+                    - since
+                    - state
+                    - twin
+                    type: object
                   voters:
                     description: Voters of the largest membership that may be in force.
                     items:
@@ -3947,6 +4176,26 @@ spec:
               synced:
                 description: "Number of synchronized secondaries, and of all synchronous secondaries that the spec asks for: `2/2`."
                 type: string
+              twin:
+                description: The part that the group plays for its twin.
+                properties:
+                  era:
+                    description: >-
+                      Number of the present leadership. A forced `Failover` names it as
+                      `spec.expectedEra`.
+                    format: int64
+                    type: integer
+                  evidence:
+                    description: "On a follower whose leader is gone: what is here, and what would be missing if it were forced to lead."
+                    items:
+                      type: string
+                    type: array
+                  role:
+                    description: "`leads <twin>`, `follows <twin>`, `superseded by <twin>`, or `alone` until the two have met."
+                    type: string
+                required:
+                - role
+                type: object
               update:
                 description: >-
                   The update that gives the pods the settings of the spec. Absent if all pods

@@ -24,6 +24,10 @@ spec:
     - jsonPath: .spec.target
       name: Target
       type: string
+    - jsonPath: .spec.leader
+      name: Leader
+      priority: 1
+      type: string
     - jsonPath: .status.conditions[?(@.type=='Succeeded')].status
       name: Succeeded
       type: string
@@ -61,6 +65,12 @@ spec:
                 x-kubernetes-validations:
                 - message: spec.expectedEpoch must not be negative; copy status.election.epoch of the group
                   rule: self >= 0
+              expectedEra:
+                description: >-
+                  The era (`status.twin.era`) for which you wrote this request. Only for mode
+                  Forced with `leader`, which requires it.
+                format: int64
+                type: integer
               expiresAfterSeconds:
                 description: "Seconds after which a request that could not begin is given up: 1 to 86400. Default: 300."
                 format: int32
@@ -68,6 +78,11 @@ spec:
                 x-kubernetes-validations:
                 - message: spec.expiresAfterSeconds must be from 1 to 86400; leave it out for 300
                   rule: self >= 1 && self <= 86400
+              leader:
+                description: "The group that leads afterwards: this one, or its twin. With mode Planned, apply it to the group that leads now."
+                maxLength: 40
+                minLength: 1
+                type: string
               mode:
                 description: "Planned: loses no data, or is refused. Forced: may lose acknowledged commits."
                 enum:
@@ -77,12 +92,12 @@ spec:
               resumeDatabases:
                 description: |-
                   If true, the databases of the other replicas are resumed afterwards, which discards everything that the new
-                  primary does not have. Otherwise they stay suspended until an administrator resumes them. Only for mode Forced.
-                  Default: false.
+                  primary does not have. Otherwise they stay suspended until an administrator resumes them. With the twin as
+                  `leader`, this group discards what the twin does not have, and follows it. Only for mode Forced. Default: false.
                 type: boolean
               target:
                 description: |-
-                  The replica that becomes primary, such as `orders-1`. Required with mode Forced. With mode Planned, any
+                  The replica that becomes primary, such as `orders-1`. Required with mode Forced, unless `leader` is set. With mode Planned, any
                   synchronized replica may be chosen if this is absent.
                 maxLength: 63
                 minLength: 1
@@ -94,10 +109,16 @@ spec:
             x-kubernetes-validations:
             - message: "spec is immutable: a request is served once; make another Failover object"
               rule: self == oldSelf
-            - message: "spec.target is required with mode Forced: name the replica that shall become primary"
-              rule: self.mode != 'Forced' || has(self.target)
+            - message: "spec.target is required with mode Forced: name the replica that shall become primary, or a group as spec.leader"
+              rule: self.mode != 'Forced' || has(self.target) || has(self.leader)
+            - message: >-
+                spec.leader names a group, spec.target and spec.expectedEpoch are about a
+                replica; write one Failover for each
+              rule: "!has(self.leader) || (!has(self.target) && !has(self.expectedEpoch))"
+            - message: "spec.expectedEra belongs to mode Forced with spec.leader, which requires it: copy status.twin.era of the group"
+              rule: has(self.expectedEra) == (self.mode == 'Forced' && has(self.leader))
             - message: "spec.expectedEpoch is required with mode Forced: copy status.election.epoch of the group"
-              rule: self.mode != 'Forced' || has(self.expectedEpoch)
+              rule: self.mode != 'Forced' || has(self.expectedEpoch) || has(self.leader)
             - message: "spec.acceptDataLoss must be exactly 'I accept data loss in <spec.availabilityGroup>' with mode Forced: acknowledged commits may be lost; write the sentence if you accept it"
               rule: >-
                 self.mode != 'Forced' || (has(self.acceptDataLoss) && self.acceptDataLoss == 'I

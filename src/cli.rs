@@ -24,6 +24,7 @@ mod screen;
 mod script;
 pub mod sql;
 pub mod status;
+pub mod twin;
 pub mod why;
 
 pub use exit::Exit;

@@ -71,6 +71,15 @@ spec:
         spec.backup and spec.restoreFrom use the key of a store, and decide where all data goes: to change them needs the right to get
         secrets in this namespace
       reason: Forbidden
+    - expression: >-
+        !has(object.spec.twin)
+        || (oldObject != null && has(oldObject.spec.twin) && object.spec.twin.card == oldObject.spec.twin.card)
+        || authorizer.group('').resource('secrets').namespace(request.namespace)
+        .check('get').allowed()
+      message: >-
+        the group of spec.twin.card gets all data and the password hashes of all logins: to name it needs the right to get secrets in
+        this namespace
+      reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -4,6 +4,7 @@ mod logins;
 mod names;
 mod pods;
 mod protection;
+mod services;
 mod upgrade;
 
 pub use upgrade::parse_upgrade;
@@ -11,11 +12,10 @@ pub use upgrade::parse_upgrade;
 use super::v1alpha1::{AvailabilityGroup, AvailabilityGroupSpec, availability_group as spec, status::Effective};
 use crate::model::{
     Database, FailoverMode, Group, GroupName, Management, Mode, ReplicaName, SecondaryConnections,
-    group::{Failover, Pods, ServiceSettings},
+    group::{Failover, Pods},
     name::is_same,
     quorum,
 };
-use serde_json::json;
 use std::{collections::BTreeMap, fmt, time::Duration};
 
 /// Default collation of the instances, which is SQL Server's own default on Linux.
@@ -100,6 +100,7 @@ pub fn parse(object: &AvailabilityGroup, prepare_image: &str) -> Result<Group, F
         databases: databases(&mut validator, spec),
         logins: logins::logins(&mut validator, spec, &name),
         protection: protection::protection(&mut validator, object, &name),
+        twin: services::twin(&mut validator, spec),
         secondary_connections: match spec.secondary_connections {
             // The secondary of a basic group cannot be read.
             None if is_standard(spec) => SecondaryConnections::No,
@@ -307,23 +308,6 @@ fn pods(validator: &mut Validator, spec: &AvailabilityGroupSpec, name: &GroupNam
         "set it to an image of SQL Server with a fixed tag",
     );
     let services = spec.services.clone().unwrap_or_default();
-    let service = |settings: Option<super::v1alpha1::pods::ServiceSettings>| {
-        let settings = settings.unwrap_or_default();
-        let more = [
-            ("externalTrafficPolicy", settings.external_traffic_policy.map(|policy| json!(policy))),
-            ("loadBalancerClass", settings.load_balancer_class.map(|class| json!(class))),
-            (
-                "loadBalancerSourceRanges",
-                Some(settings.load_balancer_source_ranges).filter(|all| !all.is_empty()).map(|all| json!(all)),
-            ),
-        ];
-        ServiceSettings {
-            kind: settings.type_.map(|kind| format!("{kind:?}")),
-            annotations: settings.annotations,
-            port: settings.port.and_then(|port| u16::try_from(port).ok()),
-            more: more.into_iter().filter_map(|(name, value)| Some((name.to_string(), value?))).collect(),
-        }
-    };
     let metadata = spec.metadata.clone().unwrap_or_default();
     for key in metadata.labels.keys() {
         let ours = key.starts_with("app.kubernetes.io/") || key.starts_with("quorate.dev/");
@@ -356,8 +340,8 @@ fn pods(validator: &mut Validator, spec: &AvailabilityGroupSpec, name: &GroupNam
         by_mode: pods::by_mode(validator, spec),
         delete_volumes: spec.storage.deletion_policy.unwrap_or_default()
             == super::v1alpha1::pods::DeletionPolicy::Delete,
-        read_write: service(services.read_write),
-        read_only: service(services.read_only),
+        read_write: services::service(services.read_write),
+        read_only: services::service(services.read_only),
         allow_from: services
             .allow_from
             .map(|peers| peers.iter().filter_map(|peer| serde_json::to_value(peer).ok()).collect()),

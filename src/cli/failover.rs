@@ -27,16 +27,22 @@ pub async fn failover(
     target: Option<String>,
     tell: impl FnMut(&str),
 ) -> Result<String, String> {
-    let spec = FailoverSpec {
+    ask(client, namespace, FailoverSpec { target, ..planned(group) }, tell).await
+}
+
+/// A planned request without further fields.
+pub fn planned(group: String) -> FailoverSpec {
+    FailoverSpec {
         availability_group: group,
         mode: FailoverRequestMode::Planned,
-        target,
+        target: None,
         expected_epoch: None,
+        leader: None,
+        expected_era: None,
         accept_data_loss: None,
         resume_databases: None,
         expires_after_seconds: None,
-    };
-    ask(client, namespace, spec, tell).await
+    }
 }
 
 /// Has Quorate carry out a request, and waits for its end.
@@ -88,6 +94,6 @@ pub async fn ask(
     }
     let groups: Api<AvailabilityGroup> = Api::namespaced(client, &namespace);
     let group = groups.get(&group).await.ok().and_then(|group| group.status?.last_failover);
-    let last = group.filter(|last| last.epoch == status.epoch && !last.steps.is_empty());
+    let last = group.filter(|last| status.epoch.is_some() && last.epoch == status.epoch && !last.steps.is_empty());
     Ok(last.map(|last| format!("{message}; it took {:.1} s", last.seconds())).unwrap_or(message))
 }

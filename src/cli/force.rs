@@ -2,7 +2,7 @@
 
 use super::{
     cluster::find,
-    failover::ask,
+    failover::{ask, planned},
     screen::wrapped,
     status::{condition, missing},
     why::paragraph,
@@ -35,13 +35,11 @@ pub async fn force(
     }
     let election = group.status.and_then(|status| status.election);
     let spec = FailoverSpec {
-        availability_group: name,
         mode: FailoverRequestMode::Forced,
         target: Some(target),
         expected_epoch: election.map(|election| election.epoch),
         accept_data_loss: Some(sentence),
-        resume_databases: None,
-        expires_after_seconds: None,
+        ..planned(name)
     };
     let said = ask(client, namespace, spec, tell).await?;
     Ok(format!(

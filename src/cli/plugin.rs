@@ -7,7 +7,7 @@ use super::{
     exit::{Exit, asked, said},
     explain, failover, force, recovery, report,
     screen::wrapped,
-    sql, status, why,
+    sql, status, twin, why,
 };
 use crate::api::v1alpha1::rolling_upgrade::Approval;
 use std::{
@@ -55,6 +55,9 @@ pub enum Command {
         /// The new primary; by default any synchronized secondary
         #[arg(long, value_name = "POD")]
         to: Option<String>,
+        /// Give the lead to the twin of the group instead
+        #[arg(long, conflicts_with = "to")]
+        to_twin: bool,
         #[command(flatten)]
         cluster: Cluster,
     },
@@ -62,11 +65,20 @@ pub enum Command {
     Force {
         group: String,
         /// The new primary
-        #[arg(long, value_name = "POD")]
-        to: String,
+        #[arg(long, value_name = "POD", required_unless_present = "lead")]
+        to: Option<String>,
+        /// Make the group the leader of its twin instead
+        #[arg(long, conflicts_with = "to")]
+        lead: bool,
         /// The sentence that accepts the loss of data; otherwise it is asked for on the terminal
         #[arg(long, value_name = "SENTENCE")]
         accept: Option<String>,
+        #[command(flatten)]
+        cluster: Cluster,
+    },
+    /// Print the card of a group, as a manifest for the cluster of its twin
+    Card {
+        group: String,
         #[command(flatten)]
         cluster: Cluster,
     },
@@ -169,13 +181,11 @@ impl Command {
                 asked(cluster.with(|client, namespace| status::status(client, namespace, group)))
             }
             Self::Why { group, cluster } => why(group, &cluster),
-            Self::Failover { group, to, cluster } => {
-                sentence(cluster.with(|client, namespace| failover::failover(client, namespace, group, to, tell)))
+            Self::Failover { group, to, to_twin, cluster } => fail_over(group, to, to_twin, &cluster),
+            Self::Force { group, to, accept, cluster, .. } => force(group, to, accept, &cluster),
+            Self::Card { group, cluster } => {
+                asked(cluster.with(|client, namespace| twin::card(client, namespace, group)))
             }
-            Self::Force { group, to, accept, cluster } => sentence(cluster.with(|client, namespace| {
-                let accept = |known: &str, sentence: &str| typed(known, sentence, accept);
-                force::force(client, namespace, group, to, accept, tell)
-            })),
             Self::Pause { group, cluster } => {
                 sentence(cluster.with(|client, namespace| change::pause(client, namespace, group, true)))
             }
@@ -216,6 +226,22 @@ impl Command {
             }
         }
     }
+}
+
+fn fail_over(group: String, to: Option<String>, to_twin: bool, cluster: &Cluster) -> Exit {
+    sentence(match to_twin {
+        true => cluster.with(|client, namespace| twin::hand_over(client, namespace, group, tell)),
+        false => cluster.with(|client, namespace| failover::failover(client, namespace, group, to, tell)),
+    })
+}
+
+/// Without a replica, the group is made the leader of its twin.
+fn force(group: String, to: Option<String>, accept: Option<String>, cluster: &Cluster) -> Exit {
+    let accept = |known: &str, sentence: &str| typed(known, sentence, accept);
+    sentence(match to {
+        Some(to) => cluster.with(|client, namespace| force::force(client, namespace, group, to, accept, tell)),
+        None => cluster.with(|client, namespace| twin::lead(client, namespace, group, accept, tell)),
+    })
 }
 
 fn why(group: String, cluster: &Cluster) -> Exit {

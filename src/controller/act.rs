@@ -216,6 +216,7 @@ impl Actor<'_> {
             admin: &access.password(Login::Admin, replica),
             sa: &access.sa,
             logins: &access.logins,
+            carried: self.memory.twin.as_ref().map(|twin| twin.logins()).unwrap_or_default(),
             random: &random,
         };
         statement::batches(step, &context)

@@ -5,6 +5,7 @@ use crate::{
     decide::{
         Observation,
         observation::{Behind, GroupFacts, SYNCHRONIZED},
+        twin,
     },
     model::ReplicaName,
     telemetry::{Figure, Sample},
@@ -27,6 +28,7 @@ pub fn samples(status: &AvailabilityGroupStatus, seen: Option<&Observation>, wal
     let Some(seen) = seen else { return samples };
     samples.extend(of_group(status));
     samples.extend(of_replicas(seen));
+    samples.extend(twin::report(seen).iter().flat_map(of_twin));
     let primary = status.primary.as_ref().and_then(|name| ReplicaName::new(name).ok());
     let facts = primary.as_ref().and_then(|primary| seen.facts(primary)?.group.as_ref());
     // Only a primary that answers knows who follows it.
@@ -61,6 +63,19 @@ fn of_group(status: &AvailabilityGroupStatus) -> Vec<Sample> {
     samples.extend(drill.map(|seconds| sample(Figure::DrillRestore, [], seconds as f64)));
     let parts = status.last_failover.iter().flat_map(|last| &last.steps);
     samples.extend(parts.map(|part| sample(Figure::LastFailoverPart, [("part", &part.name)], part.seconds)));
+    samples
+}
+
+fn of_twin(report: &twin::Report) -> Vec<Sample> {
+    let mut samples: Vec<_> = report.era.map(|era| sample(Figure::TwinEra, [], era as f64)).into_iter().collect();
+    for (database, lag) in &report.lag {
+        samples.push(sample(Figure::TwinLag, [("database", &database.to_string())], *lag as f64));
+    }
+    for (database, (unsent, held)) in &report.queues {
+        let labels = [("database", &database.to_string())];
+        samples.push(sample(Figure::TwinSendQueue, labels, *unsent as f64));
+        samples.push(sample(Figure::TwinLogHeld, labels, *held as f64));
+    }
     samples
 }
 

@@ -9,7 +9,7 @@ use super::{
     instances::{Access, Instances},
     missing::Missing,
     probes::{PENDING, PendingProbe, SELDOM},
-    protection,
+    protection, twin,
 };
 use crate::{
     api::v1alpha1::AvailabilityGroupStatus,
@@ -20,6 +20,7 @@ use crate::{
         outdated,
         protection::complete_login,
         rejoin,
+        twin::set_spec_aside,
     },
     model::{DatabaseName, Group, LoginName, Mode, ReplicaName, Role, SequenceNumber, group::Pods},
 };
@@ -163,6 +164,8 @@ pub struct Memory {
     pub unsaved: Option<Tries>,
     /// What is known of backups and restores.
     pub protection: protection::Memory,
+    /// What is known of the twin. `None`: there is none.
+    pub twin: Option<Box<twin::Memory>>,
     /// How a new image did on the nodes.
     pub images: ImageChecks,
     /// The volumes of replicas that wait for a new image, and the error of an instance that refused to tell.
@@ -243,6 +246,7 @@ impl Memory {
             || self.log_backups.is_due(SELDOM)
             || self.unlisted_logins.is_due(SELDOM)
             || self.protection.has_to_read()
+            || self.twin.as_ref().is_some_and(|twin| twin.has_to_read())
     }
 
     /// Sets the timers of an observation from earlier passes, and stores what the observation shows.
@@ -269,6 +273,7 @@ impl Memory {
 
     /// Sets the timers that depend on the record. This runs again when the record was read again.
     pub fn judge(&mut self, seen: &mut Observation, now: Instant) {
+        set_spec_aside(seen);
         complete_login(seen);
         seen.respell();
         let state = seen.record.as_ref().map(|record| (record.epoch, record.state()));
@@ -318,6 +323,7 @@ impl Memory {
     pub fn touched(&mut self, replica: &ReplicaName) {
         self.pending_probes.remove(replica);
         self.users = Background::default();
+        self.twin.iter_mut().for_each(|twin| twin.touched(replica));
     }
 
     fn silence(&mut self, name: &ReplicaName, replica: &mut Replica, at: i64, now: Instant) {

@@ -29,6 +29,7 @@ mod store;
 mod trouble;
 mod trust;
 mod turns;
+mod twin;
 mod unwatched;
 mod update;
 mod upgrade;
@@ -102,7 +103,7 @@ pub struct Shared {
     permits: Permits,
     stores: Stores,
     servers: Arc<Servers>,
-    /// Upgrades have their own connections, so that no probe of a group waits for the longer queries of an upgrade.
+    /// Upgrades and twins have their own connections, so that no probe of a group waits for their longer queries.
     upgrade_servers: Arc<Servers>,
     /// The namespace in which this process runs.
     namespace: String,

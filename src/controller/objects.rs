@@ -72,9 +72,13 @@ pub const OLD_SETTINGS: &str = "reading or storing the settings that its pods ha
 pub const VOLUMES: &str = "reading how much space its volumes have left";
 /// The same for reading the Jobs that back up, restore and drill.
 pub const JOBS: &str = "reading its Jobs";
+/// The same for the cards of twins.
+pub const CARDS: &str = "reading the card of its twin, or publishing its own";
+/// The same for what the operator reads and writes for a twin on the group's own instances.
+pub const TWIN: &str = "reading its link or writing the news for its twin";
 /// Work that may fail although it is no step of a plan.
-pub const BACKGROUND: [&str; 8] =
-    [Failing::APPLYING, READING, PUBLISHING, USERS, LOG_BACKUPS, OLD_SETTINGS, VOLUMES, JOBS];
+pub const BACKGROUND: [&str; 10] =
+    [Failing::APPLYING, READING, PUBLISHING, USERS, LOG_BACKUPS, OLD_SETTINGS, VOLUMES, JOBS, CARDS, TWIN];
 
 /// Volumes that do not have their size yet, in sentences: what prevents one from growing,
 /// and which one is still growing.

@@ -1,7 +1,8 @@
 //! Builds the observation of a pass from the watches, the probes, and the state kept between passes.
 
 use super::{
-    instances::Instances, memory::Memory, nodes, objects, pod, probes::WAIT, protection, update, watch::Stores,
+    Shared, instances::Instances, memory::Memory, nodes, objects, pod, probes::WAIT, protection, twin, update,
+    watch::Stores,
 };
 use crate::{
     api::{self, AvailabilityGroup, Backup, Failover, v1alpha1::FailoverRequestMode},
@@ -10,7 +11,8 @@ use crate::{
         observation::{Pod as PodFacts, Probe, Replica, Request, Routed, UpdateFacts},
     },
     model::{
-        ActiveUpgrade, DatabaseName, Group, LoginName, Mode, ReplicaName, Role, group::PodSettings, name::is_same,
+        ActiveUpgrade, DatabaseName, Group, LoginName, Mode, ReplicaName, Role, Writers, group::PodSettings,
+        name::is_same,
     },
     resources,
 };
@@ -34,8 +36,12 @@ pub struct Snapshot {
     pub read_only: Option<Arc<Service>>,
     /// The Service for the primary's mirroring endpoint.
     pub primary: Option<Arc<Service>>,
-    /// The oldest `Failover` that is not finished.
+    /// The Service for the twin.
+    pub twin: Option<Arc<Service>>,
+    /// The oldest unfinished `Failover` that asks for a primary.
     pub request: Option<Failover>,
+    /// The same for a leader. A forced one comes first.
+    pub leader_request: Option<Failover>,
     /// The `Backup` objects that are not finished, the oldest first.
     pub backups: Vec<Backup>,
 }
@@ -51,7 +57,9 @@ impl Snapshot {
             read_write: service(resources::read_write_service(group)),
             read_only: service(resources::read_only_service(group)),
             primary: service(resources::primary_service(group)),
-            request: oldest_request(stores, group),
+            twin: service(resources::twin_service(group)),
+            request: oldest_request(stores, group, false),
+            leader_request: oldest_request(stores, group, true),
             backups: protection::requests(stores, group),
         }
     }
@@ -63,26 +71,27 @@ impl Snapshot {
     }
 }
 
-fn oldest_request(stores: &Stores, group: &Group) -> Option<Failover> {
+fn oldest_request(stores: &Stores, group: &Group, for_leader: bool) -> Option<Failover> {
     let requests = stores.failovers.within(&group.namespace, |_| true);
     let ours = requests.iter().filter_map(|guarded| guarded.0.as_ref().ok()).filter(|request| {
         request.spec.availability_group == group.name.as_str()
             && request.metadata.deletion_timestamp.is_none()
             && !request.finished()
+            && request.spec.leader.is_some() == for_leader
     });
-    ours.min_by_key(|request| (&request.metadata.creation_timestamp, &request.metadata.name)).cloned()
+    let waits = |request: &Failover| for_leader && request.spec.mode == FailoverRequestMode::Planned;
+    ours.min_by_key(|request| (waits(request), &request.metadata.creation_timestamp, &request.metadata.name)).cloned()
 }
 
 /// Probes the instances that are due, and builds the observation.
 pub async fn observe(
+    shared: &Shared,
     object: &AvailabilityGroup,
     instances: &Instances,
-    stores: &Stores,
     snapshot: &Snapshot,
     memory: &mut Memory,
-    wall: Timestamp,
 ) -> Observation {
-    let group = &instances.group;
+    let (group, stores, wall) = (&instances.group, &shared.stores, shared.wall());
     let record = record_of(object);
     probe(instances, record.as_ref(), memory).await;
     let unlisted_logins = instances.read_unlisted_logins(unlisted_logins(object, group), memory).await;
@@ -124,8 +133,10 @@ pub async fn observe(
         protection: protection::known(memory.last_status.as_ref().or(object.status.as_ref()), &snapshot.backups),
         postponed: is_postponed(object, group, memory),
         certificates: memory.kept.clone().unwrap_or_default(),
+        twin: Box::default(),
         record,
     };
+    Box::pin(twin::observe(shared, instances, snapshot, memory, &mut seen)).await;
     memory.time(&mut seen, tokio::time::Instant::now());
     seen
 }
@@ -284,15 +295,21 @@ fn routed(snapshot: &Snapshot) -> Routed {
     fn selector<'a>(service: Option<&'a Arc<Service>>, key: &str) -> Option<&'a String> {
         service?.spec.as_ref()?.selector.as_ref()?.get(key)
     }
-    let readers = selector(snapshot.read_write.as_ref(), resources::READABLE).is_some();
-    let leads = if readers { snapshot.primary.as_ref() } else { snapshot.read_write.as_ref() };
-    let read_write = selector(leads, resources::POD_NAME).cloned();
+    let [read_write, primary, twin] = [&snapshot.read_write, &snapshot.primary, &snapshot.twin]
+        .map(|service| selector(service.as_ref(), resources::POD_NAME));
+    let writers = match selector(snapshot.read_write.as_ref(), resources::READABLE) {
+        Some(_) => Writers::Readers,
+        None if read_write.is_some_and(|pod| pod == resources::NOBODY) => Writers::Nobody,
+        None => Writers::Primary,
+    };
+    let read_write = if writers == Writers::Primary { read_write } else { primary }.cloned();
     let label = |pod: &Pod, key: &str| pod.metadata.labels.as_ref()?.get(key).cloned();
     let roles = snapshot.pods.iter().filter_map(|(name, pod)| Some((name.clone(), label(pod, resources::ROLE)?)));
     let readable = snapshot.pods.iter().filter(|(_, pod)| label(pod, resources::READABLE).as_deref() == Some("true"));
     Routed {
         read_write: read_write.and_then(|name| ReplicaName::new(name).ok()),
-        readers,
+        writers,
+        twin_differs: snapshot.twin.is_some() && twin != primary,
         without_address: without_address(snapshot),
         roles: roles.collect(),
         readable: readable.map(|(name, _)| name.clone()).collect(),

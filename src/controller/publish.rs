@@ -1,6 +1,6 @@
 //! Reports to users what a pass observed: the status, and events for its changes.
 
-use super::{Shared, UNWRITTEN, events, figures, memory::Memory, observe, protection, status, writes::Writes};
+use super::{Shared, UNWRITTEN, events, figures, memory::Memory, observe, protection, status, twin, writes::Writes};
 use crate::{
     api::{
         AvailabilityGroup,
@@ -52,7 +52,7 @@ pub async fn status(
                     shared.health.metrics.failover(kind);
                 }
                 announce_warnings(&status, before, writes);
-                announce_backups(&status, before, writes);
+                announce_others(&status, before, writes);
                 let joined = memory.accepted.iter().filter_map(|(step, _)| match step {
                     Step::Join { replica, .. } => Some(replica.as_str()),
                     _ => None,
@@ -83,8 +83,17 @@ pub async fn status(
     }
 }
 
-/// Sends the events of backups and drills, and one when a restore begins or fails.
-fn announce_backups(status: &AvailabilityGroupStatus, before: Option<&AvailabilityGroupStatus>, writes: &Writes) {
+/// Sends the events of the twin, of backups and drills, and one when a restore begins or fails.
+fn announce_others(status: &AvailabilityGroupStatus, before: Option<&AvailabilityGroupStatus>, writes: &Writes) {
+    if let Some((reason, message)) = twin::status::event(before, status) {
+        writes.kube.announce(
+            &writes.object,
+            writes.wall,
+            reason.severity() != Severity::Note,
+            reason.as_str(),
+            message,
+        );
+    }
     for (reason, message) in protection::status::events(before, status) {
         writes.kube.announce(
             &writes.object,

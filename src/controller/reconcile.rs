@@ -21,7 +21,7 @@ use crate::{
     api::AvailabilityGroup,
     decide::{self, Observation, Plan, Reason, Step, observation::Failing},
     k8s,
-    model::{Fence, FenceState, ReplicaName},
+    model::{Fence, FenceState, ReplicaName, Writers},
     resources,
 };
 use futures::{FutureExt as _, future::OptionFuture};
@@ -73,7 +73,7 @@ pub async fn pass(shared: &Shared, key: &Key, wakeup: &Wakeup, memory: &mut Memo
         kube: shared.kube.clone(),
         permits: shared.permits.clone(),
         object,
-        request: snapshot.request.clone(),
+        requests: snapshot.request.iter().chain(&snapshot.leader_request).cloned().collect(),
         backups: snapshot.backups.clone(),
         wall: shared.wall(),
     };
@@ -166,7 +166,7 @@ async fn observe(
     // A pass that acts has to decide from the object as it is now. If the operator can foresee that, it reads
     // the object while the probes run.
     let read = (!memory.at_rest).then(|| shared.kube.group(&group.namespace, group.name.as_str()));
-    let seen = observe::observe(object, instances, &shared.stores, snapshot, memory, shared.wall());
+    let seen = observe::observe(shared, object, instances, snapshot, memory);
     let (mut seen, now) = tokio::join!(seen, OptionFuture::from(read));
     let wrong = memory.protection.observe(&shared.kube, instances, &mut seen).await;
     memory.failing.ended(group.name.as_str(), objects::JOBS.into(), wrong);
@@ -229,8 +229,11 @@ async fn act(
     let routed = actor.routed;
     if let Some(to) = &routed {
         let service = resources::read_write_service(&seen.group);
-        let (fenced, name) = (decide::fence_is_closed(seen), to.as_str());
-        let whom = if fenced { "readable secondaries: the group is read-only" } else { name };
+        let whom = match decide::writers(seen) {
+            Writers::Primary => to.as_str(),
+            Writers::Readers => "readable secondaries: the group is read-only",
+            Writers::Nobody => "no pod: the group does not lead its twin",
+        };
         writes.announce(Reason::Rerouted, &format!("{service} selects {whom}"));
     }
     Acted { plan, done, routed }

@@ -1,6 +1,6 @@
 //! Translates the report of a pass into the status that users see.
 
-use super::{protection::status as protection, update::revision_of};
+use super::{protection::status as protection, twin::status as twin, update::revision_of};
 use crate::{
     api::{
         self, AvailabilityGroup,
@@ -11,7 +11,7 @@ use crate::{
         },
     },
     decide::{
-        Election, Observation, Part, Reason,
+        self, Election, Observation, Part, Reason,
         observation::Probe,
         report::{ConditionStatus, Report, served},
     },
@@ -45,7 +45,9 @@ pub fn status(
     } else {
         format!("{} -> {}", report.commit_quorum, report.wanted_commit_quorum)
     };
-    let conditions = [conditions(report, spec_error), protection::conditions(seen, before)].concat();
+    let of_twin = decide::twin::report(seen);
+    let mut conditions = [conditions(report, spec_error), protection::conditions(seen, before)].concat();
+    conditions.extend(of_twin.as_ref().map(twin::follows));
     let old = before.map(|status| status.conditions.as_slice()).unwrap_or_default();
     AvailabilityGroupStatus {
         observed_generation: Some(generation),
@@ -62,6 +64,7 @@ pub fn status(
         logins: logins(seen),
         election: None,
         upgrade: None,
+        twin: of_twin.map(|report| twin::status(seen, &report, before)),
         last_failover: last.or_else(|| before.and_then(|status| status.last_failover.clone())),
         effective: Some(api::effective(&seen.group)),
         warnings: [warnings(seen, report, before), protection::warnings(seen, before)].concat(),

@@ -152,7 +152,7 @@ pub fn wants_place(seen: &Observation, last: Option<Reason>) -> bool {
 
 /// Whether a group with this reason waits for a person, a window or other work.
 fn waits(last: Reason) -> bool {
-    last.is_rest() && last != Reason::Healthy
+    last.is_rest() && ![Reason::Healthy, Reason::Following].contains(&last)
         || [Reason::Paused, Reason::PodsOutdated, Reason::ReplicaDown].contains(&last)
         || matches!(last.severity(), Severity::Stalled | Severity::Blocked)
 }

@@ -7,7 +7,7 @@ use crate::{
         condition::{condition, renew},
         v1alpha1::{FailoverStatus, backup::BackupStatus},
     },
-    decide::{Election, Observation, Reason, Step, fence_is_closed, protection, reason::Severity},
+    decide::{Election, Observation, Reason, Step, protection, reason::Severity, twin, writers},
     k8s::{self, Kube},
     leader::Permits,
     model::{
@@ -28,8 +28,8 @@ pub struct Writes {
     pub permits: Permits,
     /// The object as it was read last. After the record was written, this is the new version.
     pub object: AvailabilityGroup,
-    /// The `Failover` that the operator is serving.
-    pub request: Option<Failover>,
+    /// The `Failover` objects that the operator is serving.
+    pub requests: Vec<Failover>,
     /// The `Backup` objects that are not finished.
     pub backups: Vec<Backup>,
     /// Wall clock of this pass.
@@ -43,8 +43,11 @@ impl Writes {
         match step {
             Step::KeepCertificate { replica, certificate } => self.keep_certificate(group, replica, certificate).await,
             Step::Route(to) => {
-                for fields in resources::route(group, to.as_ref(), fence_is_closed(seen)) {
-                    self.kube.apply_fields(&fields, k8s::manager::ROUTE).await?;
+                let [read_write, primary, twin] = resources::route(group, to.as_ref(), writers(seen));
+                self.kube.apply_fields(&read_write, k8s::manager::ROUTE).await?;
+                self.kube.apply_fields(&primary, k8s::manager::ROUTE).await?;
+                if twin::is_involved(seen) || seen.routed.twin_differs {
+                    self.kube.apply_to_existing(&twin, k8s::manager::ROUTE).await?;
                 }
                 Ok(())
             }
@@ -132,8 +135,7 @@ impl Writes {
         reason: Reason,
         message: &str,
     ) -> Result<(), k8s::Error> {
-        let Some(request) = self.request.as_ref().filter(|request| request.metadata.name.as_deref() == Some(name))
-        else {
+        let Some(request) = self.requests.iter().find(|request| request.metadata.name.as_deref() == Some(name)) else {
             return Ok(());
         };
         self.kube.answer(request, &answered(request, (epoch, finished, reason, message), self.wall)).await

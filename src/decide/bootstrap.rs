@@ -61,7 +61,8 @@ pub fn without_record(seen: &Observation) -> Plan {
 /// Restores the record from the instances, if enough of them answer and one has stored a settled election.
 fn restored(seen: &Observation) -> Option<Plan> {
     let answers: Vec<_> = seen.replicas.values().filter_map(|replica| replica.facts()).collect();
-    let settled = answers.iter().filter_map(|facts| facts.stored.settled.as_ref()).max_by_key(|record| record.epoch)?;
+    let newest = |record: &&Election| (record.epoch, record.twin.as_ref().map(|twin| twin.serial));
+    let settled = answers.iter().filter_map(|facts| facts.stored.settled.as_ref()).max_by_key(newest)?;
     let voices = seen
         .replicas
         .iter()

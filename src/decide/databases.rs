@@ -113,7 +113,7 @@ fn left_behind_in_words(view: &View<'_>) -> Option<String> {
         .map(|(name, database, copy)| format!("{database} on {name} (its log ends at {})", end(copy)))
         .collect();
     let remedy = if view.record.may_discard() {
-        "it is being resumed, as spec.resumeDatabases says"
+        "it is being resumed"
     } else {
         "to go on: save what only they have (a snapshot of the volume), then run ALTER DATABASE .. SET HADR RESUME there"
     };

@@ -9,7 +9,7 @@ mod wire;
 
 pub use times::{Part, Times};
 
-use crate::model::{ReplicaName, SequenceNumber};
+use crate::model::{ReplicaName, SequenceNumber, twin};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -39,6 +39,8 @@ pub struct Election {
     pub starts_endpoint_first: bool,
     /// When each part of the election was done. Only messages and waiting times use it.
     pub times: Times,
+    /// Whether this group or its twin leads. `None`: it has never met a twin.
+    pub twin: Option<Box<twin::Record>>,
 }
 
 /// How far an election has got.
@@ -162,6 +164,7 @@ impl Election {
             left_behind: BTreeMap::new(),
             starts_endpoint_first: false,
             times: Times { opened: Some(at), ..Times::default() },
+            twin: None,
         }
     }
 
@@ -279,9 +282,11 @@ impl Election {
         self.left_behind.remove(name);
     }
 
-    /// Whether the user allowed the operator to discard what other replicas have beyond the forced primary.
+    /// Whether the user allowed the operator to discard what other replicas have beyond the forced primary. A group that
+    /// took over from its twin has only the twin's log on them.
     pub fn may_discard(&self) -> bool {
         self.cause.forced.as_ref().is_some_and(|forced| forced.resume)
+            || self.twin.as_ref().is_some_and(|it| it.resumes)
     }
 
     /// Settles the election. After a forced failover, voters that do not follow the new primary yet are recorded as
@@ -289,7 +294,11 @@ impl Election {
     pub fn settle(&self, process: Option<Process>, followers: BTreeSet<ReplicaName>) -> Self {
         let primary = self.primary().clone();
         let (mut left_behind, mut voters) = (self.left_behind.clone(), self.voters.clone());
+        let mut twin = self.twin.clone();
         if self.cause.forced.is_some() && !self.is_settled() {
+            if let Some(twin) = twin.as_mut().filter(|twin| twin.resumes) {
+                (twin.resumes, twin.serial) = (false, twin.serial.saturating_add(1));
+            }
             let left = voters.iter().filter(|name| **name != primary && !followers.contains(*name));
             left_behind.extend(left.map(|name| (name.clone(), self.epoch)));
             voters.insert(primary.clone());
@@ -298,6 +307,7 @@ impl Election {
         Self {
             voters,
             left_behind,
+            twin,
             phase: Phase::Settled(Leadership { primary, process, followers }),
             refused: BTreeMap::new(),
             bootstrapping: false,

@@ -3,18 +3,28 @@
 //!
 //! The upgrade writes into the status of the group which fence it needs. The group's own controller creates and drops
 //! the triggers, also after a failover. If the upgrade does not exist any more, the controller lifts the fence, unless
-//! users already write to another group.
+//! users already write to another group. A group that gives the lead to its twin has a fence, too.
 
 use super::{
     Observation,
     diagnose::{View, utc},
     observation::Facts,
     plan::Step,
+    twin,
 };
-use crate::model::{DatabaseName, Fence, FenceState, ReplicaName, Slot, upgrade::TRIGGER};
+use crate::model::{DatabaseName, Fence, FenceState, ReplicaName, Slot, Writers, upgrade::TRIGGER};
 use std::collections::BTreeSet;
 
-/// Whether writers are kept out at this moment. Service `-rw` then leads to readable secondaries.
+/// Where Service `-rw` has to lead.
+pub fn writers(seen: &Observation) -> Writers {
+    match twin::takes_writes(seen) {
+        false => Writers::Nobody,
+        true if is_closed(seen) => Writers::Readers,
+        true => Writers::Primary,
+    }
+}
+
+/// Whether a trigger keeps writers out at this moment.
 pub fn is_closed(seen: &Observation) -> bool {
     wanted(seen).is_some_and(|fence| fence.is_closed(seen.at / 1_000)) || outlived(seen)
 }
@@ -52,10 +62,23 @@ pub fn in_words(seen: &Observation) -> Option<String> {
 }
 
 /// The fence that should exist now. `None`: there should be none.
-fn wanted(seen: &Observation) -> Option<&Fence> {
-    let fence = seen.upgrade.as_ref()?.fence.as_ref()?;
-    let kept = fence.state == FenceState::Kept;
-    (fence.state != FenceState::Lifted && (kept || !seen.upgrade_gone)).then_some(fence)
+fn wanted(seen: &Observation) -> Option<Fence> {
+    twin::fence(seen).or_else(|| {
+        let fence = seen.upgrade.as_ref()?.fence.as_ref()?;
+        let kept = fence.state == FenceState::Kept;
+        (fence.state != FenceState::Lifted && (kept || !seen.upgrade_gone)).then(|| fence.clone())
+    })
+}
+
+/// Shuts writers out of a former leader that has no primary at present. Its next one would take them at once.
+pub fn before_promotion(view: &View<'_>) -> Vec<Step> {
+    if twin::fence(view.seen).is_none() || view.primary_serves() {
+        return vec![];
+    }
+    let Work { after_route, beside, .. } = work(view);
+    let is_open = view.seen.routed.writers != Writers::Nobody && view.seen.routed.read_write.is_some();
+    let route = is_open.then(|| Step::Route(Some(view.record.primary().clone())));
+    route.into_iter().chain(after_route).chain(beside).collect()
 }
 
 /// The steps for the fence, sorted by when they run in the pass.
@@ -76,8 +99,11 @@ pub struct Work {
 pub fn work(view: &View<'_>) -> Work {
     let (seen, primary) = (view.seen, view.record.primary());
     let mut work = Work::default();
-    let Some(upgrade) = &seen.upgrade else { return orphans(view) };
     let wanted = wanted(seen);
+    let wanted = wanted.as_ref();
+    if seen.upgrade.is_none() && wanted.is_none() {
+        return orphans(view);
+    }
     let databases = databases(view);
     let differing = replicas(view).into_iter().filter(|(_, facts)| differs(facts, wanted, &databases));
     for (name, _) in differing {
@@ -93,12 +119,13 @@ pub fn work(view: &View<'_>) -> Work {
             (false, _) => work.beside.push(step),
         }
     }
+    let Some(upgrade) = &seen.upgrade else { return work };
     if seen.upgrade_gone && upgrade.slot == Slot::Production && wanted.is_none() {
         work.at_last[0].extend(links(view, &upgrade.uid));
     }
     let lifted = wanted.is_none() && upgrade.fence.is_some();
     let clear = seen.facts(primary).is_some_and(|facts| facts.fence.is_none());
-    if lifted && clear && !seen.routed.readers {
+    if lifted && clear && seen.routed.writers != Writers::Readers {
         let readers = replicas(view).into_iter().filter(|(name, _)| *name != primary);
         let [ends, forgets] = &mut work.at_last;
         ends.extend(readers.map(|(name, _)| Step::EndSessions { replica: name.clone() }));
@@ -142,9 +169,10 @@ fn replicas<'a>(view: &View<'a>) -> Vec<(&'a ReplicaName, &'a Facts)> {
     members.map(|(name, facts, _)| (name, facts)).collect()
 }
 
-/// The databases of the group, as its primary knows them. A trigger recognizes the primary by its role for them.
+/// The databases of the group, as its primary knows them, or else its newest member. A trigger recognizes the primary by its role for them.
 fn databases(view: &View<'_>) -> BTreeSet<DatabaseName> {
-    view.primary().into_iter().flat_map(|own| own.databases.keys().cloned()).collect()
+    let any = view.primary().or_else(|| view.seen.members().map(|(_, _, group)| group).max_by_key(|it| it.number));
+    any.into_iter().flat_map(|own| own.databases.keys().cloned()).collect()
 }
 
 fn differs(facts: &Facts, wanted: Option<&Fence>, databases: &BTreeSet<DatabaseName>) -> bool {

@@ -34,13 +34,14 @@ mod spread;
 mod step;
 mod switchover;
 pub mod timing;
+pub mod twin;
 pub mod update;
 pub mod upgrade;
 mod voters;
 pub mod warnings;
 
 pub use election::{Election, Part, Phase};
-pub use fence::is_closed as fence_is_closed;
+pub use fence::{is_closed as fence_is_closed, writers};
 pub use observation::Observation;
 pub use plan::{Plan, Step};
 pub use reason::Reason;
@@ -60,10 +61,23 @@ fn plan(seen: &Observation) -> Plan {
     if view.newest_epoch() > record.epoch {
         return failover::raise_epoch(&view);
     }
-    let plan = match &record.phase {
-        Phase::Open { old_primary, .. } => counting::open(&view, *old_primary),
-        Phase::Elected { candidate, number, .. } => promote::elected(&view, candidate, *number),
-        Phase::Settled(leadership) => failover::settled(&view, leadership),
-    };
-    setup::let_in(seen, forced::instead(&view, plan))
+    let plan = before_promotion(&view).unwrap_or_else(|| {
+        let plan = match &record.phase {
+            Phase::Open { old_primary, .. } => counting::open(&view, *old_primary),
+            Phase::Elected { candidate, number, .. } => promote::elected(&view, candidate, *number),
+            Phase::Settled(leadership) => failover::settled(&view, leadership),
+        };
+        forced::instead(&view, plan)
+    });
+    twin::go_on(&view, setup::let_in(seen, plan))
+}
+
+/// What a group with a twin has to know or do before any of its replicas is promoted.
+fn before_promotion(view: &diagnose::View<'_>) -> Option<Plan> {
+    if let Some(why) = twin::blocks_promotion(view) {
+        return Some(housekeeping::tend(view, Plan::new(Reason::TwinSilent, why)));
+    }
+    let steps = fence::before_promotion(view);
+    let message = "the twin leads, so writers are shut out before a replica is promoted";
+    (!steps.is_empty()).then(|| Plan::new(Reason::ChangingLeader, message).wave(steps).recheck(timing::POLL))
 }

@@ -13,8 +13,10 @@ pub use facts::{
 pub use pod::{FailedPod, ImageCheck, Pod, UpdateFacts, Volume};
 pub use protection::{BackupRequest, JobFacts, JobState, LastDrill, ProtectionFacts, Reported, RestoreFailure};
 
-use super::election::Election;
-use crate::model::{ActiveUpgrade, DatabaseName, Group, LoginName, Mode, ReplicaName, SequenceNumber, name::is_same};
+use super::{election::Election, twin};
+use crate::model::{
+    ActiveUpgrade, DatabaseName, Group, LoginName, Mode, ReplicaName, SequenceNumber, Writers, name::is_same,
+};
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -77,7 +79,7 @@ pub struct Observation {
     /// Whether the API server reported that this upgrade does not exist any more.
     #[serde(default)]
     pub upgrade_gone: bool,
-    /// The oldest `Failover` object that is not finished. The operator handles one at a time.
+    /// The oldest unfinished `Failover` that asks for a primary. The operator handles one at a time.
     pub request: Option<Request>,
     /// The versions of the Secrets from which the passwords were read, without the passwords. Empty: not read yet.
     #[serde(default)]
@@ -94,6 +96,9 @@ pub struct Observation {
     /// What is known of backups and restores.
     #[serde(default)]
     pub protection: ProtectionFacts,
+    /// What is known of the twin.
+    #[serde(default)]
+    pub twin: Box<twin::Facts>,
     /// Whether the user changed more of the spec than `paused` while it is paused.
     #[serde(default)]
     pub postponed: bool,
@@ -257,15 +262,17 @@ pub enum FailoverAnswer {
 /// Where the Services lead.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Routed {
-    /// The replica that Service `-rw` selects. While `-rw` leads to readable secondaries, the one that `-primary`
-    /// selects.
+    /// The replica that Service `-rw` selects. While `-rw` leads elsewhere, the one that `-primary` selects.
     pub read_write: Option<ReplicaName>,
     /// Services of type LoadBalancer that have no address yet.
     #[serde(default)]
     pub without_address: BTreeSet<String>,
-    /// Whether `-rw` leads to readable secondaries, because a fence keeps writers out.
+    /// Where `-rw` leads.
     #[serde(default)]
-    pub readers: bool,
+    pub writers: Writers,
+    /// Whether Service `-twin` exists and selects another pod than `-primary`.
+    #[serde(default)]
+    pub twin_differs: bool,
     /// The label for the role, by pod.
     pub roles: BTreeMap<ReplicaName, String>,
     /// The pods that Service `-ro` selects.

@@ -2,23 +2,11 @@
 
 mod define;
 
+pub use define::Severity;
 pub(in crate::decide) use define::reasons;
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
-
-/// How severe a reason is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Severity {
-    /// No user has to do anything.
-    Note,
-    /// Something went wrong, or a user should look at it.
-    Warning,
-    /// The work does not go on until a user does something.
-    Stalled,
-    /// There is no primary, and no replica may be promoted.
-    Blocked,
-}
 
 reasons! {
     /// Why the operator decided what it did. Conditions, events, metrics and log lines of a group show these names and
@@ -69,6 +57,38 @@ reasons! {
         "A staged upgrade keeps writers out of the group; `-rw` leads to its readable secondaries.",
         "Refuses every login but the listed ones on the primary, whichever replica that is, until the upgrade lifts it or its time is over.",
         "Nothing; see the `RollingUpgrade` that is named. A person with the dedicated administrator connection is never kept out.";
+    Following: Note,
+        "The group follows its twin, and its copies can be read.",
+        "Leads `-rw` to no pod. `spec.databases` and `spec.logins` do not count.",
+        "Nothing.";
+    NotFollowing: Note,
+        "The group takes no writes, and does not get all that its twin commits.",
+        "See condition `TwinFollows`.",
+        "As the message says; see `docs/regions.md`.";
+    ChangingLeader: Note,
+        "The lead moves between the group and its twin.",
+        "Goes on with it. A planned change that does not get on for a minute is given up.",
+        "Nothing.";
+    LeaderChanged: Note,
+        "The group has taken the lead from its twin, or has given it up.",
+        "Leads `-rw` to the primary, or to no pod.",
+        "Nothing.";
+    TwinSilent: Blocked,
+        "Every instance of a leader has restarted, and its twin, which may lead by now, does not answer.",
+        "Promotes nobody, and asks again every five seconds.",
+        "Mend the path to the twin. If you know that it does not lead, force this group as `spec.leader`.";
+    Superseded: Stalled,
+        "The twin was made the leader by force, and this group may have commits that the twin lacks.",
+        "Keeps writers out, and keeps those commits. If there are none, it follows by itself.",
+        "Save what you need, then apply the `Failover` that the message names.";
+    StillFollowing: Stalled,
+        "`spec.twin` was taken out of a follower.",
+        "Goes on following: a line that was pruned makes no second writer.",
+        "Put it back, or force this group as `spec.leader`.";
+    TwinRefused: Stalled,
+        "The group and its twin cannot be linked as the spec asks.",
+        "Changes neither link nor databases.",
+        "As the message says.";
     Suspended: Note,
         "Data movement of a database is suspended, by a person or by a forced failover.",
         "Nothing: resuming may discard data.",
@@ -389,11 +409,4 @@ reasons! {
         "A request is not legal now.",
         "Never serves it.",
         "As the message says; then apply another one.";
-}
-
-impl Reason {
-    /// Whether everything that the spec asks of the operator is in force. What it leaves to users may still be due.
-    pub fn is_rest(self) -> bool {
-        matches!(self, Self::Healthy | Self::AwaitingRestart | Self::AwaitingFailover | Self::OutsideWindow)
-    }
 }

@@ -3,11 +3,12 @@
 use super::{diagnose::View, fence, observation::Failing, plan::Step};
 use std::time::Duration;
 
-/// Whether the Services lead to the recorded primary. While a fence is closed, `-rw` has to lead to readable
-/// secondaries instead.
+/// Whether the Services lead to the recorded primary. `-rw` may have to lead elsewhere.
 pub fn is_routed(view: &View<'_>) -> bool {
     let routed = &view.seen.routed;
-    routed.read_write.as_ref() == Some(view.record.primary()) && routed.readers == fence::is_closed(view.seen)
+    routed.read_write.as_ref() == Some(view.record.primary())
+        && routed.writers == fence::writers(view.seen)
+        && !routed.twin_differs
 }
 
 /// How long changing the Services has to fail before it counts as refused. A single failure may pass.

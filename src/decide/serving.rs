@@ -9,9 +9,9 @@ use super::{
     protection::{self, restore},
     rejoin, requirements, routing, setup, switchover,
     timing::{POLL, WATCH},
-    update,
+    twin, update,
 };
-use crate::model::{ReplicaName, Role};
+use crate::model::{ReplicaName, Role, quorum};
 use std::collections::BTreeMap;
 
 /// Stores the settled election on the primary and on its followers, unless they already have it.
@@ -55,6 +55,9 @@ pub fn keep(view: &View<'_>) -> Plan {
     steps.extend(databases::resume(view));
     steps.extend(housekeeping::labels(view));
     steps.extend(housekeeping::gates(view));
+    if twin::is_involved(view.seen) {
+        steps.extend(twin::steps(view, is_stored(view)));
+    }
     let fence = fence::work(view);
     steps.extend(fence.beside);
     let first = if record == *view.record { vec![] } else { vec![Step::Record(Box::new(record.clone()))] };
@@ -70,7 +73,15 @@ pub fn keep(view: &View<'_>) -> Plan {
     plan.recheck = if plan.waves.is_empty() { WATCH } else { POLL };
     // These steps are repeated from time to time. They do not count as work that speeds up the passes.
     let plan = plan.wave(membership::seeding_again(view)).wave(databases::checkpoints(view));
-    protection::go_on(view, update::go_on(view, plan.wave(late).wave(left_sessions(view))))
+    let plan = plan.wave(late).wave(left_sessions(view));
+    let plan = if twin::is_changing(view.seen) { plan } else { update::go_on(view, plan) };
+    twin::tell(view, protection::go_on(view, plan))
+}
+
+/// Whether a majority of the voters has stored the record, or every replica that can.
+fn is_stored(view: &View<'_>) -> bool {
+    let storing = view.answering().filter(|(_, facts, _)| facts.stored.settled.as_ref() == Some(view.record));
+    storing.count() as u32 >= quorum::majority(view.voters()) || store_settled(view, view.record).is_empty()
 }
 
 /// Ends client sessions that are still on a former primary after the Services lead to the new one.

@@ -2,7 +2,7 @@
 
 mod title;
 
-use super::{election::Election, reason::Reason};
+use super::{election::Election, reason::Reason, twin};
 use crate::model::{
     ActiveUpgrade, DatabaseName, Fence, GroupName, LoginName, Mode, ReplicaName, SecondaryConnections, SequenceNumber,
     backup::Outcome,
@@ -238,11 +238,16 @@ pub enum Step {
         /// Whether the replica is the primary of its group.
         leads: bool,
     },
+    /// A step for the twin of the group.
+    Twin {
+        replica: ReplicaName,
+        step: Box<twin::Step>,
+    },
     /// Write which upgrade the group takes part in. `None`: none. The API server refuses it if the object has changed
     /// since this pass read it.
     SetUpgrade(Option<Box<ActiveUpgrade>>),
-    /// Make Service `-rw` select the pod of the primary, or none. While a fence is closed, `-rw` selects readable
-    /// secondaries instead.
+    /// Make Service `-rw` select the pod of the primary, or none. `-rw` may select others instead: see
+    /// [`crate::model::Writers`].
     Route(Option<ReplicaName>),
     /// Set the labels of a pod.
     Label {
@@ -326,6 +331,7 @@ impl Step {
             Self::SetFence { .. } => "SetFence",
             Self::EndSessions { .. } => "EndSessions",
             Self::DropLink { .. } => "DropLink",
+            Self::Twin { step, .. } => step.word(),
             Self::SetUpgrade(_) => "SetUpgrade",
             Self::Route(_) => "Route",
             Self::Label { .. } => "Label",
@@ -384,6 +390,7 @@ impl Step {
             | Self::EnsureUsers { replica, .. }
             | Self::SetFence { replica, .. }
             | Self::DropLink { replica, .. }
+            | Self::Twin { replica, .. }
             | Self::EndSessions { replica } => Some(replica),
             Self::Record(_)
             | Self::DeletePod(_)

@@ -13,8 +13,13 @@ use super::{
     replace::is_released,
     switchover,
     timing::YOUNG,
+    twin,
 };
-use crate::model::{FailoverMode, ReplicaName, update::UpdateMode, version::major};
+use crate::model::{
+    FailoverMode, ReplicaName,
+    update::UpdateMode,
+    version::{major, parts},
+};
 use std::time::Duration;
 
 /// How long the whole group has to be in order before the next pod restarts. A replica that comes back beside a young
@@ -225,7 +230,9 @@ fn keeps_from_restarting(view: &View<'_>, next: &ReplicaName) -> Option<(Reason,
         let why = old.iter().find_map(|name| image::lacks_space(view, name))?;
         Some(format!("{why}; to take the risk: set spec.update.mode to Manual"))
     };
-    let blocked = cannot_go_back(view, next).or_else(is_full).or_else(|| keeps_writes_waiting(view, next));
+    let twin = || twin::holds_update(view, parts(image::version(view)?)?);
+    let blocked =
+        cannot_go_back(view, next).or_else(twin).or_else(is_full).or_else(|| keeps_writes_waiting(view, next));
     blocked.map(|why| (Reason::UpdateBlocked, why))
 }
 

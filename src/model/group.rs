@@ -1,6 +1,8 @@
 //! An `AvailabilityGroup` as its spec asks for it, after `api::parse` has refused every spec that is invalid.
 
-use super::{DatabaseName, GroupName, LoginName, Mode, ReplicaName, protection::Protection, quorum, update::Update};
+use super::{
+    DatabaseName, GroupName, LoginName, Mode, ReplicaName, protection::Protection, quorum, twin::Twin, update::Update,
+};
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -38,6 +40,9 @@ pub struct Group {
     /// Backups and restores.
     #[serde(default)]
     pub protection: Protection,
+    /// The group that leads or follows this one.
+    #[serde(default)]
+    pub twin: Option<Box<Twin>>,
     /// Any text that the user chooses. When it changes, every instance gets a new certificate for its mirroring
     /// endpoint.
     #[serde(default)]
@@ -55,6 +60,17 @@ pub fn set_name(group: &GroupName, mode: Mode) -> String {
         Mode::Asynchronous => format!("{group}-a"),
         Mode::ConfigurationOnly => format!("{group}-c"),
     }
+}
+
+/// Where Service `-rw` leads.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Writers {
+    #[default]
+    Primary,
+    /// To the readable secondaries, while the fence of an upgrade is closed.
+    Readers,
+    /// To no pod, because writes belong to the twin.
+    Nobody,
 }
 
 /// A commit quorum, and whether the user set it.

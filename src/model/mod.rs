@@ -10,11 +10,12 @@ pub mod quorum;
 pub mod replica;
 pub mod schedule;
 pub mod sequence;
+pub mod twin;
 pub mod update;
 pub mod upgrade;
 pub mod version;
 
-pub use group::{CommitQuorum, Database, FailoverMode, Group, Login, Management, SecondaryConnections};
+pub use group::{CommitQuorum, Database, FailoverMode, Group, Login, Management, SecondaryConnections, Writers};
 pub use lsn::Lsn;
 pub use name::{DatabaseName, GroupName, LoginName, ReplicaName};
 pub use replica::{Mode, Role};

@@ -21,6 +21,8 @@ pub const FORMER: &str = "quorate.dev/old-settings";
 pub const GATE: &str = "quorate.dev/ready";
 /// Label of StatefulSet pods with their own name.
 pub const POD_NAME: &str = "statefulset.kubernetes.io/pod-name";
+/// A value of [`POD_NAME`] that no pod has, because the names of StatefulSet pods end in a number.
+pub const NOBODY: &str = "nobody";
 /// Key of a password in the Secrets that the operator creates.
 pub const PASSWORD: &str = "password";
 /// Name of the container that runs SQL Server.
@@ -113,4 +115,14 @@ pub fn certificates_name(group: &Group) -> String {
 /// Secret with the certificates that the servers had before.
 pub fn tls_history_name(group: &Group) -> String {
     format!("{}-tls-history", group.name)
+}
+
+/// Service by which the twin reaches the primary.
+pub fn twin_service(group: &Group) -> String {
+    format!("{}-twin", group.name)
+}
+
+/// Secret with the card of the group of this name.
+pub fn card_name(group: &str) -> String {
+    format!("{group}-card")
 }

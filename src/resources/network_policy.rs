@@ -30,7 +30,9 @@ pub fn network_policy(group: &Group, operator: &str) -> Option<Value> {
         .chain(group.protection.is_asked_for().then_some(&backups))
         .chain(allowed)
         .collect();
-    let replicas = json!([{ "namespaceSelector": {}, "podSelector": labelled(GROUP) }]);
+    let replicas = json!({ "namespaceSelector": {}, "podSelector": labelled(GROUP) });
+    // Only users know from which addresses a twin connects.
+    let replicas: Vec<_> = [&replicas].into_iter().chain(allowed.iter().filter(|_| group.twin.is_some())).collect();
     let spec = json!({
         "podSelector": { "matchLabels": { GROUP: group.name.as_str() } },
         "policyTypes": ["Ingress"],

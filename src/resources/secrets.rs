@@ -1,8 +1,12 @@
 //! Secrets that the operator generates. They belong to the volumes: they stay when the group is deleted, unless its
 //! volumes are deleted, too.
 
-use super::{PASSWORD, admin_secret_name, object, operator_secret_name, with};
-use crate::model::Group;
+use super::{PASSWORD, admin_secret_name, card_name, object, operator_secret_name, with};
+use crate::model::{
+    Group,
+    twin::{CARD, Card},
+};
+use k8s_openapi::ByteString;
 use serde_json::{Value, json};
 
 /// A password of 24 characters from random bytes. It has characters of four classes, as SQL Server's policy requires.
@@ -29,6 +33,12 @@ pub fn operator_secret(group: &Group, random: [[u8; 24]; 3]) -> Value {
     let secret = object(group, "v1", "Secret", &operator_secret_name(group), group.pods.delete_volumes);
     let [look, act, admin] = random.map(|random| password(&random));
     with(secret, "stringData", json!({ "look": look, "act": act, "admin": admin }))
+}
+
+/// Secret with the card of the group. It is public text, and a Secret because whoever changes it decides whom a twin trusts.
+pub fn card(group: &Group, card: &Card) -> Value {
+    let text = ByteString(serde_json::to_vec_pretty(card).unwrap_or_default());
+    with(object(group, "v1", "Secret", &card_name(group.name.as_str()), true), "data", json!({ CARD: text }))
 }
 
 /// Name, labels and owner of a Secret of the group. They tell an existing Secret of the group from any other one.

@@ -1,11 +1,11 @@
 //! Services. `-rw` and `-primary` select one pod by name. [`route`] sets their selectors, not the apply of these objects.
 
 use super::{
-    GROUP, MODE, POD_NAME, READABLE, object, primary_service, read_only_service, read_write_service, replicas_service,
-    with,
+    GROUP, MODE, NOBODY, POD_NAME, READABLE, object, primary_service, read_only_service, read_write_service,
+    replicas_service, twin_service, with,
 };
 use crate::model::{
-    Group, ReplicaName,
+    Group, ReplicaName, Writers,
     group::{ENDPOINT_PORT, SQL_PORT, ServiceSettings},
 };
 use serde_json::{Value, json};
@@ -29,7 +29,7 @@ pub fn services(group: &Group) -> Vec<Value> {
     let read_write = with(spec(&group.pods.read_write, None), "publishNotReadyAddresses", json!(true));
     // No template has this label. The operator gives it to the pods of synchronized, readable secondaries.
     let read_only = spec(&group.pods.read_only, Some(json!({ GROUP: name, READABLE: "true" })));
-    vec![
+    let mut services = vec![
         with(object(group, "v1", "Service", &replicas_service(group), true), "spec", replicas),
         with(object(group, "v1", "Service", &primary_service(group), true), "spec", primary),
         annotated(
@@ -40,17 +40,30 @@ pub fn services(group: &Group) -> Vec<Value> {
             with(object(group, "v1", "Service", &read_only_service(group), true), "spec", read_only),
             &group.pods.read_only,
         ),
-    ]
+    ];
+    services.extend(group.twin.as_ref().map(|twin| {
+        let spec = with(spec(&twin.service, None), "publishNotReadyAddresses", json!(true));
+        let spec = with(spec, "ports", json!([port("sql", SQL_PORT), port("mirroring", ENDPOINT_PORT)]));
+        annotated(with(unwanted_twin_service(group), "spec", spec), &twin.service)
+    }));
+    services
 }
 
-/// The selectors of `-rw` and `-primary`. They select one pod, or a name that no pod can have. While a fence keeps
-/// writers out, `readers` is true and `-rw` selects the readable secondaries.
-pub fn route(group: &Group, to: Option<&ReplicaName>, readers: bool) -> [Value; 2] {
-    // A valid label value that no pod has, because the names of StatefulSet pods end in a number.
-    let pod = to.map_or("nobody", ReplicaName::as_str);
+/// Service `-twin`, with just enough fields to delete it.
+pub fn unwanted_twin_service(group: &Group) -> Value {
+    object(group, "v1", "Service", &twin_service(group), true)
+}
+
+/// The selectors of `-rw`, `-primary` and `-twin`. They select one pod, or none. `writers` may make `-rw` select others.
+pub fn route(group: &Group, to: Option<&ReplicaName>, writers: Writers) -> [Value; 3] {
+    let pod = to.map_or(NOBODY, ReplicaName::as_str);
     let name = group.name.as_str();
     let primary = json!({ GROUP: name, POD_NAME: pod });
-    let read_write = if readers { json!({ GROUP: name, READABLE: "true" }) } else { primary.clone() };
+    let read_write = match writers {
+        Writers::Primary => primary.clone(),
+        Writers::Readers => json!({ GROUP: name, READABLE: "true" }),
+        Writers::Nobody => json!({ GROUP: name, POD_NAME: NOBODY }),
+    };
     let bare = |name: String, selector: Value| {
         json!({
             "apiVersion": "v1", "kind": "Service",
@@ -58,7 +71,11 @@ pub fn route(group: &Group, to: Option<&ReplicaName>, readers: bool) -> [Value; 
             "spec": { "selector": selector },
         })
     };
-    [bare(read_write_service(group), read_write), bare(primary_service(group), primary)]
+    [
+        bare(read_write_service(group), read_write),
+        bare(primary_service(group), primary.clone()),
+        bare(twin_service(group), primary),
+    ]
 }
 
 /// A port of a Service. Without `appProtocol`, service meshes would guess the protocol from the first bytes of a client.

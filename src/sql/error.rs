@@ -56,6 +56,8 @@ pub mod guard {
     pub const NOT_A_STAGE: i32 = 50_009;
     /// A copy is reverting or initializing.
     pub const UNSETTLED: i32 = 50_010;
+    /// The instance has stored a newer record of which twin leads. The status reports it, so it is not among [`ALL`].
+    pub const NEWER_RECORD: i32 = 50_011;
     /// All these numbers. Other user-defined numbers come from triggers that users created.
     pub const ALL: std::ops::RangeInclusive<i32> = NEWER_EPOCH..=UNSETTLED;
 }

@@ -10,6 +10,7 @@ pub mod probe;
 pub mod script;
 mod secret;
 pub mod statement;
+pub mod twin;
 pub mod upgrade;
 
 pub use connect::{Dial, Duplex, Servers, Stream, Target, Tcp};

@@ -35,10 +35,14 @@ pub enum Figure {
     Lag,
     LastLogBackup,
     DrillRestore,
+    TwinEra,
+    TwinLag,
+    TwinSendQueue,
+    TwinLogHeld,
 }
 
 impl Figure {
-    const ALL: [Self; 20] = [
+    const ALL: [Self; 24] = [
         Self::Observed,
         Self::Condition,
         Self::Info,
@@ -59,6 +63,10 @@ impl Figure {
         Self::Lag,
         Self::LastLogBackup,
         Self::DrillRestore,
+        Self::TwinEra,
+        Self::TwinLag,
+        Self::TwinSendQueue,
+        Self::TwinLogHeld,
     ];
 
     /// The name without prefix and unit, the help text, and the unit.
@@ -95,6 +103,10 @@ impl Figure {
                 ("database_redo_queue", "Log that this secondary has and did not apply yet", Some(Unit::Bytes))
             }
             Self::Lag => ("database_lag", "How far this secondary is behind, as SQL Server says", Some(Unit::Seconds)),
+            Self::TwinEra => ("twin_era", "Number of the present leadership of the twins", None),
+            Self::TwinLag => ("twin_lag", "The time of commits that a disaster would lose now", Some(Unit::Seconds)),
+            Self::TwinSendQueue => ("twin_send_queue", "Log that was not sent to the twin yet", Some(Unit::Bytes)),
+            Self::TwinLogHeld => ("twin_log_held", "Log that the leader keeps for a replica", Some(Unit::Bytes)),
             Self::LastLogBackup => {
                 ("database_last_log_backup_timestamp", "When the log was backed up last", Some(Unit::Seconds))
             }

@@ -194,7 +194,8 @@ fn any_fence(tape: &mut Tape, seen: &mut Observation) {
         lent: None,
     });
     seen.upgrade_gone = seen.upgrade.is_some() && tape.pick(&[false, true]);
-    seen.routed.readers = tape.pick(&[false, true]);
+    seen.routed.writers =
+        if tape.pick(&[false, true]) { quorate::model::Writers::Readers } else { quorate::model::Writers::Primary };
     for replica in seen.replicas.values_mut() {
         if let Probe::Answered(facts) = &mut replica.probe {
             let mark = tape.maybe(&["other".to_string(), String::new()]);

@@ -307,6 +307,7 @@ impl Instances {
     pub async fn step_of(&self, group: &Group, step: &Step) -> Result<(), Error> {
         let secret = Secret::new(PASSWORD);
         let context = statement::Context {
+            carried: &[],
             group,
             partners: self.group.replicas.keys().cloned().collect(),
             certificates: &BTreeMap::new(),

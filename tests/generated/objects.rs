@@ -26,7 +26,7 @@ fn services_and_budget_of_three_synchronous_replicas() {
     let group = group("three-synchronous.yaml");
     let mut objects = resources::services(&group);
     objects.push(resources::disruption_budget(&group));
-    objects.extend(resources::route(&group, group.first(), false));
+    objects.extend(resources::route(&group, group.first(), quorate::model::Writers::Primary).into_iter().take(2));
     insta::assert_snapshot!(yaml(&objects));
 }
 

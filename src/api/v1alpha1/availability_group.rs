@@ -4,6 +4,7 @@ use super::{
     backup::{BackupPolicy, DatabaseRestore, RestoreFrom},
     pods::{ConfigurationOnlyReplicas, DataReplicas, ObjectMetadata, PodTemplate, Resources, Services, Storage},
     status::AvailabilityGroupStatus,
+    twin::Twin,
 };
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
@@ -35,6 +36,7 @@ use std::collections::BTreeMap;
     printcolumn(name = "Version", type_ = "string", json_path = ".status.version", priority = 1),
     printcolumn(name = "Updated", type_ = "string", json_path = ".status.update.updated", priority = 1),
     printcolumn(name = "Recoverable", type_ = "string", json_path = ".status.conditions[?(@.type=='Recoverable')].reason", priority = 1),
+    printcolumn(name = "Twin", type_ = "string", json_path = ".status.twin.role", priority = 1),
     printcolumn(name = "Image", type_ = "string", json_path = ".spec.image", priority = 1),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
     validation = Rule::new("!has(oldSelf.spec.restoreFrom) || has(self.spec.restoreFrom) || (has(oldSelf.status) && has(oldSelf.status.restored))").message("spec.restoreFrom cannot be removed before the restore has ended: the databases would begin empty; to restore something else, delete the group and apply it again"),
@@ -61,6 +63,8 @@ use std::collections::BTreeMap;
 #[x_kube(validation = Rule::new("!has(self.restoreFrom) || has(self.restoreFrom.store) || has(self.backup)").message("spec.restoreFrom needs a store; set spec.restoreFrom.store or spec.backup"))]
 #[x_kube(validation = Rule::new("has(self.backup) || !has(self.databases) || self.databases.all(database, !has(database.restoreFrom))").message("restoreFrom of a database reads the backups of this group; set spec.backup, or remove it"))]
 #[x_kube(validation = Rule::new("!has(self.backup) || !has(self.backup.drill) || !has(self.backup.drill.verify) || (has(self.databases) && self.backup.drill.verify.all(check, self.databases.exists(database, database.name == check.database)))").message("spec.backup.drill.verify names a database that is not in spec.databases; add it there, or correct the name"))]
+#[x_kube(validation = Rule::new("!has(self.twin) || !has(self.edition) || !(self.edition in ['Standard', 'StandardDeveloper'])").message("spec.twin needs distributed availability groups, which edition Standard lacks; set spec.edition to Enterprise"))]
+#[x_kube(validation = Rule::new("!has(self.twin) || !has(self.secondaryConnections) || self.secondaryConnections == 'All'").message("spec.twin needs spec.secondaryConnections All, because the operator reads the copies; leave that out"))]
 #[serde(rename_all = "camelCase")]
 pub struct AvailabilityGroupSpec {
     /// Must be true: you accept the licence terms of SQL Server.
@@ -121,6 +125,9 @@ pub struct AvailabilityGroupSpec {
     /// they begin empty.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore_from: Option<RestoreFrom>,
+    /// A group in another region that leads or follows this one. Default: none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub twin: Option<Box<Twin>>,
     /// Secret with the password of `sa`. Default: the operator generates a password and stores it in the Secret `<name>-admin`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub admin_secret: Option<SecretKey>,

@@ -22,13 +22,16 @@ use serde::{Deserialize, Serialize};
     printcolumn(name = "Group", type_ = "string", json_path = ".spec.availabilityGroup"),
     printcolumn(name = "Mode", type_ = "string", json_path = ".spec.mode"),
     printcolumn(name = "Target", type_ = "string", json_path = ".spec.target"),
+    printcolumn(name = "Leader", type_ = "string", json_path = ".spec.leader", priority = 1),
     printcolumn(name = "Succeeded", type_ = "string", json_path = ".status.conditions[?(@.type=='Succeeded')].status"),
     printcolumn(name = "Reason", type_ = "string", json_path = ".status.conditions[?(@.type=='Succeeded')].reason"),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
 )]
 #[x_kube(validation = Rule::new("self == oldSelf").message("spec is immutable: a request is served once; make another Failover object"))]
-#[x_kube(validation = Rule::new("self.mode != 'Forced' || has(self.target)").message("spec.target is required with mode Forced: name the replica that shall become primary"))]
-#[x_kube(validation = Rule::new("self.mode != 'Forced' || has(self.expectedEpoch)").message("spec.expectedEpoch is required with mode Forced: copy status.election.epoch of the group"))]
+#[x_kube(validation = Rule::new("self.mode != 'Forced' || has(self.target) || has(self.leader)").message("spec.target is required with mode Forced: name the replica that shall become primary, or a group as spec.leader"))]
+#[x_kube(validation = Rule::new("!has(self.leader) || (!has(self.target) && !has(self.expectedEpoch))").message("spec.leader names a group, spec.target and spec.expectedEpoch are about a replica; write one Failover for each"))]
+#[x_kube(validation = Rule::new("has(self.expectedEra) == (self.mode == 'Forced' && has(self.leader))").message("spec.expectedEra belongs to mode Forced with spec.leader, which requires it: copy status.twin.era of the group"))]
+#[x_kube(validation = Rule::new("self.mode != 'Forced' || has(self.expectedEpoch) || has(self.leader)").message("spec.expectedEpoch is required with mode Forced: copy status.election.epoch of the group"))]
 #[x_kube(validation = Rule::new("self.mode != 'Forced' || (has(self.acceptDataLoss) && self.acceptDataLoss == 'I accept data loss in ' + self.availabilityGroup)").message("spec.acceptDataLoss must be exactly 'I accept data loss in <spec.availabilityGroup>' with mode Forced: acknowledged commits may be lost; write the sentence if you accept it"))]
 #[x_kube(validation = Rule::new("self.mode == 'Forced' || (!has(self.acceptDataLoss) && !has(self.expectedEpoch) && !has(self.resumeDatabases))").message("spec.acceptDataLoss, spec.expectedEpoch and spec.resumeDatabases belong to mode Forced; remove them, a planned failover loses nothing"))]
 #[serde(rename_all = "camelCase")]
@@ -38,7 +41,7 @@ pub struct FailoverSpec {
     pub availability_group: String,
     /// Planned: loses no data, or is refused. Forced: may lose acknowledged commits.
     pub mode: FailoverRequestMode,
-    /// The replica that becomes primary, such as `orders-1`. Required with mode Forced. With mode Planned, any
+    /// The replica that becomes primary, such as `orders-1`. Required with mode Forced, unless `leader` is set. With mode Planned, any
     /// synchronized replica may be chosen if this is absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63))]
@@ -48,14 +51,21 @@ pub struct FailoverSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = Rule::new("self >= 0").message("spec.expectedEpoch must not be negative; copy status.election.epoch of the group"))]
     pub expected_epoch: Option<i64>,
+    /// The group that leads afterwards: this one, or its twin. With mode Planned, apply it to the group that leads now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 40))]
+    pub leader: Option<String>,
+    /// The era (`status.twin.era`) for which you wrote this request. Only for mode Forced with `leader`, which requires it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expected_era: Option<i64>,
     /// The sentence by which you accept data loss: `I accept data loss in <availabilityGroup>`. Only for mode Forced,
     /// which requires it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 128))]
     pub accept_data_loss: Option<String>,
     /// If true, the databases of the other replicas are resumed afterwards, which discards everything that the new
-    /// primary does not have. Otherwise they stay suspended until an administrator resumes them. Only for mode Forced.
-    /// Default: false.
+    /// primary does not have. Otherwise they stay suspended until an administrator resumes them. With the twin as
+    /// `leader`, this group discards what the twin does not have, and follows it. Only for mode Forced. Default: false.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resume_databases: Option<bool>,
     /// Seconds after which a request that could not begin is given up: 1 to 86400. Default: 300.

@@ -2,10 +2,12 @@
 
 pub mod availability_group;
 pub mod backup;
+mod election;
 pub mod failover;
 pub mod pods;
 pub mod rolling_upgrade;
 pub mod status;
+pub mod twin;
 pub mod upgrade_status;
 
 pub use availability_group::{AvailabilityGroup, AvailabilityGroupSpec};

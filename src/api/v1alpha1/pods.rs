@@ -211,9 +211,14 @@ pub struct Services {
     /// Settings of the Service `<name>-ro`, which leads to synchronized, readable secondaries.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub read_only: Option<ServiceSettings>,
+    /// Settings of the Service `<name>-twin`, by which the twin reaches the primary on ports 1433 and 5022.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[x_kube(validation = Rule::new("!has(self.port)").message("spec.services.twin has the ports 1433 and 5022; remove port"))]
+    pub twin: Option<ServiceSettings>,
     /// Clients that may connect to SQL Server, as peers of a NetworkPolicy, such as
     /// `podSelector: {matchLabels: {app: shop}}`. The operator itself and the scripts of staged upgrades are always
-    /// allowed. An empty list allows no other clients. Without this field there is no NetworkPolicy.
+    /// allowed. An empty list allows no other clients. Without this field there is no NetworkPolicy. With `spec.twin`,
+    /// list the addresses of the other region, too: these peers may then also reach port 5022.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     #[x_kube(validation = Rule::new("self.all(peer, has(peer.ipBlock) != (has(peer.podSelector) || has(peer.namespaceSelector)))").message("each peer of spec.services.allowFrom has either an ipBlock or selectors; correct it"))]

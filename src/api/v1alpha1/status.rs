@@ -1,6 +1,11 @@
 //! The status of a group.
 
-use super::backup::{GroupBackupStatus, Restored};
+pub use super::election::{Election, ElectionTimes, ForcedElection, PrimaryProcess};
+
+use super::{
+    backup::{GroupBackupStatus, Restored},
+    twin::TwinStatus,
+};
 use crate::model::{FenceState, Slot};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::KubeSchema;
@@ -56,6 +61,9 @@ pub struct AvailabilityGroupStatus {
     /// The staged upgrade in which the group takes part.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upgrade: Option<Upgrade>,
+    /// The part that the group plays for its twin.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub twin: Option<TwinStatus>,
     /// The last change of the primary.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_failover: Option<LastFailover>,
@@ -176,121 +184,6 @@ pub struct DatabaseStatus {
     /// Time of the last log backup that the primary knows of.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_log_backup: Option<Time>,
-}
-
-/// The record of role changes. The operator relies on it to keep every acknowledged commit, so do not change it.
-#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
-#[serde(rename_all = "camelCase")]
-pub struct Election {
-    /// Number of the election. Each new election gets a higher one.
-    pub epoch: i64,
-    /// Open, Elected or Settled.
-    pub state: String,
-    /// The primary. Settled: the current one. Elected: the one that is being promoted. Open: the last one that was either.
-    pub primary: String,
-    /// The SQL Server process that was primary last.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub process: Option<PrimaryProcess>,
-    /// Why the last primary can acknowledge nothing during an election: CutOff, AtRest or HandsOver.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub old_primary: Option<String>,
-    /// Sequence number that the candidate had when it was elected.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub number: Option<i64>,
-    /// The last primary that served, while another replica is elected but not yet settled.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub previous: Option<String>,
-    /// Voters that were observed to follow the last primary that served.
-    #[serde(default)]
-    pub followers: Vec<String>,
-    /// Candidates that SQL Server refused to promote, with the sequence number that each had then.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub refused: BTreeMap<String, i64>,
-    /// Voters of the largest membership that may be in force.
-    pub voters: Vec<String>,
-    /// The commit quorum on which elections rely.
-    pub commit_quorum: i32,
-    /// Whether no election was settled yet.
-    #[serde(default)]
-    pub bootstrapping: bool,
-    /// Whether the election has another cause than a failure: a request, a drain, or the first start.
-    #[serde(default)]
-    pub planned: bool,
-    /// UID of the `Failover` object for which the election was opened.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub request: Option<String>,
-    /// The primary when the election was opened.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub from: Option<String>,
-    /// The replica that the request named.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub target: Option<String>,
-    /// Details of a forced failover, for which a user accepted data loss.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub forced: Option<ForcedElection>,
-    /// When the update began whose switchover the election repeats, because the first one has brought the role back. In
-    /// seconds since 1970.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub again: Option<i64>,
-    /// Members that did not follow a forced failover yet, with the epoch of that failover.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub left_behind: BTreeMap<String, i64>,
-    /// Whether the candidate's mirroring endpoint is started before FAILOVER, because SQL Server refused FAILOVER while
-    /// it was stopped.
-    #[serde(default)]
-    pub starts_endpoint_first: bool,
-    /// When the election reached each of its stages.
-    #[serde(default, skip_serializing_if = "ElectionTimes::is_unset")]
-    pub times: ElectionTimes,
-}
-
-/// One process of SQL Server.
-#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
-#[serde(rename_all = "camelCase")]
-pub struct PrimaryProcess {
-    /// UID of its pod.
-    pub pod: String,
-    /// When it started, in milliseconds since 1970.
-    pub started: i64,
-}
-
-/// What a user accepted with a forced failover, and what was known at that time.
-#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
-#[serde(rename_all = "camelCase")]
-pub struct ForcedElection {
-    /// Whether the databases of other replicas are resumed.
-    #[serde(default)]
-    pub resume: bool,
-    /// Sequence number and log of the replicas that answered, and the names of those that did not.
-    #[serde(default)]
-    pub evidence: String,
-}
-
-/// When an election reached each of its stages, in milliseconds since 1970.
-#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
-#[serde(rename_all = "camelCase")]
-pub struct ElectionTimes {
-    /// The old primary stopped answering, or was asked to step down.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub suspected: Option<i64>,
-    /// The election was opened.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub opened: Option<i64>,
-    /// A replica was elected.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub elected: Option<i64>,
-    /// The elected replica was observed as primary.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub promoted: Option<i64>,
-    /// A majority followed the new primary.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub settled: Option<i64>,
-}
-
-impl ElectionTimes {
-    fn is_unset(&self) -> bool {
-        *self == Self::default()
-    }
 }
 
 /// The last change of the primary.

@@ -92,6 +92,7 @@ pub async fn observe(
         replicas: desired.replicas.clone(),
         facts,
         silence: memory.silent.clone(),
+        has_twin: object.spec.twin.is_some() || object.status.as_ref().is_some_and(|status| status.twin.is_some()),
         readers: selector.unwrap_or_default().contains_key(READABLE),
     };
     Some(Slot { group, desired, instances })

@@ -4,7 +4,7 @@
 //! Empty fields are left out. Server-side apply would treat a map that has become empty as null.
 
 use super::{Cause, Election, Forced, Leadership, OldPrimary, Phase, Process, Times};
-use crate::model::{ReplicaName, SequenceNumber};
+use crate::model::{ReplicaName, SequenceNumber, twin};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -56,6 +56,8 @@ pub struct Wire {
     starts_endpoint_first: bool,
     #[serde(default, skip_serializing_if = "Times::is_unset")]
     times: Times,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    twin: Option<Box<twin::Record>>,
 }
 
 impl From<Election> for Wire {
@@ -91,6 +93,7 @@ impl From<Election> for Wire {
             left_behind: election.left_behind,
             starts_endpoint_first: election.starts_endpoint_first,
             times: election.times,
+            twin: election.twin,
         }
     }
 }
@@ -132,6 +135,7 @@ impl TryFrom<Wire> for Election {
             left_behind: wire.left_behind,
             starts_endpoint_first: wire.starts_endpoint_first,
             times: wire.times,
+            twin: wire.twin,
         })
     }
 }

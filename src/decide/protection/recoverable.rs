@@ -5,6 +5,7 @@ use crate::{
     decide::{
         Observation,
         observation::{Facts, Reported},
+        twin,
     },
     model::{
         DatabaseName, Slot,
@@ -35,6 +36,9 @@ pub fn databases(seen: &Observation) -> impl Iterator<Item = &DatabaseName> {
 pub fn paused(seen: &Observation) -> Option<String> {
     if restore::is_new(seen) {
         return Some("backups begin when the databases are restored".into());
+    }
+    if let Some(why) = twin::pauses_backups(seen) {
+        return Some(why);
     }
     let upgrade = seen.upgrade.as_ref().filter(|_| !seen.upgrade_gone)?;
     // A backup writes log, and the log of production has to stand still. On a stage it would refuse ADD FILE to the

@@ -1,4 +1,27 @@
-//! The macro from which the tables of reasons are made.
+//! The macro from which the tables of reasons are made, and how reasons are sorted.
+
+/// How severe a reason is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Severity {
+    /// No user has to do anything.
+    Note,
+    /// Something went wrong, or a user should look at it.
+    Warning,
+    /// The work does not go on until a user does something.
+    Stalled,
+    /// There is no primary, and no replica may be promoted.
+    Blocked,
+}
+
+impl super::Reason {
+    /// Whether everything that the spec asks of the operator is in force. What it leaves to users may still be due.
+    pub fn is_rest(self) -> bool {
+        matches!(
+            self,
+            Self::Healthy | Self::Following | Self::AwaitingRestart | Self::AwaitingFailover | Self::OutsideWindow
+        )
+    }
+}
 
 /// Defines an enum of reasons. Each reason has a name, a severity, its cause, what Quorate does, and what a user should
 /// do. The tables in `docs/` are generated from these texts.

@@ -41,6 +41,7 @@ impl Step {
             Self::SetFence { .. } => "changing the logon trigger",
             Self::EndSessions { .. } => "ending sessions",
             Self::DropLink { link, .. } => return format!("dropping link {link}"),
+            Self::Twin { step, .. } => return step.title(),
             Self::Record(_) => "writing the record of elections",
             Self::KeepCertificate { replica, .. } => return format!("keeping the certificate of {replica}"),
             Self::DeletePod(replica) => return format!("deleting pod {replica}"),

@@ -36,6 +36,7 @@ checks! {
     NoSecondary: "Production has a secondary to read from.";
     NothingToLend: "With `spec.rehearsal`, the stage has a secondary with data.";
     ReadOnlyForGood: "Production is not left read-only by an earlier upgrade.";
+    HasTwin: "No group has a twin.";
     NoDatabases: "Production's group has a database.";
     DatabaseUnknown: "The databases of `spec.script` and `spec.verify` are in production's group, and spelled as there.";
     DatabaseUnfit: "Every database of production is writable, with FULL recovery and a log chain.";

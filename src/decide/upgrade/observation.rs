@@ -88,6 +88,9 @@ pub struct Group {
     pub silence: BTreeMap<ReplicaName, String>,
     /// Its `-rw` Service selects readable secondaries instead of the primary.
     pub readers: bool,
+    /// Whether it leads or follows a twin.
+    #[serde(default)]
+    pub has_twin: bool,
 }
 
 /// The Service of one version of the application.
@@ -232,6 +235,7 @@ impl Group {
             facts: BTreeMap::new(),
             silence: BTreeMap::new(),
             readers: false,
+            has_twin: false,
         }
     }
 

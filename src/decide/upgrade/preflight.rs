@@ -76,6 +76,10 @@ fn problems(seen: &Observation) -> Vec<String> {
         problems.extend(slot_problems(slot, field, &seen.desired.namespace));
         let (Some(production), Some(group)) = (&seen.production.found, &slot.found) else { continue };
         problems.extend(edition_problems(group));
+        problems.extend(group.has_twin.then(|| {
+            let why = "has a twin, which an upgrade would leave behind; take spec.twin out of the leader for that time";
+            Check::HasTwin.says(format_args!("{field}: {} {why}", group.name))
+        }));
         match which {
             model::Slot::Production => problems.extend(production_problems(group)),
             model::Slot::ProductionDr if geo::is_linked(production, group) => {}

@@ -20,7 +20,7 @@ impl Step {
 }
 
 impl SqlStep {
-    fn title(&self) -> String {
+    pub fn title(&self) -> String {
         match self {
             Self::TrustPartner { partner, .. } => format!("importing the certificate of {}", partner.replica),
             Self::ForgetPartner { partner, .. } => format!("removing the certificate of {}", partner.replica),

@@ -8,6 +8,7 @@
 //! | `role.rs` | StoreEpoch, StopEndpoint, Offline, StartEndpoint, Follow, Leave, Failover, StoreSettled, RestartEndpoint | `quorate_act` |
 //! | `fence.rs` | SetFence, EndSessions | `quorate_admin` |
 //! | `database.rs` | CreateDatabase, AddDatabase, Checkpoint, Resume, EnsureLogin, EnsureUsers | `quorate_admin` |
+//! | `twin.rs`, `link.rs` | Twin | both |
 //! | `upgrade/` | DropLink, and the steps of an upgrade: [`upgrade`] | both |
 //!
 //! `quorate_admin` is a member of `sysadmin`. `sa` creates it at the first start of an instance. After that, `sa` may
@@ -31,9 +32,11 @@ pub mod backup_login;
 mod database;
 pub(super) mod fence;
 mod group;
+mod link;
 pub mod name;
 mod role;
 mod setup;
+pub mod twin;
 pub mod upgrade;
 
 use super::Secret;
@@ -120,6 +123,8 @@ pub struct Context<'a> {
     pub sa: &'a Secret,
     /// Passwords of application logins.
     pub logins: &'a BTreeMap<LoginName, Secret>,
+    /// The application logins of the twin.
+    pub carried: &'a [twin::Carried],
     /// Returns a new random password at each call.
     pub random: &'a (dyn Fn() -> Secret + Sync),
 }
@@ -196,6 +201,7 @@ pub fn batches(step: &Step, context: &Context<'_>) -> Result<Vec<Batch>, Unbuild
         Step::SetFence { fence, databases, .. } => Ok(fence::set(fence.as_ref(), databases, context)),
         Step::EndSessions { .. } => one(fence::end_sessions()),
         Step::DropLink { link, leads, .. } => one(upgrade::drop_link(&context.group.name, link, *leads)),
+        Step::Twin { step, .. } => twin::batches(step, context),
         Step::Record(_)
         | Step::DeletePod(_)
         | Step::CheckImage(_)

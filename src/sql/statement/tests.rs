@@ -27,6 +27,7 @@ pub(in crate::sql) fn group() -> Group {
         ]
         .into(),
         commit_quorum: None,
+        twin: None,
         databases: vec![Database { name: database.clone(), management: Management::Managed }],
         logins: vec![AppLogin {
             name: LoginName::new("o'shop").unwrap(),
@@ -47,7 +48,7 @@ pub(in crate::sql) fn group() -> Group {
     }
 }
 
-fn text(step: &Step) -> String {
+pub(super) fn text(step: &Step) -> String {
     text_for(&group(), step)
 }
 
@@ -56,6 +57,7 @@ fn text_for(group: &Group, step: &Step) -> String {
     let logins = [(LoginName::new("o'shop").unwrap(), Secret::new("s'1"))].into();
     let certificates = BTreeMap::new();
     let context = Context {
+        carried: &[],
         group,
         partners: group.replicas.keys().cloned().collect(),
         certificates: &certificates,
@@ -121,6 +123,7 @@ fn a_certificate_that_is_not_hexadecimal_never_reaches_an_instance() {
     let group = group();
     let secret = Secret::new("");
     let context = Context {
+        carried: &[],
         group: &group,
         partners: BTreeSet::new(),
         certificates: &BTreeMap::new(),

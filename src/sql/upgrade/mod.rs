@@ -1,7 +1,7 @@
 //! The probe of an instance for an upgrade, and the password hashes of logins, which no probe reads.
 
 pub mod query;
-mod read;
+pub(super) mod read;
 
 pub use query::ProbeQuery;
 
@@ -16,7 +16,7 @@ use tiberius::{ColumnData, Row};
 
 /// A condition on a row `l` of `sys.sql_logins`: a login that neither the operator nor SQL Server itself created. The
 /// operator's names begin with `quorate_`.
-fn carried() -> String {
+pub(super) fn carried() -> String {
     format!("l.sid <> 0x01 AND l.name <> {} AND l.name NOT LIKE N'##%' AND l.name NOT LIKE N'quorate[_]%'", literal(SA))
 }
 

@@ -269,7 +269,7 @@ fn read_sessions(rows: &[Row]) -> Result<BTreeMap<i64, Session>, String> {
     Ok(sessions)
 }
 
-fn read_logins(rows: &[Row]) -> Result<BTreeMap<LoginName, LoginFacts>, String> {
+pub(in crate::sql) fn read_logins(rows: &[Row]) -> Result<BTreeMap<LoginName, LoginFacts>, String> {
     let mut logins = BTreeMap::new();
     for row in rows.iter().map(Cells) {
         let Some(name) = row.text("name")?.and_then(|name| LoginName::new(name).ok()) else { continue };

@@ -87,6 +87,7 @@ impl World {
             facts: up.map(|(ordinal, _)| (replica(side, ordinal), self.facts(side, ordinal))).collect(),
             silence: BTreeMap::new(),
             recoverable: None,
+            has_twin: false,
             readers: side == PRODUCTION && self.readers,
         }
     }

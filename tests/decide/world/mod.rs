@@ -189,6 +189,7 @@ pub fn group(synchronous: u32, configuration_only: bool) -> Group {
         generation: 1,
         replicas,
         commit_quorum: None,
+        twin: None,
         databases: vec![model::Database {
             name: DatabaseName::new("orders").unwrap(),
             management: Management::Managed,

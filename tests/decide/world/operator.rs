@@ -20,7 +20,6 @@ impl World {
                 (true, true) => Probe::Answered(Box::new(self.facts(n))),
             };
             let mode = self.group.replicas.get(n).copied().unwrap_or(Mode::Synchronous);
-            let silent = matches!(probe, Probe::Silent { .. });
             let pod = Pod {
                 exists: true,
                 uid: Some(format!("pod-{n}")),
@@ -35,9 +34,9 @@ impl World {
                 mode,
                 wanted: self.group.replicas.contains_key(n),
                 pod,
-                probe,
                 silent_for: instance.silent_for,
-                silent_since: silent.then_some(0),
+                silent_since: matches!(probe, Probe::Silent { .. }).then_some(0),
+                probe,
                 admin_refused: None,
                 rejoining_for: instance.rejoining_for,
                 incomplete_for: instance.incomplete_for,
@@ -72,6 +71,7 @@ impl World {
             passwords: String::new(),
             certificates: self.certificates.clone(),
             upgrade: None,
+            twin: Box::default(),
             upgrade_gone: false,
         };
         seen.disbelieve();

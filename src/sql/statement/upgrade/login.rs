@@ -23,15 +23,17 @@ use crate::{
 use std::collections::{BTreeMap, BTreeSet};
 
 /// CREATE LOGIN with hash and SID, or ALTER LOGIN to set the hash if a login with this SID exists.
-pub(super) fn carry(login: &LoginName, facts: &LoginFacts, context: &Context<'_>) -> Result<Batch, Unbuildable> {
+pub(in crate::sql::statement) fn carry(
+    login: &LoginName,
+    facts: &LoginFacts,
+    context: &Context<'_>,
+) -> Result<Batch, Unbuildable> {
     if is_kept_back(login) {
         return Err(Unbuildable::NotCarried(login.clone()));
     }
     let hash = context.hashes.get(login).ok_or_else(|| Unbuildable::NoPassword(login.clone()))?.reveal();
-    for (text, what) in [(hash, "password hash"), (facts.sid.as_str(), "SID")] {
-        if !is_hex(text) {
-            return Err(Unbuildable::NotHex(what));
-        }
+    if !is_hex(hash) || !is_hex(&facts.sid) {
+        return Err(Unbuildable::NotHex(if is_hex(hash) { "SID" } else { "password hash" }));
     }
     // Shorter SIDs belong to SQL Server's own principals: `sa` has 0x01.
     if facts.sid.len() != 32 {
@@ -79,11 +81,8 @@ END;"
         lines.push(format!("ALTER LOGIN {quoted} WITH CHECK_POLICY = ON{expiration};"));
     }
     lines.extend(facts.default_database.as_ref().map(|database| {
-        format!(
-            "IF DB_ID({}) IS NOT NULL\n    ALTER LOGIN {quoted} WITH DEFAULT_DATABASE = {};",
-            literal(database),
-            bracket(database)
-        )
+        let (text, name) = (literal(database), bracket(database));
+        format!("IF DB_ID({text}) IS NOT NULL\n    ALTER LOGIN {quoted} WITH DEFAULT_DATABASE = {name};")
     }));
     Ok(Batch::new(Login::Admin, in_turn(&lines)).within(10))
 }

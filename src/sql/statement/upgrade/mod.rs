@@ -3,9 +3,9 @@
 //! | File | Steps | Login | Reason for this login |
 //! |---|---|---|---|
 //! | `partner.rs` | TrustPartner, ForgetPartner | `quorate_admin` | logins and certificates |
-//! | `link.rs` | CreateLink, JoinLink | `quorate_admin` | CREATE AVAILABILITY GROUP requires membership in `sysadmin` |
-//! | `link.rs` | SetLinkMode, DropLink, Promote | `quorate_act` | ALTER ANY AVAILABILITY GROUP is enough |
-//! | `link.rs` | Resume | `quorate_admin` | no other login can be a user of a database that cannot be opened |
+//! | `../link.rs` | CreateLink, JoinLink | `quorate_admin` | CREATE AVAILABILITY GROUP requires membership in `sysadmin` |
+//! | `../link.rs` | SetLinkMode, DropLink, Promote | `quorate_act` | ALTER ANY AVAILABILITY GROUP is enough |
+//! | `../link.rs` | Resume | `quorate_admin` | no other login can be a user of a database that cannot be opened |
 //! | `discard.rs` | Discard | `quorate_admin` | DROP DATABASE, KILL |
 //! | `lent.rs` | TakeOutCopy, DropLentCopy | `quorate_admin` | RESTORE, DROP DATABASE, KILL |
 //! | `mark.rs` | WriteMark | `quorate_admin` | `quorate_act` is no user of the databases |
@@ -17,16 +17,18 @@
 
 mod discard;
 mod lent;
-mod link;
-mod login;
+pub(super) mod login;
 mod mark;
 mod partner;
 pub(in crate::sql) mod session;
 
-use super::{Batch, Login, Unbuildable};
+use super::{
+    Batch, Login, Unbuildable,
+    link::{self, indented, leads, only_where_it_leads},
+};
 use crate::{
-    decide::upgrade::{DropAs, SqlStep},
-    model::{GroupName, LoginName, Role},
+    decide::upgrade::{DropAs, Side, SqlStep},
+    model::{GroupName, LoginName},
     sql::Secret,
 };
 use std::collections::BTreeMap;
@@ -47,8 +49,8 @@ pub fn batches(step: &SqlStep, context: &Context<'_>) -> Result<Vec<Batch>, Unbu
     match step {
         SqlStep::TrustPartner { partner, certificate, .. } => one(partner::trust(partner, certificate, context)?),
         SqlStep::ForgetPartner { partner, .. } => one(partner::forget(partner)?),
-        SqlStep::CreateLink { at, link, from, to } => one(link::create(at, link, [from, to])),
-        SqlStep::JoinLink { at, link, from, to } => one(link::join(at, link, [from, to])),
+        SqlStep::CreateLink { at, link, from, to } => one(link::create(&at.group, link, &members([from, to]), "")),
+        SqlStep::JoinLink { at, link, from, to } => one(link::join(&at.group, link, &members([from, to]), "")),
         SqlStep::SetLinkMode { at, link, members, mode } => one(link::set_mode(at, link, members, *mode)?),
         SqlStep::DropLink { at, link, as_what } => one(link::drop(&at.group, link, *as_what)),
         SqlStep::Promote { at, link, unless_connected } => one(link::promote(at, link, *unless_connected)),
@@ -66,24 +68,13 @@ pub fn batches(step: &SqlStep, context: &Context<'_>) -> Result<Vec<Batch>, Unbu
     }
 }
 
+fn members(sides: [&Side; 2]) -> [(GroupName, String); 2] {
+    sides.map(|side| (side.group.clone(), side.listener_url()))
+}
+
 /// Drops what an instance of `group` still has of a link whose upgrade no longer exists.
 pub(super) fn drop_link(group: &GroupName, link: &GroupName, leads: bool) -> Batch {
     link::drop(group, link, if leads { DropAs::Leading } else { DropAs::Leftover })
-}
-
-/// A condition: this instance is the primary replica of its own group, which is not a link.
-fn leads(group: &GroupName) -> String {
-    let primary = Role::Primary.number();
-    super::role::is_here(group, &format!("g.is_distributed = 0 AND rs.role = {primary}"))
-}
-
-fn indented(lines: &[String]) -> String {
-    lines.iter().flat_map(|line| line.lines()).map(|line| format!("    {line}")).collect::<Vec<_>>().join("\n")
-}
-
-/// Refuses unless this instance is the primary replica of its group.
-fn only_where_it_leads(group: &GroupName) -> String {
-    super::role::refuse_unless(&leads(group), crate::sql::error::guard::CHANGED, "not the primary of its group")
 }
 
 #[cfg(test)]

@@ -1,45 +1,44 @@
-//! The link itself, on one of its two sides (SQL Server docs, "Configure an Always On distributed availability group").
+//! A link, on one of its two sides (SQL Server docs, "Configure an Always On distributed availability group").
 
 use super::{
-    super::role::{in_turn, is_here, refuse_if, refuse_unless},
-    Batch, Login, Unbuildable, indented, only_where_it_leads,
+    Batch, Login, Unbuildable,
+    role::{in_turn, is_here, refuse_if, refuse_unless},
 };
 use crate::{
-    decide::upgrade::{DropAs, Instance, Side},
+    decide::{
+        twin::step::Members,
+        upgrade::{DropAs, Instance},
+    },
     model::{DatabaseName, GroupName, Mode, Role, name::literal},
     sql::error::guard,
 };
 use std::collections::BTreeSet;
 
-/// CREATE on the side that leads.
-pub(super) fn create(at: &Instance, link: &GroupName, sides: [&Side; 2]) -> Batch {
+/// CREATE on the side that leads. `guard` is a further condition, or empty.
+pub(super) fn create(group: &GroupName, link: &GroupName, sides: &Members, guard: &str) -> Batch {
     let create = format!("CREATE AVAILABILITY GROUP {} WITH (DISTRIBUTED) AVAILABILITY GROUP ON", link.quoted());
-    define(at, link, sides, Role::Secondary, &create)
+    define(group, link, sides, Role::Secondary, [guard, &create])
 }
 
 /// JOIN on the side that follows.
-pub(super) fn join(at: &Instance, link: &GroupName, sides: [&Side; 2]) -> Batch {
+pub(super) fn join(group: &GroupName, link: &GroupName, sides: &Members, guard: &str) -> Batch {
     let join = format!("ALTER AVAILABILITY GROUP {} JOIN AVAILABILITY GROUP ON", link.quoted());
-    define(at, link, sides, Role::Primary, &join)
+    define(group, link, sides, Role::Primary, [guard, &join])
 }
 
 /// Checks the instance's role, the members of an existing link, and the role of this side. Then it runs the statement.
-fn define(at: &Instance, link: &GroupName, sides: [&Side; 2], never: Role, statement: &str) -> Batch {
-    let members = sides.map(|side| {
+fn define(group: &GroupName, link: &GroupName, sides: &Members, never: Role, [guard, statement]: [&str; 2]) -> Batch {
+    let members = sides.each_ref().map(|(name, url)| {
         format!(
             "{} WITH (LISTENER_URL = {}, AVAILABILITY_MODE = ASYNCHRONOUS_COMMIT, FAILOVER_MODE = MANUAL, \
              SEEDING_MODE = AUTOMATIC)",
-            side.group.literal(),
-            literal(&side.listener_url())
+            name.literal(),
+            literal(url)
         )
     });
-    let known = sides.map(|side| {
-        format!(
-            "r.replica_server_name = {} AND r.endpoint_url = {}",
-            side.group.literal(),
-            literal(&side.listener_url())
-        )
-    });
+    let known = sides
+        .each_ref()
+        .map(|(name, url)| format!("r.replica_server_name = {} AND r.endpoint_url = {}", name.literal(), literal(url)));
     let other = format!(
         "EXISTS (SELECT 1 FROM sys.availability_groups AS g WHERE g.name = {} AND (g.is_distributed = 0 \
          OR (SELECT COUNT(*) FROM sys.availability_replicas AS r WHERE r.group_id = g.group_id AND ({})) <> 2))",
@@ -47,7 +46,8 @@ fn define(at: &Instance, link: &GroupName, sides: [&Side; 2], never: Role, state
         known.join(" OR ")
     );
     let lines = [
-        only_where_it_leads(&at.group),
+        guard.into(),
+        only_where_it_leads(group),
         refuse_if(&other, guard::TAKEN, "a group of this name has other members"),
         refuse_if(&with_role(link, never), guard::CHANGED, "it is the other side of the link"),
         format!("IF NOT {}\n    {statement}\n        {};", is_defined(link), members.join(",\n        ")),
@@ -120,6 +120,11 @@ pub(super) fn promote(at: &Instance, link: &GroupName, unless_connected: bool) -
     let mut guards =
         vec![refuse_unless(&with_role(link, Role::Secondary), guard::CHANGED, "its side is in no role to be promoted")];
     guards.extend(unless_connected.then(|| not_connected(link)));
+    Batch::new(Login::Act, in_turn(&promotion(&at.group, link, guards))).within(60)
+}
+
+/// The lines of that batch. `guards` are checked unless this side leads already.
+pub(super) fn promotion(group: &GroupName, link: &GroupName, mut guards: Vec<String>) -> Vec<String> {
     // A forced failover of such a copy leaves a database that cannot start (sys.dm_hadr_database_replica_states).
     guards.push(refuse_if(
         "EXISTS (SELECT 1 FROM sys.dm_hadr_database_replica_states AS ds \
@@ -127,15 +132,14 @@ pub(super) fn promote(at: &Instance, link: &GroupName, unless_connected: bool) -
         guard::UNSETTLED,
         "a database is reverting or initializing",
     ));
-    let lines = [
-        only_where_it_leads(&at.group),
+    vec![
+        only_where_it_leads(group),
         only_where_it_is_defined(link),
         format!("IF NOT {}\nBEGIN", with_role(link, Role::Primary)),
         indented(&guards),
         "    EXEC sp_set_session_context @key = N'external_cluster', @value = N'yes';".to_string(),
         format!("    ALTER AVAILABILITY GROUP {} FORCE_FAILOVER_ALLOW_DATA_LOSS;\nEND;", link.quoted()),
-    ];
-    Batch::new(Login::Act, in_turn(&lines)).within(60)
+    ]
 }
 
 /// SET HADR RESUME, if a forced failover left the copy suspended (reason 1). On a forwarder, the row of its own group
@@ -154,18 +158,18 @@ IF EXISTS (SELECT 1 FROM sys.dm_hadr_database_replica_states AS ds
     Batch::new(Login::Admin, in_turn(&[text])).within(30)
 }
 
-fn is_defined(link: &GroupName) -> String {
+pub(super) fn is_defined(link: &GroupName) -> String {
     format!(
         "EXISTS (SELECT 1 FROM sys.availability_groups AS g WHERE g.name = {} AND g.is_distributed = 1)",
         link.literal()
     )
 }
 
-fn with_role(link: &GroupName, role: Role) -> String {
+pub(super) fn with_role(link: &GroupName, role: Role) -> String {
     is_here(link, &format!("g.is_distributed = 1 AND rs.role = {}", role.number()))
 }
 
-fn only_where_it_is_defined(link: &GroupName) -> String {
+pub(super) fn only_where_it_is_defined(link: &GroupName) -> String {
     refuse_unless(&is_defined(link), guard::NO_LINK, "the link is not defined here")
 }
 
@@ -176,4 +180,19 @@ fn not_connected(link: &GroupName) -> String {
         guard::STILL_CONNECTED,
         "the other side of the link is connected",
     )
+}
+
+/// A condition: this instance is the primary replica of its own group, which is not a link.
+pub(super) fn leads(group: &GroupName) -> String {
+    let primary = Role::Primary.number();
+    is_here(group, &format!("g.is_distributed = 0 AND rs.role = {primary}"))
+}
+
+pub(super) fn indented(lines: &[String]) -> String {
+    lines.iter().flat_map(|line| line.lines()).map(|line| format!("    {line}")).collect::<Vec<_>>().join("\n")
+}
+
+/// Refuses unless this instance is the primary replica of its group.
+pub(super) fn only_where_it_leads(group: &GroupName) -> String {
+    refuse_unless(&leads(group), guard::CHANGED, "not the primary of its group")
 }

@@ -1,0 +1,54 @@
+//! `spec.services` and `spec.twin`.
+
+use super::{AvailabilityGroupSpec, Validator, is_standard, names, spec::SecondaryConnections};
+use crate::{
+    api::v1alpha1::pods,
+    model::{
+        GroupName,
+        group::ServiceSettings,
+        twin::{Twin, is_address},
+    },
+};
+use serde_json::json;
+
+pub(super) fn service(settings: Option<pods::ServiceSettings>) -> ServiceSettings {
+    let settings = settings.unwrap_or_default();
+    let more = [
+        ("externalTrafficPolicy", settings.external_traffic_policy.map(|policy| json!(policy))),
+        ("loadBalancerClass", settings.load_balancer_class.map(|class| json!(class))),
+        (
+            "loadBalancerSourceRanges",
+            Some(settings.load_balancer_source_ranges).filter(|all| !all.is_empty()).map(|all| json!(all)),
+        ),
+    ];
+    ServiceSettings {
+        kind: settings.type_.map(|kind| format!("{kind:?}")),
+        annotations: settings.annotations,
+        port: settings.port.and_then(|port| u16::try_from(port).ok()),
+        more: more.into_iter().filter_map(|(name, value)| Some((name.to_string(), value?))).collect(),
+    }
+}
+
+pub(super) fn twin(validator: &mut Validator, spec: &AvailabilityGroupSpec) -> Option<Box<Twin>> {
+    let twin = spec.twin.as_ref()?;
+    names::object(validator, "spec.twin.card", &twin.card);
+    let is_fit = !is_standard(spec) && matches!(spec.secondary_connections, None | Some(SecondaryConnections::All));
+    validator.require(is_fit, "spec.twin", "needs edition Enterprise and secondaryConnections All", "set them");
+    let address = twin.address.clone().filter(|address| !address.is_empty());
+    let is_usable = address.as_deref().is_none_or(is_address);
+    validator.require(
+        is_usable,
+        "spec.twin.address",
+        "must be a host name or an IP address",
+        "write it without a port",
+    );
+    let first_leader = GroupName::new(&twin.first_leader);
+    validator.require(first_leader.is_ok(), "spec.twin.firstLeader", "is no name of a group", "correct it");
+    Some(Box::new(Twin {
+        card: twin.card.clone(),
+        first_leader: first_leader.ok()?,
+        commit: twin.commit.unwrap_or_default(),
+        address,
+        service: service(spec.services.as_ref().and_then(|services| services.twin.clone())),
+    }))
+}

@@ -1,0 +1,80 @@
+//! `kubectl quorate card`, and the commands that change which twin leads.
+
+use super::{
+    cluster::{find, in_words},
+    failover::{ask, planned},
+    screen::wrapped,
+};
+use crate::{
+    api::{
+        self, AvailabilityGroup,
+        v1alpha1::failover::{FailoverRequestMode, FailoverSpec, acceptance},
+    },
+    model::twin::CARD,
+    resources::card_name,
+};
+use k8s_openapi::api::core::v1::Secret;
+use kube::{Api, Client};
+use serde_json::json;
+
+/// The manifest of a Secret with the card of a group, for the cluster of its twin.
+pub async fn card(client: Client, namespace: String, group: String) -> Result<String, String> {
+    let name = card_name(&group);
+    let found = Api::<Secret>::namespaced(client, &namespace).get_opt(&name).await.map_err(|error| in_words(&error))?;
+    let text = found.and_then(|secret| String::from_utf8(secret.data?.remove(CARD)?.0).ok()).ok_or_else(|| {
+        format!("{group} has no card yet. It needs spec.twin and an address; see its condition TwinFollows")
+    })?;
+    let secret =
+        json!({ "apiVersion": "v1", "kind": "Secret", "metadata": { "name": name }, "stringData": { CARD: text } });
+    let manifest = api::to_yaml(&secret).map_err(|error| error.to_string())?;
+    Ok(format!(
+        "# The card of {group}. Nothing in it is secret, but whoever changes it decides whom its twin trusts.\n{manifest}"
+    ))
+}
+
+/// Gives the lead to the twin, without loss.
+pub async fn hand_over(
+    client: Client,
+    namespace: String,
+    name: String,
+    tell: impl FnMut(&str),
+) -> Result<String, String> {
+    let group: AvailabilityGroup = find(client.clone(), &namespace, &name).await?;
+    let record = group.status.and_then(|status| status.election?.twin).ok_or_else(|| no_twin(&name))?;
+    ask(client, namespace, FailoverSpec { leader: Some(record.twin.to_string()), ..planned(name) }, tell).await
+}
+
+/// Makes a group the leader although commits may be lost. `accept` is that of [`super::force::force`].
+pub async fn lead(
+    client: Client,
+    namespace: String,
+    name: String,
+    accept: impl FnOnce(&str, &str) -> Result<String, String>,
+    tell: impl FnMut(&str),
+) -> Result<String, String> {
+    let group: AvailabilityGroup = find(client.clone(), &namespace, &name).await?;
+    let twin =
+        group.status.and_then(|status| status.twin).filter(|twin| twin.era.is_some()).ok_or_else(|| no_twin(&name))?;
+    let mut known = wrapped("", &format!("{name} {} in era {}.", twin.role, twin.era.unwrap_or_default()));
+    known.extend(twin.evidence.iter().map(|line| wrapped("  ", line)));
+    known += &wrapped(
+        "",
+        &format!("If {name} is made the leader, every commit is lost that only its twin has or still takes."),
+    );
+    let sentence = acceptance(&name);
+    if accept(&known, &sentence)? != sentence {
+        return Err("that is not the sentence, so nothing was changed".into());
+    }
+    let spec = FailoverSpec {
+        mode: FailoverRequestMode::Forced,
+        leader: Some(name.clone()),
+        expected_era: twin.era,
+        accept_data_loss: Some(sentence),
+        ..planned(name)
+    };
+    ask(client, namespace, spec, tell).await
+}
+
+fn no_twin(name: &str) -> String {
+    format!("{name} has no twin that it has ever reached; see spec.twin and its condition TwinFollows")
+}

@@ -1,0 +1,177 @@
+//! Writes the news for the twin on the own primary, and reads what the twin tells.
+
+use super::{WAIT, password};
+use crate::{
+    controller::{Shared, background::Task, instances::Instances, probes::PENDING},
+    decide::{
+        Observation,
+        diagnose::View,
+        twin::{
+            self,
+            facts::{Given, Reading, Silence},
+        },
+    },
+    model::{
+        group::SQL_PORT,
+        twin::{Card, LOGIN},
+    },
+    sql::{
+        self, Target,
+        statement::{
+            PROGRAM,
+            twin::{Carried, news, offer_logins},
+        },
+        twin::Told,
+    },
+};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How often the two exchange news, and how often while the leader changes.
+const EVERY: (Duration, Duration) = (Duration::from_secs(5), Duration::from_millis(250));
+/// Time limit for reading the twin, login included.
+const LIMIT: Duration = Duration::from_secs(4);
+/// How often a leader looks for logins that have changed.
+const LOGINS: Duration = Duration::from_secs(30);
+/// Characters of an error that get into messages. The twin may return text of any length.
+const TOLD: usize = 200;
+
+#[derive(Default)]
+pub struct Exchange {
+    /// When the last exchange began.
+    began: Option<Instant>,
+    offered: Option<Instant>,
+    telling: Option<Task<Result<(), sql::Error>>>,
+    untold: Option<String>,
+    asking: Option<Task<Result<Told, String>>>,
+    /// The last answer, and when it was asked for: by the clock of this process, and in seconds since 1970.
+    told: Option<(Told, Instant, i64)>,
+    asked_at: i64,
+    silence: Option<Silence>,
+}
+
+impl Exchange {
+    pub fn is_due(&self) -> bool {
+        self.asking.is_some() || self.began.is_none_or(|began| began.elapsed() >= EVERY.0)
+    }
+
+    pub fn fails(&self) -> bool {
+        self.silence.is_some()
+    }
+
+    /// Why the news could not be written.
+    pub fn untold(&self) -> Option<String> {
+        self.untold.clone()
+    }
+
+    pub fn logins(&self) -> &[Carried] {
+        self.told.as_ref().map(|(told, ..)| told.logins.as_slice()).unwrap_or_default()
+    }
+
+    /// Begins an exchange if one is due, and adds what is known to the observation.
+    pub async fn run(&mut self, shared: &Shared, instances: &Instances, seen: &mut Observation, steady: bool) {
+        self.show(seen);
+        let every = if twin::is_changing(seen) { EVERY.1 } else { EVERY.0 };
+        let mut patience = PENDING;
+        if self.asking.is_none() && self.began.is_none_or(|began| began.elapsed() >= every) {
+            (self.began, self.asked_at) = (Some(Instant::now()), seen.at / 1_000);
+            self.tell(shared, instances, seen);
+            self.asking = twin::card(seen).and_then(|card| ask(instances, card, seen));
+            patience = if steady && !self.fails() { WAIT } else { PENDING };
+        }
+        if let Some(task) = &mut self.asking
+            && let Some(answer) = task.within(patience).await
+        {
+            self.asking = None;
+            match answer.unwrap_or_else(|_| Err("the attempt ended without an answer".into())) {
+                Ok(told) => (self.told, self.silence) = (self.began.map(|began| (told, began, self.asked_at)), None),
+                Err(why) => {
+                    let since = self.silence.as_ref().map_or(self.asked_at, |silence| silence.since);
+                    self.silence = Some(Silence { since, why: why.chars().take(TOLD).collect() });
+                }
+            }
+        }
+        if let Some(task) = &mut self.telling
+            && let Some(answer) = task.within(PENDING).await
+        {
+            (self.telling, self.untold) = (None, answer.ok().and_then(Result::err).map(|error| error.to_string()));
+        }
+        self.show(seen);
+    }
+
+    fn show(&self, seen: &mut Observation) {
+        seen.twin.silence.clone_from(&self.silence);
+        seen.twin.reading = self.told.as_ref().map(|(told, began, asked_at)| {
+            let old = told.news.as_ref().map(|(_, age)| *age).unwrap_or_default();
+            Reading {
+                row: told.row.clone(),
+                news: told.news.as_ref().map(|(news, _)| news.clone()),
+                told: asked_at.saturating_sub_unsigned(old.as_secs()),
+                age: began.elapsed(),
+                news_age: old + began.elapsed(),
+                logins: sql::twin::digest(&told.logins),
+            }
+        });
+    }
+
+    fn tell(&mut self, shared: &Shared, instances: &Instances, seen: &Observation) {
+        let Some(election) = seen.record.as_ref().filter(|_| self.telling.is_none() && !seen.group.paused) else {
+            return;
+        };
+        let Some((record, told)) = twin::record(seen).zip(twin::news(&View { seen, record: election })) else { return };
+        let offers =
+            record.state.leads() && self.offered.is_none_or(|at| at.elapsed() >= LOGINS || record.state.is_changing());
+        if offers {
+            self.offered = Some(Instant::now());
+        }
+        let batches: Vec<_> = [news(record.serial, &told)].into_iter().chain(offers.then(offer_logins)).collect();
+        let (all, primary, permits) = (instances.clone(), election.primary().clone(), shared.permits.clone());
+        self.telling = Some(Task::spawn(async move {
+            for batch in batches.iter().take_while(|_| permits.permit().is_some()) {
+                all.send(&primary, batch).await?;
+            }
+            Ok(())
+        }));
+    }
+}
+
+/// Reads the twin by its present card. If that fails, at the address that a user has given: the twin may have told a wrong
+/// address, and cannot take it back.
+fn ask(instances: &Instances, card: Card, seen: &Observation) -> Option<Task<Result<Told, String>>> {
+    let (password, name, address) = (password(instances)?, card.name.clone(), card.address.clone());
+    let given = match &seen.twin.given {
+        Given::Card(given) if given.address != card.address => {
+            Some(Card { address: given.address.clone(), ..card.clone() })
+        }
+        _ => None,
+    };
+    // Old news may come from a replica that is no longer the primary. A new connection leads to the present one.
+    let kept = twin::reading(seen).is_some_and(|reading| reading.news.is_some() && reading.news_age < EVERY.0 * 3);
+    let target = |card: Card, kept| Target {
+        key: format!("{}/{} twin", instances.group.namespace, instances.group.name),
+        host: card.host,
+        address: Some(card.address),
+        port: SQL_PORT,
+        authorities: card.authorities.into_bytes().into(),
+        login: LOGIN.into(),
+        password: password.clone(),
+        database: None,
+        program: PROGRAM,
+        kept,
+    };
+    let (first, second) = (target(card, kept), given.map(|card| target(card, false)));
+    let servers = instances.servers.clone();
+    Some(Task::spawn(async move {
+        let read = async |target: Target| {
+            let answer = servers.run(&target, sql::twin::READ, LIMIT).await.map_err(|error| error.to_string())?;
+            sql::twin::read(&name, &answer)
+        };
+        match (read(first).await, second) {
+            // While the twin still tells the address that fails, users have to hear of it: the link has it, too.
+            (Err(why), Some(second)) => {
+                read(second).await.ok().filter(|told| told.row.card.address != address).ok_or(why)
+            }
+            (answer, _) => answer,
+        }
+    }))
+}

@@ -1,0 +1,227 @@
+//! Observes the twin of a group: its card, the group's own instances, and what the two operators tell each other.
+//!
+//! Everything runs in the background and over connections of its own, so that a slow twin delays no failover.
+
+mod exchange;
+pub mod status;
+
+use super::{
+    Shared,
+    background::Task,
+    instances::{Instances, password_on},
+    objects,
+    observe::Snapshot,
+    probes::{PENDING, PROBE_LIMIT},
+};
+use crate::{
+    api::{Failover, v1alpha1::FailoverRequestMode},
+    decide::{
+        Observation,
+        twin::{
+            self,
+            facts::{Given, Instance, Request},
+        },
+    },
+    k8s::{self, Kube},
+    model::{
+        Group, ReplicaName,
+        twin::{CARD, Card, LOGIN},
+    },
+    resources,
+    sql::{
+        self, Error, Login, Secret,
+        statement::{PROGRAM, twin::Carried},
+        upgrade::ProbeQuery,
+    },
+};
+use exchange::Exchange;
+use futures::future::join_all;
+use k8s_openapi::{api::core::v1::Service, jiff::Timestamp};
+use std::{collections::BTreeMap, time::Duration};
+use tokio::time::Instant;
+
+/// How often the cards are read and published, and how often while the twin cannot be read.
+const CARDS: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(5));
+/// How long a pass waits for an answer, while the primary serves.
+const WAIT: Duration = Duration::from_millis(300);
+
+/// What is kept between passes.
+#[derive(Default)]
+pub struct Memory {
+    given: Given,
+    /// When the cards were read and published, and the own card at that time.
+    cards: Option<(Instant, Option<Card>)>,
+    instances: BTreeMap<ReplicaName, Instance>,
+    probes: BTreeMap<ReplicaName, Task<Result<Instance, Error>>>,
+    exchange: Exchange,
+    unlinked_since: Option<i64>,
+}
+
+impl Memory {
+    /// Whether a pass is due although the group is at rest.
+    pub fn has_to_read(&self) -> bool {
+        !self.probes.is_empty() || self.exchange.is_due()
+    }
+
+    /// A statement was sent to a replica. A probe that began before it would be outdated.
+    pub fn touched(&mut self, replica: &ReplicaName) {
+        self.probes.remove(replica);
+    }
+
+    pub fn logins(&self) -> &[Carried] {
+        self.exchange.logins()
+    }
+}
+
+/// Fills in what an observation says about the twin.
+pub async fn observe(
+    shared: &Shared,
+    instances: &Instances,
+    snapshot: &Snapshot,
+    memory: &mut super::memory::Memory,
+    seen: &mut Observation,
+) {
+    let (group, steady) = (&instances.group, memory.steady);
+    seen.twin.request = snapshot.leader_request.as_ref().and_then(|request| request_of(request, shared.wall()));
+    let mut ended = |work: &str, wrong| memory.failing.ended(group.name.as_str(), work.into(), wrong);
+    if !twin::is_involved(seen) {
+        let is_left = snapshot.twin.is_some() && seen.record.is_some() && !group.paused;
+        let removed =
+            if is_left { shared.kube.remove(&resources::unwanted_twin_service(group)).await.err() } else { None };
+        ended(objects::CARDS, removed.map(|error| error.to_string()));
+        ended(objects::TWIN, None);
+        return memory.twin = None;
+    }
+    let (known, instances) = (
+        memory.twin.get_or_insert_default(),
+        &Instances { servers: shared.upgrade_servers.clone(), ..instances.clone() },
+    );
+    seen.twin.own = own_card(instances, snapshot, known);
+    let every = if twin::record(seen).is_some() && !known.exchange.fails() { CARDS.0 } else { CARDS.1 };
+    if known.cards.as_ref().is_none_or(|(at, own)| steady && *own != seen.twin.own || at.elapsed() >= every) {
+        ended(
+            objects::CARDS,
+            known.cards(&shared.kube, group, seen.twin.own.as_ref()).await.err().map(|error| error.to_string()),
+        );
+    }
+    seen.twin.given = known.given.clone();
+    let wrong = known.probe(instances, seen, steady).await;
+    seen.twin.instances = known.instances.clone();
+    known.exchange.run(shared, instances, seen, steady).await;
+    ended(objects::TWIN, wrong.or_else(|| known.exchange.untold()));
+    if let Some(is_linked) = twin::is_linked(seen) {
+        known.unlinked_since = (!is_linked).then(|| known.unlinked_since.unwrap_or(seen.at / 1_000));
+    }
+    seen.twin.unlinked_since = known.unlinked_since;
+}
+
+impl Memory {
+    /// Reads the card of the twin, and publishes the own one.
+    async fn cards(&mut self, kube: &Kube, group: &Group, own: Option<&Card>) -> Result<(), k8s::Error> {
+        self.cards = Some((Instant::now(), own.cloned()));
+        let Some(name) = group.twin.as_ref().map(|spec| &spec.card) else { return Ok(()) };
+        let given = match kube.secret(&group.namespace, name).await? {
+            None => Given::Missing,
+            Some(secret) => {
+                // The error of the parser could quote a Secret that is no card.
+                let card = secret.get(CARD).and_then(|text| serde_json::from_slice(text).ok()).filter(Card::is_usable);
+                card.map_or_else(|| Given::Wrong(format!("Secret {name} has no card in its key {CARD}")), Given::Card)
+            }
+        };
+        if matches!(given, Given::Card(_)) && given != self.given {
+            self.exchange = Exchange::default();
+        }
+        self.given = given;
+        match own.filter(|_| !group.paused) {
+            Some(own) => kube.apply(&resources::card(group, own)).await.map(drop),
+            None => Ok(()),
+        }
+    }
+
+    /// Probes the members that answer. During an election, only those of which nothing is known. Returns an error of one.
+    async fn probe(&mut self, instances: &Instances, seen: &Observation, steady: bool) -> Option<String> {
+        self.instances.retain(|name, _| seen.member(name).is_some());
+        self.probes.retain(|name, _| seen.member(name).is_some());
+        self.instances.values_mut().for_each(|instance| instance.is_fresh = false);
+        for (name, _, facts) in seen.members().filter(|(name, ..)| steady || !self.instances.contains_key(*name)) {
+            // Marks are read on the primary only.
+            let is_primary = seen.record.as_ref().is_some_and(|record| record.primary() == name);
+            let databases = facts.databases.keys().filter(|_| is_primary).cloned().collect();
+            let (all, replica) = (instances.clone(), name.clone());
+            self.probes.entry(name.clone()).or_insert_with(|| {
+                Task::spawn(async move {
+                    let query = ProbeQuery { group: &all.group.name, databases: &databases };
+                    let answer =
+                        all.run(&replica, Login::Look, None, PROGRAM, &sql::twin::probe(&query), PROBE_LIMIT).await?;
+                    sql::twin::read_probe(&query, &answer)
+                })
+            });
+        }
+        let patience = if steady { WAIT } else { PENDING };
+        let waits = self.probes.iter_mut().map(async |(name, task)| Some((name.clone(), task.within(patience).await?)));
+        let mut wrong = None;
+        for (name, answer) in join_all(waits).await.into_iter().flatten() {
+            self.probes.remove(&name);
+            match answer.unwrap_or_else(|_| Err(Error::Lost("the probe ended without an answer".into()))) {
+                Ok(mut instance) => {
+                    // Without a fence they do not matter, and a saved observation would name every client.
+                    if instance.facts.fence.is_none() {
+                        instance.facts.sessions.clear();
+                    }
+                    self.instances.insert(name, instance);
+                }
+                Err(error) => {
+                    wrong = Some(format!("{name}: {error}"));
+                    self.instances.remove(&name);
+                }
+            }
+        }
+        wrong
+    }
+}
+
+/// The password with which this operator logs in at the twin.
+fn password(instances: &Instances) -> Option<Secret> {
+    Some(password_on(LOGIN, &instances.access.as_ref()?.look))
+}
+
+fn own_card(instances: &Instances, snapshot: &Snapshot, known: &Memory) -> Option<Card> {
+    let (group, access) = (&instances.group, instances.access.as_ref()?);
+    let written = match &group.twin {
+        Some(spec) => spec.address.clone(),
+        // A group that has lost `spec.twin` keeps its address for as long as it has the twin.
+        None => Some(known.instances.values().find_map(|instance| instance.row.as_ref())?.card.address.clone()),
+    };
+    Some(Card {
+        name: group.name.clone(),
+        address: written.or_else(|| address_of(snapshot.twin.as_deref()?))?,
+        host: format!("{}.{}.svc", resources::read_write_service(group), group.namespace),
+        authorities: access.trust.authorities(&snapshot.pods),
+        password_hash: sql::twin::password_hash(&password(instances)?),
+    })
+}
+
+/// The address of the load balancer of a Service, or its name in the cluster if it is of another type.
+fn address_of(service: &Service) -> Option<String> {
+    if service.spec.as_ref()?.type_.as_deref() != Some("LoadBalancer") {
+        return Some(format!("{}.{}.svc", service.metadata.name.as_ref()?, service.metadata.namespace.as_ref()?));
+    }
+    let first = service.status.as_ref()?.load_balancer.as_ref()?.ingress.as_ref()?.first()?;
+    first.hostname.clone().or_else(|| first.ip.clone())
+}
+
+fn request_of(request: &Failover, wall: Timestamp) -> Option<Request> {
+    let created = request.metadata.creation_timestamp.as_ref().map_or(0, |time| time.0.as_second());
+    let (spec, age) = (&request.spec, wall.as_second().saturating_sub(created));
+    Some(Request {
+        name: request.metadata.name.clone()?,
+        uid: request.metadata.uid.clone()?,
+        leader: spec.leader.clone()?,
+        forced: spec.mode == FailoverRequestMode::Forced,
+        expected_era: spec.expected_era,
+        discards: spec.resume_databases.unwrap_or_default(),
+        age: Duration::from_secs(age.try_into().unwrap_or_default()),
+        expired: age > request.expires_after_seconds(),
+        told: request.status.as_ref().and_then(|status| Some(status.conditions.first()?.message.clone())),
+    })
+}

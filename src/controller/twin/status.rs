@@ -1,0 +1,41 @@
+//! The part of a group's status that is about its twin.
+
+use crate::{
+    api::{
+        condition::condition,
+        v1alpha1::{AvailabilityGroupStatus, twin::TwinStatus},
+    },
+    decide::{
+        Observation,
+        twin::{Reason, Report},
+    },
+};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+
+const FOLLOWS: &str = "TwinFollows";
+
+pub fn follows(report: &Report) -> Condition {
+    let word = report.follows.map_or("Unknown", |holds| if holds { "True" } else { "False" });
+    condition(FOLLOWS, word, report.reason.as_str(), &report.message)
+}
+
+/// An operator that has started after the leader fell silent knows less than the one before it, whose evidence stays.
+pub fn status(seen: &Observation, report: &Report, before: Option<&AvailabilityGroupStatus>) -> TwinStatus {
+    let before =
+        before.and_then(|status| status.twin.as_ref()).filter(|it| it.era == report.era && it.role == report.role);
+    let knows_less = report.follows.is_none() || seen.twin.reading.is_none() && !report.evidence.is_empty();
+    let kept = before.map(|twin| &twin.evidence).filter(|evidence| knows_less && !evidence.is_empty());
+    TwinStatus { role: report.role.clone(), era: report.era, evidence: kept.unwrap_or(&report.evidence).clone() }
+}
+
+/// The event for another reason of condition `TwinFollows`.
+pub fn event<'a>(
+    before: Option<&AvailabilityGroupStatus>,
+    after: &'a AvailabilityGroupStatus,
+) -> Option<(Reason, &'a str)> {
+    let now = after.conditions.iter().find(|condition| condition.type_ == FOLLOWS && condition.status != "Unknown")?;
+    let is_known =
+        before.iter().flat_map(|status| &status.conditions).any(|it| it.type_ == FOLLOWS && it.reason == now.reason);
+    let reason = Reason::ALL.iter().find(|reason| reason.as_str() == now.reason && !is_known)?;
+    Some((*reason, &now.message))
+}

@@ -1,0 +1,228 @@
+//! How the record changes without a request: by what the twin tells, and by what the own instances show.
+
+use super::{
+    lag,
+    pair::{self, Pair},
+};
+use crate::{
+    decide::{Observation, diagnose::View},
+    model::{
+        Role,
+        twin::{Change, CommitMode, Record, State},
+        version::major,
+    },
+};
+use std::time::Duration;
+
+/// A hand-over is given up if one of its two first states lasts this long.
+pub const HAND_OVER: Duration = Duration::from_secs(60);
+/// The leader drops the link when the log that it holds for the twin has filled its volume to this percentage.
+pub const LOG_LIMIT: i64 = 70;
+/// SQL Server 2022 is the first in which a link can demand the other side for every commit.
+pub const WITH_REQUIRED: u32 = 16;
+
+/// A newer record than that of the object, which was restored from a backup. It counts if the primary or a majority of
+/// the voters has stored it.
+pub fn stored<'a>(view: &View<'a>) -> Option<&'a Record> {
+    let of = |name| view.seen.facts(name)?.stored.settled.as_ref()?.twin.as_deref();
+    let (voters, serial) = (&view.record.voters, view.record.twin.as_ref().map_or(0, |record| record.serial));
+    let counts = |record: &&Record| {
+        let agreeing = voters.iter().filter(|name| of(name) == Some(*record)).count();
+        of(view.record.primary()) == Some(*record) || agreeing * 2 > voters.len()
+    };
+    voters.iter().filter_map(of).filter(|record| record.serial > serial).filter(counts).max_by_key(|it| it.serial)
+}
+
+/// The first record, when the group reads its twin for the first time. If the twin has a record already, this group is
+/// the newer one and follows, whatever its spec says.
+pub fn first(view: &View<'_>) -> Option<Record> {
+    let seen = view.seen;
+    let (spec, row) = (seen.group.twin.as_ref()?, &pair::reading(seen)?.row);
+    if !view.record.is_settled() || seen.upgrade.is_some() || pair::refused(seen).is_some() {
+        return None;
+    }
+    let odd = spec.first_leader == seen.group.name;
+    let blank = Record {
+        serial: 0,
+        era: 1,
+        state: State::Leading,
+        since: seen.at,
+        twin: row.card.name.clone(),
+        odd,
+        led: 1,
+        link: 1,
+        freed_log: false,
+        required: false,
+        resumes: false,
+        change: None,
+    };
+    match (view.record.twin.as_deref(), &row.record) {
+        (Some(alone), _) => {
+            let record = Record { twin: blank.twin, odd, change: None, ..alone.to(State::Leading, seen.at) };
+            (alone.state == State::Alone).then(|| record.with_new_link())
+        }
+        (None, Some(theirs)) => {
+            Some(Record { state: State::Following, era: theirs.era, link: theirs.link, led: 0, ..blank })
+        }
+        (None, None) => odd.then_some(blank),
+    }
+}
+
+/// The record after the twin has told a higher era. The higher era always wins.
+pub fn heard(pair: &Pair<'_>) -> Option<Record> {
+    let (ours, theirs) = (pair.record, pair.theirs()?);
+    let era = Some(theirs.era).filter(|era| *era > ours.era && ours.state != State::Alone)?;
+    match (theirs.state.leads(), ours.state.leads()) {
+        (true, true) => Some(Record { era, change: None, ..pair.to(State::Superseded) }),
+        (true, false) => Some(Record { era, ..ours.clone() }),
+        // The twin has given up a leadership that this group has taken by force.
+        (false, true) => Some(Record { era, led: era, ..ours.clone() }),
+        (false, false) => given(pair, theirs),
+    }
+}
+
+/// Takes an era that the twin has handed over. The barrier proves that everything before it is here.
+fn given(pair: &Pair<'_>, theirs: &Record) -> Option<Record> {
+    let (own, change) = (pair.fresh()?, theirs.change.as_ref().filter(|change| !change.forced)?);
+    let shows = |name| own.facts.marks(name).is_some_and(|marks| marks.barrier.as_ref() == Some(&change.request));
+    let is_whole = pair.record.state == State::Following && pair.has_role(Role::Secondary);
+    (is_whole && change.commits.keys().all(shows)).then(|| Record {
+        era: theirs.era,
+        led: theirs.era,
+        required: theirs.required,
+        resumes: true,
+        change: Some(Change { request: change.request.clone(), ..Change::default() }),
+        ..pair.to(State::TakingOver)
+    })
+}
+
+/// The next record of a group whose twin has no higher era.
+pub fn next(pair: &Pair<'_>) -> Option<Record> {
+    match pair.record.state {
+        State::Leading => leading(pair),
+        State::Offering | State::Fencing => handing_over(pair),
+        State::TakingOver => taken_over(pair),
+        State::Superseded => superseded(pair),
+        State::SteppingDown => {
+            let is_done =
+                pair.fresh().is_some() && (pair.has_role(Role::Secondary) || pair.databases().next().is_none());
+            if is_done { Some(pair.to(State::Following)) } else { other_link(pair) }
+        }
+        State::Following => other_link(pair),
+        State::Alone => None,
+    }
+}
+
+fn leading(pair: &Pair<'_>) -> Option<Record> {
+    let (record, own) = (pair.record, pair.fresh()?);
+    let wanted = pair.seen.group.twin.as_ref().map(|spec| spec.commit);
+    if record.required {
+        // Only a forced change ends this while the twin is away, because the twin relies on it.
+        if wanted != Some(CommitMode::Required) && pair.is_connected() {
+            return Some(Record { required: false, ..record.clone() });
+        }
+    } else if wanted.is_none() {
+        return is_released(pair.seen).then(|| pair.to(State::Alone));
+    } else if wanted == Some(CommitMode::Required) && pair.is_synchronized() && can_require(pair) {
+        return Some(Record { required: true, ..record.clone() });
+    }
+    let (_, link) = pair.link()?;
+    let twin = pair.agrees(|state| state == State::Following);
+    if twin.is_some_and(|news| news.diverged && news.link == Some(record.link)) {
+        return Some(record.with_new_link());
+    }
+    let receives = |name| pair.is_connected() && link.databases.get(name).is_some_and(|copy| !copy.suspended);
+    let is_full = own.held.iter().any(|(name, held)| held.percent >= LOG_LIMIT && !receives(name));
+    // A link that was made a moment ago has not had the time to connect.
+    let unlinked = pair.seen.twin.unlinked_since.map(|since| pair.seen.since(since));
+    let is_hopeless = unlinked.is_none_or(|time| time >= HAND_OVER) && !record.required && !is_copying(pair);
+    (is_full && is_hopeless).then(|| Record { freed_log: true, ..record.with_new_link() })
+}
+
+fn is_copying(pair: &Pair<'_>) -> bool {
+    pair.own().is_some_and(|own| pair.databases().any(|name| own.facts.sent(name).is_some()))
+}
+
+pub fn can_require(pair: &Pair<'_>) -> bool {
+    pair.own().is_some_and(|own| major(&own.facts.server.version).is_some_and(|major| major >= WITH_REQUIRED))
+}
+
+/// Whether every instance has forgotten the twin.
+fn is_released(seen: &Observation) -> bool {
+    seen.replicas.keys().all(|name| {
+        let instance = seen.twin.instances.get(name).filter(|instance| instance.is_fresh);
+        instance.is_some_and(|instance| !super::steps::knows_twin(instance))
+    })
+}
+
+fn handing_over(pair: &Pair<'_>) -> Option<Record> {
+    let (record, change) = (pair.record, pair.record.change.clone().unwrap_or_default());
+    let is_wanted = pair.seen.twin.request.as_ref().is_some_and(|request| request.uid == change.request);
+    let waits = hand_over_waits(pair);
+    if !is_wanted || pair.has_lasted(HAND_OVER) {
+        let waited = format!("after {} s it still waited {}", HAND_OVER.as_secs(), waits.unwrap_or_default());
+        let note = if is_wanted { waited } else { "its Failover was taken back".into() };
+        return Some(Record { change: Some(Change { note, ..change }), ..pair.to(State::Leading) });
+    }
+    let own = pair.fresh().filter(|_| waits.is_none())?;
+    if record.state == State::Offering {
+        return Some(pair.to(State::Fencing));
+    }
+    let commits = pair.databases().map(|name| (name.clone(), own.commits.get(name).copied().unwrap_or_default()));
+    let change = Some(Change { commits: commits.collect(), ..change });
+    Some(Record { era: record.next_era(false), change, ..pair.to(State::SteppingDown) })
+}
+
+/// What a hand-over waits for, as the end of a sentence. `None`: it can go on.
+pub fn hand_over_waits(pair: &Pair<'_>) -> Option<String> {
+    let (record, twin) = (pair.record, &pair.record.twin);
+    let Some(own) = pair.fresh() else { return Some("for its own primary".into()) };
+    let Some(news) = pair.agrees(|state| state == State::Following) else {
+        return Some(format!("for {twin} to answer"));
+    };
+    if record.state == State::Offering {
+        let is_ready = news.heard == record.serial && pair.is_synchronized();
+        return (!is_ready).then(|| format!("for the link to {twin} to be synchronous"));
+    }
+    // A replica without the trigger would take writers after a failover.
+    let mut replicas = pair.seen.replicas.iter().filter(|(_, replica)| replica.mode.holds_data());
+    let unfenced = replicas.find(|(_, replica)| replica.facts().is_none_or(|facts| facts.fence.is_none()));
+    if let Some((name, _)) = unfenced.filter(|_| pair.databases().next().is_some()) {
+        return Some(format!("for the logon trigger on {name}"));
+    }
+    if !pair.is_quiet() {
+        return Some("for the sessions of clients to end".into());
+    }
+    let barrier = record.change.as_ref().map(|change| &change.request);
+    let has_all = |name| {
+        news.barriers.get(name) == barrier && pair.link().is_some_and(|(link, _)| own.facts.is_level(link, name))
+    };
+    pair.databases().find(|name| !has_all(name)).map(|name| format!("for the last commit of {name} to reach {twin}"))
+}
+
+/// Clients are let in when the databases can be written, and the link demands what it should.
+fn taken_over(pair: &Pair<'_>) -> Option<Record> {
+    let (record, own) = (pair.record, pair.fresh()?);
+    let is_set = |(name, _)| pair.has_role(Role::Primary) && own.required.contains(name) == record.required;
+    let is_writable = |name| own.facts.databases.get(name).is_some_and(|database| database.writable);
+    let change = record.change.clone().map(|change| Change { commits: own.commits.clone(), ..change });
+    // With `Required` the databases open only when the twin follows.
+    let is_open = record.required || pair.databases().all(is_writable);
+    (pair.link().is_none_or(is_set) && is_open).then(|| Record { change, ..pair.to(State::Leading) })
+}
+
+/// A former leader follows only if that discards nothing, or if a user has allowed it.
+fn superseded(pair: &Pair<'_>) -> Option<Record> {
+    let (theirs, _) =
+        pair.attended().filter(|(theirs, _)| theirs.state.takes_writes() && theirs.era == pair.record.era)?;
+    let may = pair.record.change.as_ref().is_some_and(|change| change.discards);
+    let is_safe = pair.has_role(Role::Secondary) || may || lag::only_here(pair).is_some_and(|names| names.is_empty());
+    (pair.is_quiet() && is_safe).then(|| Record { link: theirs.link, ..pair.to(State::SteppingDown) })
+}
+
+/// A follower takes the link that its leader names.
+fn other_link(pair: &Pair<'_>) -> Option<Record> {
+    let (theirs, _) = pair.attended()?;
+    let is_other = theirs.state == State::Leading && theirs.era == pair.record.era && theirs.link != pair.record.link;
+    is_other.then(|| Record { link: theirs.link, ..pair.record.clone() })
+}

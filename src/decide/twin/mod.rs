@@ -1,0 +1,179 @@
+//! The policy for a group that has a twin (docs/design/regions.md). The record of who leads is a part of the record of
+//! elections, so it is written and stored on the voters in the same way.
+//!
+//! | File | What it decides |
+//! |---|---|
+//! | `facts.rs`, `pair.rs` | the words, and the questions that all rules ask |
+//! | `requests.rs` | how a `Failover` changes the record |
+//! | `eras.rs` | how the twin and the own instances change it |
+//! | `steps.rs`, `step.rs` | what the instances have to do for it |
+//! | `report.rs`, `lag.rs`, `reason.rs` | what users see |
+
+pub mod eras;
+pub mod facts;
+mod lag;
+mod pair;
+mod reason;
+mod report;
+pub mod requests;
+pub mod step;
+mod steps;
+
+pub use facts::Facts;
+pub use pair::{card, is_involved, reading, record, takes_writes};
+pub use reason::Reason;
+pub use report::{Report, available, report};
+pub use step::Step;
+pub use steps::{news, steps};
+
+use super::{Election, Observation, Plan, diagnose::View, timing::POLL};
+use crate::decide;
+use crate::model::{
+    Database, Fence, FenceState, LoginName, Management, Role, backup,
+    twin::{LOGIN, Record, State},
+    upgrade::NEVER,
+};
+use pair::Pair;
+use requests::Verdict;
+use std::time::Duration;
+
+/// `spec.databases` and `spec.logins` count only while the group takes writes. Otherwise it has the databases that are there.
+pub fn set_spec_aside(seen: &mut Observation) {
+    if takes_writes(seen) {
+        return;
+    }
+    let primary = seen.record.as_ref().and_then(|record| seen.member(record.primary()));
+    let there = primary.into_iter().flat_map(|own| own.databases.keys());
+    seen.group.databases = there.map(|name| Database { name: name.clone(), management: Management::Managed }).collect();
+    seen.group.logins.retain(|login| login.name.as_str() == backup::LOGIN);
+}
+
+/// The fence of a group that must not take writes although SQL Server would accept them. It ends only when the operator
+/// drops it.
+pub fn fence(seen: &Observation) -> Option<Fence> {
+    let allowed = [LOGIN, backup::LOGIN].into_iter().filter_map(|name| LoginName::new(name).ok());
+    // A trigger that names `NEVER` would count as that of an upgrade, which the operator never drops.
+    let fence = || Fence { state: FenceState::On, until: NEVER - 1, allowed: allowed.collect() };
+    record(seen).is_some_and(|record| record.state.is_fenced()).then(fence)
+}
+
+/// Why no backups are taken. A former leader goes on with them, so that they hold what only it has.
+pub fn pauses_backups(seen: &Observation) -> Option<String> {
+    let goes_on = takes_writes(seen) || record(seen).is_some_and(|record| record.state == State::Superseded);
+    (!goes_on).then(|| "backups are taken while the group leads its twin".into())
+}
+
+/// Why the leader must not get this version yet. SQL Server sends no log to an older one.
+pub fn holds_update(view: &View<'_>, version: [u32; 3]) -> Option<String> {
+    let pair = Pair::of(view).filter(|pair| pair.record.state == State::Leading)?;
+    let is_newer = view.version(view.record.primary()).is_some_and(|own| own < version);
+    (is_newer && reading(view.seen)?.row.version < version).then(|| {
+        let twin = &pair.record.twin;
+        format!("{twin} follows with an older version, and would get no more log; to go on: update {twin} first")
+    })
+}
+
+/// Whether the leader is changing on either side. The twin is read more often then.
+pub fn is_changing(seen: &Observation) -> bool {
+    let pair = seen.record.as_ref().and_then(|record| Pair::of(&View { seen, record }));
+    pair.is_some_and(|pair| {
+        let is_given = pair.record.state == State::Following && !pair.has_lasted(eras::HAND_OVER);
+        let theirs = pair.attended().is_some_and(|(it, _)| it.state.is_changing() || is_given && !it.state.leads());
+        pair.record.state.is_changing() || theirs
+    })
+}
+
+/// Whether the link is connected. `None`: there is no primary that could tell.
+pub fn is_linked(seen: &Observation) -> Option<bool> {
+    let pair = Pair::of(&View { seen, record: seen.record.as_ref()? })?;
+    pair.own().map(|_| pair.is_connected())
+}
+
+/// Why a leader whose instances have all restarted must not promote one: the twin may have been made the leader meanwhile.
+/// `None`: it may.
+pub fn blocks_promotion(view: &View<'_>) -> Option<String> {
+    let (seen, election) = (view.seen, view.record);
+    let record = record(seen).filter(|it| matches!(it.state, State::Leading | State::Offering | State::Fencing))?;
+    let opened = election.times.opened.filter(|_| !election.is_settled()).map(|opened| seen.at.saturating_sub(opened));
+    // An instance has no role after a restart. During an election, it may have none for other reasons.
+    let mut restarted = seen
+        .members()
+        .map(|(_, facts, group)| group.role == Role::Resolving && opened.is_none_or(|ago| facts.server.uptime < ago));
+    let are_all = restarted.next()? && restarted.all(|restarted| restarted);
+    (are_all && reading(seen).is_none()).then(|| {
+        let (own, twin) = (&seen.group.name, &record.twin);
+        let why = report::unread(seen).unwrap_or_else(|| format!("{twin} is being asked"));
+        format!(
+            "every instance of {own} has restarted, and {twin} may lead by now; {why}; if you know that it does not lead: for {own}, {}",
+            report::force(record)
+        )
+    })
+}
+
+/// Adds to a plan what the twin means for condition `Ready`.
+pub fn tell(view: &View<'_>, plan: Plan) -> Plan {
+    let Some((reason, message)) = report::readiness(view) else { return plan };
+    match (reason, plan.reason) {
+        (_, decide::Reason::Healthy) => Plan { reason, message, ..plan },
+        (decide::Reason::Following, _) | (_, decide::Reason::Updating) => plan,
+        _ => Plan { reason, message: format!("{message}; besides: {}", plan.message), ..plan },
+    }
+}
+
+/// Writes the next record instead of the steps of a plan, if there is one. Otherwise answers the request.
+pub fn go_on(view: &View<'_>, mut plan: Plan) -> Plan {
+    let request = view.seen.twin.request.as_ref().map(|request| (request, requests::judge(view, request)));
+    if let Some(next) = next(view, request.as_ref().map(|(_, verdict)| verdict)) {
+        let told =
+            event(view, &next).map(|message| decide::Step::Announce { reason: decide::Reason::LeaderChanged, message });
+        let election = Election { twin: Some(Box::new(next)), ..view.record.clone() };
+        return Plan::new(plan.reason, plan.message).record(election).wave(told).recheck(Duration::ZERO);
+    }
+    let answer = request.and_then(|(request, verdict)| {
+        let (finished, reason, message) = match verdict {
+            Verdict::Wait(why) if request.told.as_ref() != Some(&why) => (None, decide::Reason::ChangingLeader, why),
+            Verdict::Wait(_) | Verdict::Begin(_) => return None,
+            Verdict::Done(what) => (Some(true), decide::Reason::LeaderChanged, what),
+            Verdict::Refuse(reason, why) => (Some(false), reason, why),
+        };
+        Some(decide::Step::Answer { request: request.name.clone(), epoch: None, finished, reason, message })
+    });
+    // In a wave of its own, a step before it that keeps failing would prevent it.
+    if let Some(answer) = answer {
+        match plan.waves.first_mut() {
+            Some(first) => first.push(answer),
+            None => plan.waves.push(vec![answer]),
+        }
+    }
+    let recheck = if is_changing(view.seen) { plan.recheck.min(POLL) } else { plan.recheck };
+    plan.recheck(recheck)
+}
+
+/// The record that follows the present one. What the twin tells comes before what a user asks for.
+fn next(view: &View<'_>, verdict: Option<&Verdict>) -> Option<Record> {
+    if let Some(stored) = eras::stored(view) {
+        return Some(stored.clone());
+    }
+    let asked = || match verdict {
+        Some(Verdict::Begin(record)) => Some(record.clone()),
+        _ => None,
+    };
+    let pair = Pair::of(view);
+    let next = pair.and_then(|pair| eras::heard(&pair).or_else(asked).or_else(|| eras::next(&pair)));
+    let serial = pair.map_or(0, |pair| pair.record.serial).saturating_add(1);
+    Some(Record { serial, ..next.or_else(|| eras::first(view))? })
+}
+
+/// The event for a record with which the group begins or ends to take writes for good.
+fn event(view: &View<'_>, next: &Record) -> Option<String> {
+    let (own, before) = (&view.seen.group.name, view.record.twin.as_ref()?);
+    match (before.state, next.state) {
+        (State::TakingOver, State::Leading) => {
+            let forced = next.change.as_ref().filter(|change| change.forced);
+            let lost = forced.map_or("nothing was lost".into(), |it| format!("forced; what was known: {}", it.note));
+            Some(format!("{own} leads in era {}; {lost}", next.era))
+        }
+        (before, state) => (before.leads() && !state.leads())
+            .then(|| format!("era {} belongs to {}; {own} takes no writes", next.era, next.twin)),
+    }
+}

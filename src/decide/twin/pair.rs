@@ -1,0 +1,219 @@
+//! Answers the questions about a group and its twin that all rules ask.
+
+use super::facts::{Given, Instance, Learned, News, Reading};
+use crate::{
+    decide::{
+        Observation,
+        diagnose::View,
+        upgrade::facts::{LinkFacts, Session},
+    },
+    model::{
+        DatabaseName, GroupName, Mode, Role, backup,
+        name::hash,
+        twin::{Card, LOGIN, Record, State, link_number},
+    },
+};
+use std::{collections::BTreeMap, time::Duration};
+
+/// What the twin has told counts for this long. It is read, and its operator writes, every five seconds.
+const RECENT: Duration = Duration::from_secs(15);
+
+pub fn record(seen: &Observation) -> Option<&Record> {
+    seen.record.as_ref()?.twin.as_deref()
+}
+
+/// Whether the group has a twin, or still has something of one.
+pub fn is_involved(seen: &Observation) -> bool {
+    seen.group.twin.is_some() || record(seen).is_some_and(|record| record.state != State::Alone)
+}
+
+/// Whether the group has a database, or ever had one.
+pub fn has_databases(seen: &Observation) -> bool {
+    !seen.known_databases.is_empty() || seen.members().any(|(_, _, group)| !group.databases.is_empty())
+}
+
+/// Whether clients may write, as far as the twin is concerned. A new group may be the successor of a lost one. If it has
+/// a card, it therefore asks the twin before it makes its first database.
+pub fn takes_writes(seen: &Observation) -> bool {
+    match (record(seen), &seen.group.twin) {
+        (Some(record), _) => record.state.takes_writes(),
+        (None, Some(twin)) => {
+            has_databases(seen) || twin.first_leader == seen.group.name && seen.twin.given == Given::Missing
+        }
+        (None, None) => true,
+    }
+}
+
+/// The card that the twin has told last, if it did so since a user gave the present one.
+pub fn learned(seen: &Observation) -> Option<Learned> {
+    let given = match &seen.twin.given {
+        Given::Card(card) => Some(hash(&serde_json::to_string(card).unwrap_or_default())),
+        _ => None,
+    };
+    let primary = seen.record.as_ref().and_then(|record| seen.twin.instances.get(record.primary()));
+    let rows = primary.into_iter().chain(seen.twin.instances.values()).filter_map(|instance| instance.row.as_ref());
+    let mut stored = rows.filter_map(|row| row.learned.as_ref());
+    let stored = stored.find(|learned| given.as_ref().is_none_or(|given| *given == learned.after));
+    let Some(reading) = &seen.twin.reading else { return stored.cloned() };
+    let after = given.or_else(|| Some(stored?.after.clone())).unwrap_or_default();
+    Some(Learned { after, card: reading.row.card.clone() })
+}
+
+/// The card of the twin that counts.
+pub fn card(seen: &Observation) -> Option<Card> {
+    match (learned(seen), &seen.twin.given) {
+        (Some(learned), _) => Some(learned.card),
+        (None, Given::Card(card)) => Some(card.clone()),
+        (None, _) => None,
+    }
+}
+
+/// What the twin answers now.
+pub fn reading(seen: &Observation) -> Option<&Reading> {
+    seen.twin.reading.as_ref().filter(|reading| seen.twin.silence.is_none() && reading.age <= RECENT)
+}
+
+/// Why the two groups cannot be twins, with the remedy.
+pub fn refused(seen: &Observation) -> Option<String> {
+    let (spec, card, own) = (seen.group.twin.as_ref()?, card(seen)?, &seen.group.name);
+    let (name, secret) = (&card.name, &spec.card);
+    if name == own {
+        return Some(format!(
+            "Secret {secret} has the card of a group named {own}, and twins need different names; to go on: put the card of the other group there"
+        ));
+    }
+    if let Some(record) = record(seen).filter(|record| record.state != State::Alone) {
+        return (record.twin != *name).then(|| {
+            let known = &record.twin;
+            format!("Secret {secret} has the card of {name}, and the twin is {known}; to go on: put the card of {known} there")
+        });
+    }
+    let first = spec.first_leader == *own;
+    let row = reading(seen).map(|reading| &reading.row);
+    if !first && spec.first_leader != *name || row.is_some_and(|row| row.first == first) {
+        return Some(format!(
+            "spec.twin.firstLeader has to name the same group on both sides, {own} or {name}; to go on: take spec.twin out where it is wrong, and add it again"
+        ));
+    }
+    let follows = row.is_some_and(|row| row.record.is_some()) || !first;
+    (record(seen).is_none() && follows && has_databases(seen)).then(|| {
+        format!(
+            "{own} would follow {name}, and has databases of its own; to go on: take spec.twin out, or delete this group with its volumes and apply it again"
+        )
+    })
+}
+
+/// A group that has met its twin.
+#[derive(Clone, Copy)]
+pub struct Pair<'a> {
+    pub view: View<'a>,
+    pub seen: &'a Observation,
+    pub record: &'a Record,
+}
+
+impl<'a> Pair<'a> {
+    pub fn of(view: &View<'a>) -> Option<Self> {
+        Some(Self { view: *view, seen: view.seen, record: view.record.twin.as_deref()? })
+    }
+
+    /// The primary, if it serves.
+    pub fn own(&self) -> Option<&'a Instance> {
+        let serves = self.view.record.is_settled() && self.view.primary_serves();
+        self.seen.twin.instances.get(self.view.record.primary()).filter(|own| serves && own.facts.leads())
+    }
+
+    /// The same, if steps may rely on its answer.
+    pub fn fresh(&self) -> Option<&'a Instance> {
+        self.own().filter(|own| own.is_fresh)
+    }
+
+    /// The links between twins that the primary has, by their numbers.
+    pub fn links(&self) -> impl Iterator<Item = (i64, &'a GroupName, &'a LinkFacts)> + use<'a> {
+        let links = self.own().into_iter().flat_map(|own| &own.facts.links);
+        links.filter_map(|(name, link)| Some((link_number(name)?, name, link)))
+    }
+
+    /// The link of the record, if the primary has it.
+    pub fn link(&self) -> Option<(&'a GroupName, &'a LinkFacts)> {
+        self.links().find(|(number, ..)| *number == self.record.link).map(|(_, name, link)| (name, link))
+    }
+
+    /// Whether the primary's side of that link has this role.
+    pub fn has_role(&self, role: Role) -> bool {
+        self.link().is_some_and(|(_, link)| link.role == role)
+    }
+
+    pub fn is_connected(&self) -> bool {
+        self.link().is_some_and(|(_, link)| match link.role {
+            Role::Primary => link.members.get(&self.record.twin).is_some_and(|twin| twin.connected == Some(true)),
+            Role::Secondary => link.connected,
+            Role::Resolving => false,
+        })
+    }
+
+    /// Whether this side leads a synchronous link, and the twin has every acknowledged commit.
+    pub fn is_synchronized(&self) -> bool {
+        self.link().is_some_and(|(_, link)| {
+            let has = |name| link.databases.get(name).is_some_and(|copy| copy.state == "SYNCHRONIZED");
+            self.is_connected()
+                && link.members.values().all(|member| member.mode == Mode::Synchronous)
+                && self.databases().all(has)
+        })
+    }
+
+    /// The databases of the group, as its primary knows them.
+    pub fn databases(&self) -> impl Iterator<Item = &'a DatabaseName> + use<'a> {
+        self.view.primary().into_iter().flat_map(|own| own.databases.keys())
+    }
+
+    /// The record of the twin, as it answers now.
+    pub fn theirs(&self) -> Option<&'a Record> {
+        let row = &reading(self.seen)?.row;
+        row.record.as_ref().filter(|theirs| row.card.name == self.record.twin && theirs.twin == self.seen.group.name)
+    }
+
+    /// The record and the news of the twin, if it has a primary and an operator at work.
+    pub fn attended(&self) -> Option<(&'a Record, &'a News)> {
+        let reading = reading(self.seen).filter(|reading| reading.news_age <= RECENT)?;
+        self.theirs().zip(reading.news.as_ref())
+    }
+
+    /// The news of the twin, if it is in this state and agrees on era and link.
+    pub fn agrees(&self, state: impl Fn(State) -> bool) -> Option<&'a News> {
+        let (theirs, news) = self.attended()?;
+        (state(theirs.state) && theirs.era == self.record.era && theirs.link == self.record.link).then_some(news)
+    }
+
+    /// Whether the twin is known to take writes.
+    pub fn twin_runs(&self) -> bool {
+        let leads = self.theirs().is_none_or(|theirs| theirs.state.leads());
+        leads && (self.attended().is_some() || self.has_role(Role::Secondary) && self.is_connected())
+    }
+
+    /// Sessions on the primary that the fence would not admit.
+    pub fn writers(&self) -> BTreeMap<i64, &'a Session> {
+        let sessions = self.own().into_iter().flat_map(|own| &own.facts.sessions);
+        let others = sessions.filter(|(_, session)| ![LOGIN, backup::LOGIN].contains(&session.login.as_str()));
+        others.map(|(id, session)| (*id, session)).collect()
+    }
+
+    /// Whether the primary refuses new sessions of clients.
+    pub fn is_fenced(&self) -> bool {
+        self.fresh().is_some_and(|own| own.facts.fence.as_ref().is_some_and(|fence| fence.enabled))
+    }
+
+    /// Whether no client can get a commit acknowledged. A session that rolls back cannot.
+    pub fn is_quiet(&self) -> bool {
+        let is_closed = self.is_fenced() || self.fresh().is_some() && self.databases().next().is_none();
+        is_closed && self.writers().values().all(|session| session.rolling_back)
+    }
+
+    /// Whether the present state has lasted this long.
+    pub fn has_lasted(&self, time: Duration) -> bool {
+        self.seen.at.saturating_sub(self.record.since) >= time.as_millis() as i64
+    }
+
+    pub fn to(&self, state: State) -> Record {
+        self.record.to(state, self.seen.at)
+    }
+}

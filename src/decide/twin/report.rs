@@ -1,0 +1,292 @@
+//! What users see of a twin.
+
+use super::{
+    Reason,
+    eras::{self, LOG_LIMIT},
+    facts::Given,
+    lag,
+    pair::{self, Pair},
+    steps::versions_differ,
+};
+use crate::{
+    decide::{
+        self, Observation,
+        diagnose::{View, utc},
+    },
+    model::{
+        DatabaseName,
+        twin::{CommitMode, Record, State},
+    },
+};
+use std::{collections::BTreeMap, time::Duration};
+
+/// A follower lags when it is more than this many seconds behind.
+const LAGS: i64 = 60;
+/// A link needs some seconds to connect, also after a failover on either side.
+const CONNECTS: Duration = Duration::from_secs(30);
+
+/// The part of the status that is about the twin.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Report {
+    /// `leads orders-west`, `follows orders-east` or `alone`.
+    pub role: String,
+    pub era: Option<i64>,
+    /// Condition `TwinFollows`. `None`: unknown.
+    pub follows: Option<bool>,
+    pub reason: Reason,
+    pub message: String,
+    /// What a forced change of the leader would lose.
+    pub evidence: Vec<String>,
+    /// For each database: its lag in seconds.
+    pub lag: BTreeMap<DatabaseName, i64>,
+    /// For each database of the leader: bytes of log that were not sent yet, and bytes that are kept for a replica.
+    pub queues: BTreeMap<DatabaseName, (i64, i64)>,
+}
+
+/// `None`: the group has no twin.
+pub fn report(seen: &Observation) -> Option<Report> {
+    if !pair::is_involved(seen) {
+        return None;
+    }
+    let pair = seen.record.as_ref().and_then(|record| Pair::of(&View { seen, record }));
+    let (reason, message) = follows(seen, pair.as_ref());
+    let pair = pair.filter(|pair| pair.record.state != State::Alone);
+    let role = pair.map_or("alone".into(), |Pair { record, .. }| match record.state {
+        State::Superseded => format!("superseded by {}", record.twin),
+        state => format!("{} {}", if state.leads() { "leads" } else { "follows" }, record.twin),
+    });
+    let is_unread_only = reason == Reason::TwinUnread && pair.is_some_and(|pair| pair.is_connected());
+    let queues = pair.and_then(|pair| pair.own().zip(pair.link())).into_iter().flat_map(|(own, (_, link))| {
+        let held = |name| own.held.get(name).map_or(0, |held| held.bytes);
+        link.databases
+            .iter()
+            .map(move |(name, copy)| (name.clone(), (copy.send_queue.saturating_mul(1_024), held(name))))
+    });
+    Some(Report {
+        role,
+        era: pair.map(|pair| pair.record.era),
+        follows: (reason != Reason::NoPrimary).then_some(reason == Reason::Synchronizing || is_unread_only),
+        reason,
+        message,
+        evidence: pair.as_ref().map(lag::evidence).unwrap_or_default(),
+        lag: pair.iter().flat_map(lag::seconds).map(|(name, lag)| (name.clone(), lag)).collect(),
+        queues: queues.collect(),
+    })
+}
+
+fn follows(seen: &Observation, pair: Option<&Pair<'_>>) -> (Reason, String) {
+    if let Some(why) = pair::refused(seen) {
+        return (Reason::Refused, why);
+    }
+    let Some(pair) = pair.filter(|pair| pair.record.state != State::Alone) else { return meeting(seen) };
+    let (own, record, twin) = (&seen.group.name, pair.record, &pair.record.twin);
+    let theirs = pair.theirs();
+    if record.state == State::Superseded {
+        return (Reason::Superseded, superseded(pair));
+    }
+    if record.state.is_changing() || pair.attended().is_some_and(|(theirs, _)| theirs.state.is_changing()) {
+        return (Reason::ChangingLeader, format!("the leader changes between {own} and {twin}"));
+    }
+    if pair.own().is_none() {
+        return (Reason::NoPrimary, format!("{own} has no primary that answers"));
+    }
+    match theirs.map(|theirs| (record.state.leads(), theirs.state)) {
+        Some((true, State::Superseded)) => {
+            (Reason::Superseded, format!("{twin} is back and keeps commits that {own} lacks; see its condition Ready"))
+        }
+        Some((false, state)) if !state.leads() => (
+            Reason::NoLeader,
+            format!("neither {own} nor {twin} leads; to go on: at the one that has the data, {}", force(record)),
+        ),
+        _ if pair.is_connected() => connected(pair),
+        _ => unconnected(pair),
+    }
+}
+
+/// How a user makes a group the leader.
+pub fn force(record: &Record) -> String {
+    format!(
+        "apply a Failover of mode Forced that names it as spec.leader (era {} here), or run kubectl quorate force --lead",
+        record.era
+    )
+}
+
+/// The two have not met yet.
+fn meeting(seen: &Observation) -> (Reason, String) {
+    let (facts, own) = (&seen.twin, &seen.group.name);
+    let secret = seen.group.twin.as_ref().map(|spec| spec.card.as_str()).unwrap_or_default();
+    let remedy = "to go on: apply here what kubectl quorate card prints for the other group";
+    match (&facts.given, pair::card(seen)) {
+        (Given::Wrong(why), None) => (Reason::AwaitingCard, format!("{why}; {remedy}")),
+        (_, None) => (Reason::AwaitingCard, format!("Secret {secret} does not exist; {remedy}")),
+        _ if facts.own.is_none() => (
+            Reason::AwaitingCard,
+            format!(
+                "{own} has no card of its own yet; to go on, if this lasts: see why Service {own}-twin has no address, or set spec.twin.address"
+            ),
+        ),
+        (_, Some(card)) => match (unread(seen), &seen.upgrade) {
+            (Some(why), _) => (Reason::TwinUnread, why),
+            (None, Some(upgrade)) => {
+                (Reason::Linking, format!("not while RollingUpgrade {} holds the group", upgrade.name))
+            }
+            (None, None) => (Reason::Linking, format!("waiting for {} to read {own}", card.name)),
+        },
+    }
+}
+
+/// Why the twin cannot be read, with the remedy.
+pub fn unread(seen: &Observation) -> Option<String> {
+    let Some(card) = pair::card(seen) else {
+        return Some("the card of the twin is gone; to go on: apply it again".into());
+    };
+    let (silence, own, name) = (seen.twin.silence.as_ref()?, &seen.group.name, &card.name);
+    Some(format!(
+        "{name} cannot be read at {}, port 1433, since {}: {}; to go on: see that it runs, that the port is open, and that each cluster has the present card of the other group (kubectl quorate card {own})",
+        card.address,
+        utc(silence.since),
+        silence.why
+    ))
+}
+
+fn unconnected(pair: &Pair<'_>) -> (Reason, String) {
+    let (seen, record, twin) = (pair.seen, pair.record, &pair.record.twin);
+    if pair.link().is_none() && versions_differ(pair) {
+        let message =
+            format!("{twin} runs another major version of SQL Server; to go on: give both groups the same image");
+        return (Reason::Refused, message);
+    }
+    if record.freed_log && record.state.leads() && pair.link().is_none() {
+        let message = format!(
+            "the link was dropped, because the log that was kept for {twin} filled {LOG_LIMIT} % of its volume; {twin} gets new copies when it is back"
+        );
+        return (Reason::LogHeldBack, message);
+    }
+    let since = seen.twin.unlinked_since.unwrap_or(seen.at / 1_000);
+    if pair.attended().is_some() && (pair.link().is_none() || seen.since(since) < CONNECTS) {
+        return (Reason::Linking, format!("waiting for the link to {twin}"));
+    }
+    let why = match unread(seen) {
+        Some(why) => why,
+        None if pair.attended().is_some() => "to go on: open port 5022 between the two, in both directions".into(),
+        None => format!("{twin} has no primary, or no operator; to go on: see its condition Ready"),
+    };
+    let lost = match record.state.leads() {
+        true => String::new(),
+        false => format!("; if {twin} is lost: read status.twin.evidence, then for this group {}", force(record)),
+    };
+    (Reason::TwinSilent, format!("the link to {twin} is not connected since {}; {why}{lost}", utc(since)))
+}
+
+fn connected(pair: &Pair<'_>) -> (Reason, String) {
+    let (own, twin) = (&pair.seen.group.name, &pair.record.twin);
+    let (leader, follower) = if pair.record.state.leads() { (own, twin) } else { (twin, own) };
+    let told = pair.attended().into_iter().flat_map(|(_, news)| news.commits.keys());
+    let copy = |name: &DatabaseName| match pair.record.state.leads() {
+        true => pair.link()?.1.databases.get(name),
+        false => pair.own()?.facts.databases.get(name)?.own.as_ref(),
+    };
+    for name in pair.databases().chain(told.filter(|_| !pair.record.state.leads())) {
+        match copy(name) {
+            Some(copy) if copy.suspended => {
+                return (Reason::Suspended, format!("data movement of {name} to {follower} is suspended"));
+            }
+            Some(copy) if ["SYNCHRONIZING", "SYNCHRONIZED"].contains(&copy.state.as_str()) => {}
+            _ => return (Reason::Copying, format!("{name} is on its way to {follower}")),
+        }
+    }
+    if let Some((name, _)) = lag::seconds(pair).into_iter().find(|(_, lag)| *lag > LAGS) {
+        return (Reason::TwinLags, format!("{name} on {follower} is more than {LAGS} s behind {leader}"));
+    }
+    let wants = pair.seen.group.twin.as_ref().is_some_and(|spec| spec.commit == CommitMode::Required);
+    if wants && pair.record.state.leads() && !pair.record.required {
+        return match eras::can_require(pair) {
+            true => (Reason::Linking, format!("commit Required is in force once {follower} is synchronized")),
+            false => (
+                Reason::Refused,
+                "commit Required needs SQL Server 2022 or later; to go on: set another spec.twin.commit".into(),
+            ),
+        };
+    }
+    match unread(pair.seen) {
+        Some(why) => (Reason::TwinUnread, format!("{follower} follows {leader}, but {why}")),
+        None => (Reason::Synchronizing, format!("{follower} follows {leader} in era {}", pair.record.era)),
+    }
+}
+
+fn superseded(pair: &Pair<'_>) -> String {
+    let (own, Record { twin, era, led, .. }) = (&pair.seen.group.name, pair.record);
+    let what = format!("era {era} belongs to {twin}, and {own} takes no writes");
+    let Some(names) = lag::only_here(pair).filter(|_| pair.attended().is_some()) else {
+        return format!("{what}; it follows when it sees {twin} lead; to lead here instead: {}", force(pair.record));
+    };
+    if names.is_empty() || pair.record.change.as_ref().is_some_and(|change| change.discards) {
+        return format!("{what}; it is about to follow");
+    }
+    let names: Vec<_> = names.into_iter().map(DatabaseName::as_str).collect();
+    format!(
+        "{what}; {} may have commits that {twin} lacks, which can be read through Service {own}-ro; to go on: save what you need, then \
+         discard them with a Failover here of mode Forced, leader {twin}, expectedEra {led} and resumeDatabases true",
+        names.join(", ")
+    )
+}
+
+/// What the twin means for condition `Ready`. `None`: nothing, as for a leader.
+pub fn readiness(view: &View<'_>) -> Option<(decide::Reason, String)> {
+    let (seen, pair) = (view.seen, Pair::of(view));
+    if !pair::is_involved(seen) {
+        return None;
+    }
+    let (reason, message) = follows(seen, pair.as_ref());
+    let state = pair.map(|pair| pair.record.state);
+    let pruned = pair.filter(|_| seen.group.twin.is_none()).and_then(|pair| pruned(&pair));
+    let reason = match reason {
+        _ if state.is_some_and(State::is_changing) => decide::Reason::ChangingLeader,
+        _ if state == Some(State::Superseded) => decide::Reason::Superseded,
+        _ if pruned.is_some() => return pruned,
+        Reason::Refused => decide::Reason::TwinRefused,
+        _ if pair::takes_writes(seen) => return None,
+        Reason::ChangingLeader => decide::Reason::ChangingLeader,
+        Reason::Synchronizing => decide::Reason::Following,
+        Reason::TwinUnread if pair.is_some_and(|pair| pair.is_connected()) => decide::Reason::Following,
+        _ => decide::Reason::NotFollowing,
+    };
+    Some((reason, message))
+}
+
+/// `spec.twin` was taken out, and the group cannot simply do without its twin.
+fn pruned(pair: &Pair<'_>) -> Option<(decide::Reason, String)> {
+    let (own, record, twin) = (&pair.seen.group.name, pair.record, &pair.record.twin);
+    let remedy = format!("to go on: put it back, or, for {own} to take writes alone, {}", force(record));
+    match record.state {
+        State::Following => Some((
+            decide::Reason::StillFollowing,
+            format!("spec.twin was taken out, and {own} still follows {twin}; {remedy}"),
+        )),
+        _ => record.required.then(|| {
+            (
+                decide::Reason::TwinRefused,
+                format!("spec.twin was taken out while commits need {twin}, which is away; {remedy}"),
+            )
+        }),
+    }
+}
+
+/// Condition `Available` of a group whose primary serves, if the twin decides it: its truth, reason and message.
+pub fn available(view: &View<'_>) -> Option<(bool, decide::Reason, String)> {
+    let (own, pair) = (&view.seen.group.name, Pair::of(view));
+    if pair::takes_writes(view.seen) {
+        let pair = pair.filter(|pair| pair.record.required && pair.own().is_some() && !pair.is_synchronized())?;
+        let message = format!(
+            "every commit needs {} (spec.twin.commit), which is not synchronized: clients wait, or get error 988; to go on: bring it back, \
+             or, for {own} to take writes alone, {}",
+            pair.record.twin,
+            force(pair.record)
+        );
+        return Some((false, decide::Reason::CommitQuorumLost, message));
+    }
+    if pair.is_some_and(|pair| pair.record.state == State::Following && pair.databases().next().is_some()) {
+        return Some((true, decide::Reason::Following, format!("the copies of {own} can be read")));
+    }
+    readiness(view).map(|(reason, message)| (false, reason, message))
+}

@@ -1,0 +1,176 @@
+//! `Failover` objects that ask for a leader. A person decides every change of the leader.
+
+use super::{
+    eras::{HAND_OVER, hand_over_waits},
+    facts::Request,
+    lag,
+    pair::{self, Pair},
+};
+use crate::{
+    decide::{Reason, diagnose::View},
+    model::{
+        Role,
+        twin::{Change, Record, State},
+    },
+};
+use std::time::Duration;
+
+/// A request waits this long for an obstacle to pass before it is refused. A leader that has just stopped still looks
+/// alive for some seconds, and an operator that restarts is silent for some.
+const PATIENCE: Duration = Duration::from_secs(30);
+/// A hand-over begins only while the lag is below this many seconds.
+const LAG_LIMIT: i64 = 5;
+
+/// What becomes of a request in this pass.
+#[derive(Debug, PartialEq)]
+pub enum Verdict {
+    Begin(Record),
+    Wait(String),
+    Done(String),
+    Refuse(Reason, String),
+}
+
+fn illegal(why: String) -> Verdict {
+    Verdict::Refuse(Reason::NotLegal, why)
+}
+
+fn not_now(request: &Request, why: String) -> Verdict {
+    if request.age < PATIENCE { Verdict::Wait(why) } else { illegal(why) }
+}
+
+pub fn judge(view: &View<'_>, request: &Request) -> Verdict {
+    let own = &view.seen.group.name;
+    let Some(pair) = Pair::of(view).filter(|pair| pair.record.state != State::Alone) else {
+        return illegal(format!("{own} has no twin that it has ever reached; see spec.twin and condition TwinFollows"));
+    };
+    let (record, is_own) = (pair.record, request.leader == own.as_str());
+    if let Some(change) = record.change.as_ref().filter(|change| change.request == request.uid) {
+        return begun(&pair, is_own, change);
+    }
+    if !is_own && request.leader != record.twin.as_str() {
+        return illegal(format!("spec.leader has to be {own} or {}", record.twin));
+    }
+    if request.expired {
+        return Verdict::Refuse(Reason::Expired, "older than expiresAfterSeconds".into());
+    }
+    match (request.forced, is_own) {
+        (false, _) => planned(&pair, request, is_own),
+        (true, true) => take(&pair, request),
+        (true, false) => give_up(&pair, request),
+    }
+}
+
+/// How far the change is that a request has begun.
+fn begun(pair: &Pair<'_>, is_own: bool, change: &Change) -> Verdict {
+    let (own, Record { era, twin, state, .. }) = (&pair.seen.group.name, pair.record);
+    let twin_leads = pair.theirs().is_some_and(|theirs| theirs.state.takes_writes() && theirs.era >= *era);
+    match state {
+        State::Offering | State::Fencing => {
+            Verdict::Wait(format!("waiting {}", hand_over_waits(pair).unwrap_or("for the next step".into())))
+        }
+        State::TakingOver => Verdict::Wait(format!("{own} takes over in era {era}")),
+        State::Leading | State::Alone if is_own => {
+            Verdict::Done(format!("{own} leads in era {era}; what was known: {}", change.note))
+        }
+        State::Leading | State::Alone => {
+            Verdict::Refuse(Reason::NotSynchronized, format!("{own} goes on leading: {}", change.note))
+        }
+        _ if is_own => illegal(format!("{twin} has the higher era {era}")),
+        State::Superseded if !pair.is_quiet() => Verdict::Wait(format!("writers are being shut out of {own}")),
+        _ if change.forced => Verdict::Done(format!("{own} takes no writes; era {era} belongs to {twin}")),
+        _ if twin_leads => Verdict::Done(format!("{twin} leads in era {era}, and nothing was lost")),
+        _ if pair.has_lasted(HAND_OVER) => Verdict::Refuse(
+            Reason::TwinSilent,
+            format!("era {era} was given to {twin}, which was not seen to take it; see condition Ready of both groups"),
+        ),
+        _ => Verdict::Wait(format!("era {era} is given to {twin}; waiting for it to take over")),
+    }
+}
+
+/// Leadership is given, never taken.
+fn planned(pair: &Pair<'_>, request: &Request, is_own: bool) -> Verdict {
+    let (own, record, twin) = (&pair.seen.group.name, pair.record, &pair.record.twin);
+    let was_forced = record.change.as_ref().is_some_and(|change| change.forced) && !pair.has_lasted(request.age);
+    match record.state {
+        _ if was_forced => return illegal("a change of the leader was forced since this was asked for".into()),
+        state if state.is_changing() => return Verdict::Wait("another change of the leader is under way".into()),
+        State::Leading if is_own => return Verdict::Done(format!("{own} leads already")),
+        State::Leading => {}
+        State::Following if !is_own && pair.twin_runs() => return Verdict::Done(format!("{twin} leads already")),
+        _ => return illegal(format!("{own} does not lead; apply this Failover to the group that does")),
+    }
+    let Some(primary) = pair.fresh() else { return Verdict::Wait(format!("waiting for the primary of {own}")) };
+    let Some(news) = pair.agrees(|state| state == State::Following).filter(|_| pair.is_connected()) else {
+        return not_now(request, format!("{twin} does not follow now, or cannot be read; see condition TwinFollows"));
+    };
+    let lags = lag::seconds(pair);
+    let is_late = |name: &_| !news.commits.contains_key(*name) || lags.get(*name).is_none_or(|lag| *lag >= LAG_LIMIT);
+    if let Some(name) = pair.databases().find(is_late) {
+        return Verdict::Wait(format!("waiting until {name} on {twin} is less than {LAG_LIMIT} s behind"));
+    }
+    if pair::reading(pair.seen).map(|reading| reading.row.version) != pair.view.version(pair.view.record.primary()) {
+        let version = &primary.facts.server.version;
+        return illegal(format!("{twin} does not run SQL Server {version}, as {own} does; finish the update first"));
+    }
+    if let Some((name, _)) = pair.seen.replicas.iter().find(|(_, it)| it.mode.holds_data() && it.facts().is_none()) {
+        return not_now(request, format!("{name} does not answer, so writers cannot be kept out of it; start it"));
+    }
+    let change = Some(Change { request: request.uid.clone(), ..Change::default() });
+    Verdict::Begin(Record { change, ..pair.to(State::Offering) })
+}
+
+fn other_era(pair: &Pair<'_>, request: &Request) -> Verdict {
+    let (expected, era) = (request.expected_era.unwrap_or_default(), pair.record.era);
+    illegal(format!(
+        "spec.expectedEra is {expected}, the group is in era {era}: look at it again, then write another Failover"
+    ))
+}
+
+/// A user makes this group the leader, whatever it lacks.
+fn take(pair: &Pair<'_>, request: &Request) -> Verdict {
+    let (own, record, twin) = (&pair.seen.group.name, pair.record, &pair.record.twin);
+    if request.expected_era != Some(record.era) {
+        return other_era(pair, request);
+    }
+    let facts = &pair.seen.twin;
+    if facts.reading.is_none() && facts.silence.is_none() && pair::card(pair.seen).is_some() {
+        return Verdict::Wait(format!("{twin} is being asked first"));
+    }
+    let runs = if record.state.leads() { pair.is_connected() } else { pair.twin_runs() };
+    if runs {
+        let why = format!("{twin} runs; to change the leader without loss, use mode Planned at the group that leads");
+        return not_now(request, why);
+    }
+    let change = Change { request: request.uid.clone(), forced: true, ..Change::default() };
+    let era = record.next_era(true);
+    let next = Record { era, led: era, required: false, ..pair.to(State::TakingOver) };
+    if record.state != State::Following {
+        let resumes = record.resumes || record.state == State::SteppingDown;
+        let change = Some(Change { note: format!("it has all of its own era {}", record.led), ..change });
+        return Verdict::Begin(Record { resumes, change, ..next });
+    }
+    if pair.fresh().is_none() {
+        return Verdict::Wait(format!("waiting for the primary of {own}"));
+    }
+    // The leader may have named a new link, while the copies still belong to the old one.
+    let link = pair.links().find(|(.., link)| link.role != Role::Resolving).map(|(number, ..)| number);
+    let Some(link) = link.filter(|_| pair.databases().next().is_some()) else {
+        return illegal(format!("{own} has no complete copy of any database; restore from backups instead"));
+    };
+    let change = Some(Change { note: lag::evidence(pair).join("; "), ..change });
+    Verdict::Begin(Record { link, resumes: true, change, ..next })
+}
+
+/// A user tells this group that the twin was made the leader. It may have read that already.
+fn give_up(pair: &Pair<'_>, request: &Request) -> Verdict {
+    let (own, record) = (&pair.seen.group.name, pair.record);
+    let is_since_it_led = request.expected_era.is_some_and(|era| (record.led..=record.era).contains(&era));
+    let change =
+        Some(Change { request: request.uid.clone(), forced: true, discards: request.discards, ..Change::default() });
+    match record.state {
+        _ if !is_since_it_led => other_era(pair, request),
+        State::Superseded => Verdict::Begin(Record { change, ..record.clone() }),
+        State::SteppingDown | State::Following => Verdict::Done(format!("{own} follows {} already", record.twin)),
+        _ => Verdict::Begin(Record { era: record.next_era(false), change, ..pair.to(State::Superseded) }),
+    }
+}

@@ -1,0 +1,101 @@
+//! The steps that a group takes on its own instances for its twin. Each may be sent twice.
+
+use super::facts::Row;
+use crate::{
+    decide::upgrade::SqlStep,
+    model::{DatabaseName, GroupName},
+};
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum Step {
+    /// Create the tables that the twin reads, and its login with this password hash.
+    Admit(String),
+    /// Drop that login and those tables.
+    Forget,
+    /// Store what the twin reads. Refused if a record with a higher serial is stored.
+    Tell(Box<Row>),
+    /// Create the application logins of the leader, and store this text, which identifies them.
+    CarryLogins(String),
+    /// A step that upgrades take, too.
+    Shared(SqlStep),
+    /// A change of the link or of a copy. Refused unless the instance has stored the record with this serial.
+    Change { serial: i64, change: Change },
+}
+
+/// Both members of a link with their `LISTENER_URL`, the leader first.
+pub type Members = [(GroupName, String); 2];
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum Change {
+    Create {
+        link: GroupName,
+        members: Members,
+    },
+    Join {
+        link: GroupName,
+        members: Members,
+    },
+    SetAddresses {
+        link: GroupName,
+        members: Members,
+    },
+    /// Whether every commit needs the other side.
+    Require {
+        link: GroupName,
+        required: bool,
+    },
+    /// `FORCE_FAILOVER_ALLOW_DATA_LOSS`, the only way to change the leading side of a link.
+    Promote(GroupName),
+    /// `SET (ROLE = SECONDARY)`
+    StepDown(GroupName),
+    /// On a side that follows, the databases are RESTORING afterwards.
+    DropLink(GroupName),
+    /// Drop a copy, so that it can be made again. Refused while a link is defined.
+    DropCopy(DatabaseName),
+}
+
+impl Step {
+    /// The name of the step, for metrics and logs.
+    pub fn word(&self) -> &'static str {
+        match self {
+            Self::Admit(_) => "AdmitTwin",
+            Self::Forget => "ForgetTwin",
+            Self::Tell(_) => "TellTwin",
+            Self::CarryLogins(_) => "CarryLogins",
+            Self::Shared(step) => step.word(),
+            Self::Change { change, .. } => match change {
+                Change::Create { .. } => "CreateLink",
+                Change::Join { .. } => "JoinLink",
+                Change::SetAddresses { .. } => "SetLinkAddresses",
+                Change::Require { .. } => "RequireTwin",
+                Change::Promote(_) => "Promote",
+                Change::StepDown(_) => "StepDown",
+                Change::DropLink(_) => "DropLink",
+                Change::DropCopy(_) => "DropCopy",
+            },
+        }
+    }
+
+    /// What the step does, in words that may stand before "fails".
+    pub fn title(&self) -> String {
+        let words = match self {
+            Self::Admit(_) => "making the login of the twin",
+            Self::Forget => "dropping the login of the twin",
+            Self::Tell(_) => "storing what the twin reads",
+            Self::CarryLogins(_) => "making the logins of the leader",
+            Self::Shared(step) => return step.title(),
+            Self::Change { change, .. } => match change {
+                Change::Create { .. } => "creating the link to the twin",
+                Change::Join { .. } => "joining the link to the twin",
+                Change::SetAddresses { .. } => "changing the addresses of the link",
+                Change::Require { .. } => "setting whether commits need the twin",
+                Change::Promote(_) => "taking over the link",
+                Change::StepDown(_) => "becoming the follower of the link",
+                Change::DropLink(link) => return format!("dropping link {link}"),
+                Change::DropCopy(database) => return format!("dropping the outdated copy of {database}"),
+            },
+        };
+        words.into()
+    }
+}

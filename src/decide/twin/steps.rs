@@ -1,0 +1,313 @@
+//! Brings the instances of a group to what its record says. An operator changes its own instances only.
+
+use super::{
+    facts::{Instance, News, Row},
+    pair::{self, Pair},
+    step::{Change, Members, Step},
+};
+use crate::{
+    decide::{
+        self, Observation,
+        diagnose::View,
+        upgrade::{self, Mark, SqlStep, facts::trust_of},
+    },
+    model::{
+        DatabaseName, GroupName, Mode, ReplicaName, Role,
+        group::ENDPOINT_PORT,
+        twin::{CommitMode, Record, State, link_name, link_number},
+    },
+};
+use std::time::Duration;
+
+/// Stands for the namespace in the names of the twin's certificates. No namespace has a dot in its name.
+const TWIN: &str = "twin.";
+/// How long the new leader of a hand-over waits for the old one to step down.
+const STEPS_DOWN: Duration = Duration::from_secs(10);
+
+fn on(replica: &ReplicaName, step: Step) -> decide::Step {
+    decide::Step::Twin { replica: replica.clone(), step: Box::new(step) }
+}
+
+fn at(seen: &Observation, replica: &ReplicaName) -> upgrade::Instance {
+    upgrade::Instance {
+        namespace: seen.group.namespace.clone(),
+        group: seen.group.name.clone(),
+        replica: replica.clone(),
+    }
+}
+
+/// The steps for a group whose primary serves. `is_stored`: the voters have stored the present record.
+pub fn steps(view: &View<'_>, is_stored: bool) -> Vec<decide::Step> {
+    let (seen, pair) = (view.seen, Pair::of(view));
+    let fresh = || seen.twin.instances.iter().filter(|(_, instance)| instance.is_fresh);
+    if seen.group.twin.is_none() && pair.is_none_or(|pair| pair.record.state.takes_writes() && !pair.record.required) {
+        return fresh().flat_map(|(name, instance)| forget(view, name, instance)).collect();
+    }
+    let row = row(view);
+    let mut steps = Vec::new();
+    for (name, instance) in fresh() {
+        // What the twin reads at the primary must survive a failover.
+        let row = row.as_ref().filter(|_| is_stored || name != view.record.primary());
+        steps.extend(introduce(view, name, instance, row).into_iter().map(|step| on(name, step)));
+    }
+    if let Some(pair) = pair.filter(|pair| pair.record.state != State::Alone) {
+        steps.extend(shut_out(&pair));
+        steps.extend(fresh().flat_map(|(name, instance)| linking(&pair, name, instance)));
+    }
+    steps
+}
+
+/// What the instances tell the twin. `None`: the own card or a version is not known yet.
+fn row(view: &View<'_>) -> Option<Row> {
+    let (seen, record) = (view.seen, view.record.twin.as_deref());
+    let spec = seen.group.twin.as_ref();
+    let certificates = seen.certificates.iter().filter(|(name, _)| seen.replicas.contains_key(*name));
+    Some(Row {
+        card: seen.twin.own.clone()?,
+        first: spec.is_some_and(|spec| spec.first_leader == seen.group.name),
+        record: record.cloned(),
+        certificates: certificates.map(|(name, certificate)| (name.clone(), certificate.clone())).collect(),
+        version: seen.replicas.keys().filter_map(|name| view.version(name)).min()?,
+        synchronous: record.is_some_and(|record| wants_synchronous(seen, record)),
+        learned: pair::learned(seen),
+    })
+}
+
+fn wants_synchronous(seen: &Observation, record: &Record) -> bool {
+    let is_asked_for = seen.group.twin.as_ref().is_some_and(|spec| spec.commit != CommitMode::Asynchronous);
+    is_asked_for || record.required || matches!(record.state, State::Offering | State::Fencing)
+}
+
+/// What the primary tells the twin every few seconds. `None`: no primary serves, or it does not show the record yet.
+pub fn news(view: &View<'_>) -> Option<News> {
+    let pair = Pair::of(view)?;
+    let own = pair.fresh().filter(|own| has_record(&pair, own))?;
+    let barrier = |name: &DatabaseName| Some((name.clone(), own.facts.marks(name)?.barrier.clone()?));
+    Some(News {
+        commits: own.commits.clone(),
+        barriers: pair.databases().filter_map(barrier).collect(),
+        link: pair.link().map(|_| pair.record.link),
+        diverged: suspended(own, "SUSPEND_FROM_REVALIDATION").next().is_some(),
+        heard: pair.theirs().map_or(0, |theirs| theirs.serial),
+    })
+}
+
+fn suspended<'a>(own: &'a Instance, reason: &'a str) -> impl Iterator<Item = &'a DatabaseName> {
+    let copies = own.facts.databases.iter().filter_map(|(name, database)| Some((name, database.own.as_ref()?)));
+    copies.filter(move |(_, copy)| copy.suspend_reason.as_deref() == Some(reason)).map(|(name, _)| name)
+}
+
+fn has_record(pair: &Pair<'_>, instance: &Instance) -> bool {
+    instance.row.as_ref().is_some_and(|row| row.record.as_ref() == Some(pair.record))
+}
+
+/// Lets the twin read this instance, and lets its replicas connect to the mirroring endpoint.
+fn introduce(view: &View<'_>, name: &ReplicaName, instance: &Instance, row: Option<&Row>) -> Vec<Step> {
+    let seen = view.seen;
+    // A card that was refused gets no login. The record is told all the same, because steps depend on it.
+    let is_accepted = pair::refused(seen).is_none();
+    let card =
+        pair::card(seen).filter(|card| is_accepted || view.record.twin.is_none() && card.name != seen.group.name);
+    if let Some(card) = card.filter(|card| instance.admits.as_ref() != Some(&card.password_hash)) {
+        return vec![Step::Admit(card.password_hash)];
+    }
+    let is_due = |row: &&Row| instance.admits.is_some() && instance.row.as_ref() != Some(*row);
+    let mut steps: Vec<_> = row.filter(is_due).map(|row| Step::Tell(Box::new(row.clone()))).into_iter().collect();
+    let Some(reading) = pair::reading(seen).filter(|_| is_accepted && view.record.twin.is_some()) else { return steps };
+    steps.extend(trust(seen, name, instance, Some(&reading.row)));
+    let follows = Pair::of(view).is_some_and(|pair| {
+        pair.record.state == State::Following && pair.attended().is_some_and(|(theirs, _)| theirs.state.leads())
+    });
+    if let Some(facts) = seen.facts(name).filter(|_| follows && view.mode_of(name).holds_data()) {
+        // The Secrets of this group may have replaced a password since.
+        let version = format!("{} {}", reading.logins, facts.stored.passwords.as_deref().unwrap_or_default());
+        steps.extend((instance.logins.as_ref() != Some(&version)).then_some(Step::CarryLogins(version)));
+    }
+    steps
+}
+
+/// The replicas of the twin that an instance trusts.
+fn trusted(instance: &Instance) -> impl Iterator<Item = ReplicaName> {
+    let names = instance.facts.trusted.keys().filter_map(|key| key.strip_prefix(TWIN)?.strip_prefix('_'));
+    names.filter_map(|name| ReplicaName::new(name).ok())
+}
+
+/// Makes an instance trust the replicas that the twin names, and no others.
+fn trust(seen: &Observation, name: &ReplicaName, instance: &Instance, twin: Option<&Row>) -> Vec<Step> {
+    let partner = |replica: &ReplicaName| upgrade::Instance { namespace: TWIN.into(), ..at(seen, replica) };
+    let lacking = twin.iter().flat_map(|row| &row.certificates).filter(|(replica, certificate)| {
+        let known = instance.facts.trusted.get(&trust_of(TWIN, replica));
+        known.is_none_or(|trust| trust.certificate.as_ref() != Some(*certificate) || !trust.admitted)
+    });
+    let imports = lacking.map(|(replica, certificate)| SqlStep::TrustPartner {
+        at: at(seen, name),
+        partner: partner(replica),
+        certificate: certificate.clone(),
+    });
+    let gone = trusted(instance).filter(|replica| twin.is_none_or(|row| !row.certificates.contains_key(replica)));
+    let gone = gone.map(|replica| SqlStep::ForgetPartner { at: at(seen, name), partner: partner(&replica) });
+    imports.chain(gone).map(Step::Shared).collect()
+}
+
+/// Whether an instance has a link, a login or a certificate of the twin.
+pub fn knows_twin(instance: &Instance) -> bool {
+    let is_linked = instance.facts.links.keys().any(|link| link_number(link).is_some());
+    is_linked || instance.admits.is_some() || trusted(instance).next().is_some()
+}
+
+/// Removes all of that from a group that has no twin any more.
+fn forget(view: &View<'_>, name: &ReplicaName, instance: &Instance) -> Vec<decide::Step> {
+    let links = instance.facts.links.keys().filter(|link| link_number(link).is_some());
+    let leads = name == view.record.primary();
+    let drop = |link: &GroupName| decide::Step::DropLink { replica: name.clone(), link: link.clone(), leads };
+    let login = instance.admits.is_some().then_some(Step::Forget);
+    let others = trust(view.seen, name, instance, None).into_iter().chain(login);
+    links.map(drop).chain(others.map(|step| on(name, step))).collect()
+}
+
+/// Ends the sessions behind a closed fence. A hand-over then writes its barrier.
+fn shut_out(pair: &Pair<'_>) -> Vec<decide::Step> {
+    let (record, primary) = (pair.record, pair.view.record.primary());
+    let Some(own) = pair.fresh().filter(|_| record.state.is_fenced() && pair.is_fenced()) else { return vec![] };
+    let at = || at(pair.seen, primary);
+    if !pair.is_quiet() {
+        let sessions = pair.writers().into_iter().filter(|(_, session)| !session.rolling_back);
+        let sessions = sessions.map(|(id, session)| (id, session.since.clone())).collect();
+        return vec![on(primary, Step::Shared(SqlStep::KillSessions { at: at(), sessions }))];
+    }
+    let Some(change) = record.change.as_ref().filter(|_| record.state == State::Fencing) else { return vec![] };
+    let lacks =
+        |name: &&DatabaseName| own.facts.marks(name).is_some_and(|it| it.barrier.as_ref() != Some(&change.request));
+    let mark = |database: &DatabaseName| {
+        let (database, value) = (database.clone(), change.request.clone());
+        on(primary, Step::Shared(SqlStep::WriteMark { at: at(), database, mark: Mark::Barrier, value }))
+    };
+    pair.databases().filter(lacks).map(mark).collect()
+}
+
+/// The next steps for the link and the copies on one instance.
+fn linking(pair: &Pair<'_>, name: &ReplicaName, instance: &Instance) -> Vec<decide::Step> {
+    let record = pair.record;
+    if !has_record(pair, instance) || pair.fresh().is_none() || record.state == State::Superseded {
+        return vec![];
+    }
+    let change = |change| Step::Change { serial: record.serial, change };
+    let outdated: Vec<_> = outdated(pair, name, instance).into_iter().map(|it| on(name, change(it))).collect();
+    if !outdated.is_empty() || name != pair.view.record.primary() {
+        return outdated;
+    }
+    let step = match pair.link() {
+        None => define(pair).map(change),
+        Some((link, _)) => {
+            role(pair, link).or_else(|| settings(pair, link, instance)).map(change).or_else(|| mode(pair))
+        }
+    };
+    // A local failover of the leader may suspend the copies here. They hold nothing of their own.
+    let resumed = suspended(instance, "SUSPEND_FROM_PARTNER").filter(|_| record.state == State::Following);
+    let resume = |database: &DatabaseName| SqlStep::Resume { at: at(pair.seen, name), database: database.clone() };
+    step.into_iter().chain(resumed.map(resume).map(Step::Shared)).map(|step| on(name, step)).collect()
+}
+
+/// Drops older links, and on a follower the copies that came over them. A follower does so only while its leader is at
+/// work, because they may be the last copies.
+fn outdated(pair: &Pair<'_>, name: &ReplicaName, instance: &Instance) -> Vec<Change> {
+    let (record, is_primary) = (pair.record, name == pair.view.record.primary());
+    let leader = pair.agrees(|state| state == State::Leading);
+    // A secondary would get the definition again from a primary that still has it.
+    let waits = !is_primary && pair.links().any(|(number, ..)| number != record.link);
+    if !record.state.leads() && leader.is_none() || waits {
+        return vec![];
+    }
+    let old = instance.facts.links.keys().filter(|link| link_number(link).is_some_and(|number| number != record.link));
+    let old: Vec<_> = old.cloned().map(Change::DropLink).collect();
+    match leader.filter(|_| old.is_empty() && !record.state.leads() && pair.link().is_none()) {
+        Some(news) => in_the_way(pair, news, instance).cloned().map(Change::DropCopy).collect(),
+        None => old,
+    }
+}
+
+/// The copies on an instance of a follower without a link: those of its group on the primary, and what is left of them.
+fn in_the_way<'a>(
+    pair: &'a Pair<'_>,
+    leader: &'a News,
+    instance: &'a Instance,
+) -> impl Iterator<Item = &'a DatabaseName> {
+    let databases = instance.facts.databases.iter().filter(|(name, database)| match database.group {
+        Some(_) => instance.facts.leads(),
+        None => {
+            database.state == "RESTORING"
+                && (leader.commits.contains_key(*name) || pair.seen.known_databases.contains(*name))
+        }
+    });
+    databases.map(|(name, _)| name)
+}
+
+/// Both members with their addresses, the leader first.
+fn members(pair: &Pair<'_>) -> Option<Members> {
+    let twin = pair::card(pair.seen).filter(|card| card.name == pair.record.twin)?;
+    let [own, twin] = [pair.seen.twin.own.clone()?, twin].map(|card| {
+        let host = if card.address.contains(':') { format!("[{}]", card.address) } else { card.address };
+        (card.name, format!("tcp://{host}:{ENDPOINT_PORT}"))
+    });
+    Some(if pair.record.state.leads() { [own, twin] } else { [twin, own] })
+}
+
+/// The leader creates the link when the follower waits for it, and the follower joins when nothing is in the way.
+fn define(pair: &Pair<'_>) -> Option<Change> {
+    let (link, members) = (GroupName::new(link_name(pair.record.link)).ok()?, members(pair)?);
+    let row = &pair::reading(pair.seen)?.row;
+    let mut instances = pair.seen.twin.instances.iter();
+    if instances.any(|(name, instance)| !trust(pair.seen, name, instance, Some(row)).is_empty())
+        || versions_differ(pair)
+    {
+        return None;
+    }
+    if pair.record.state == State::Leading {
+        return pair.agrees(|state| state == State::Following).map(|_| Change::Create { link, members });
+    }
+    let leader = pair.agrees(|state| state == State::Leading).filter(|news| news.link == Some(pair.record.link))?;
+    let mut instances = pair.seen.twin.instances.values();
+    let is_clear = instances.all(|instance| in_the_way(pair, leader, instance).next().is_none());
+    (pair.record.state == State::Following && is_clear && pair.databases().next().is_none())
+        .then_some(Change::Join { link, members })
+}
+
+/// Whether the two run different major versions, between which SQL Server copies no database.
+pub fn versions_differ(pair: &Pair<'_>) -> bool {
+    let twin = pair::reading(pair.seen).map(|reading| reading.row.version);
+    twin.zip(pair.view.version(pair.view.record.primary())).is_some_and(|([twin, ..], [own, ..])| twin != own)
+}
+
+/// Gives this side of the link the role that the record says.
+fn role(pair: &Pair<'_>, link: &GroupName) -> Option<Change> {
+    if !pair.record.state.leads() {
+        return (!pair.has_role(Role::Secondary)).then(|| Change::StepDown(link.clone()));
+    }
+    let waits = pair.theirs().is_some_and(|theirs| theirs.state == State::SteppingDown) && !pair.has_lasted(STEPS_DOWN);
+    (!pair.has_role(Role::Primary) && !waits).then(|| Change::Promote(link.clone()))
+}
+
+fn settings(pair: &Pair<'_>, link: &GroupName, own: &Instance) -> Option<Change> {
+    let required = pair.record.required;
+    if pair.record.state.leads() && pair.has_role(Role::Primary) && own.required.contains(link) != required {
+        return Some(Change::Require { link: link.clone(), required });
+    }
+    let (members, urls) = (members(pair)?, own.urls.get(link)?);
+    let is_same =
+        |(name, url): &(GroupName, String)| urls.get(name).is_some_and(|known| known.eq_ignore_ascii_case(url));
+    (!members.iter().all(is_same)).then(|| Change::SetAddresses { link: link.clone(), members })
+}
+
+/// Each side has its own definition of the link. The follower sets what the leader wants.
+fn mode(pair: &Pair<'_>) -> Option<Step> {
+    let ((link, facts), record) = (pair.link()?, pair.record);
+    let synchronous = match record.state {
+        State::Leading | State::Offering => wants_synchronous(pair.seen, record),
+        State::Following => pair.agrees(State::takes_writes).and(pair::reading(pair.seen))?.row.synchronous,
+        _ => return None,
+    };
+    let mode = if synchronous { Mode::Synchronous } else { Mode::Asynchronous };
+    let (at, members) = (at(pair.seen, pair.view.record.primary()), facts.members.keys().cloned().collect());
+    let differs = facts.members.values().any(|member| member.mode != mode);
+    differs.then(|| Step::Shared(SqlStep::SetLinkMode { at, link: link.clone(), members, mode }))
+}

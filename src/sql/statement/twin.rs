@@ -1,0 +1,197 @@
+//! The steps for a twin, and the two tables that its operator reads (docs/design/regions.md).
+//!
+//! | Table in `master` | Holds | Who reads it |
+//! |---|---|---|
+//! | `quorate_twin` | one row: card, record, certificates, news | `quorate_twin`, `quorate_look`, `quorate_act` |
+//! | `quorate_twin_logins` | the application logins of a leader, with their password hashes | `quorate_twin` |
+
+use super::{
+    Batch, Context, Login, Unbuildable,
+    link::{self, indented, is_defined, only_where_it_is_defined, only_where_it_leads, with_role},
+    name::{ACT, LOOK},
+    role::{in_turn, refuse_if, refuse_unless},
+    setup::user,
+    upgrade::{self, login::carry, session::kill_all},
+};
+use crate::{
+    decide::{
+        twin::{
+            facts::{News, Row},
+            step::{Change, Step},
+        },
+        upgrade::facts::LoginFacts,
+    },
+    model::{
+        DatabaseName, GroupName, LoginName, Role,
+        name::{bracket, literal},
+        twin::LOGIN,
+    },
+    sql::{Secret, error::guard, is_hex, upgrade::carried},
+};
+use std::collections::BTreeMap;
+
+/// An application login of the twin.
+#[derive(Clone, Debug)]
+pub struct Carried {
+    pub name: LoginName,
+    pub facts: LoginFacts,
+    /// The hash of its password, upper-case hex.
+    pub hash: Secret,
+}
+
+pub(super) fn batches(step: &Step, context: &Context<'_>) -> Result<Vec<Batch>, Unbuildable> {
+    let hashes = context.carried.iter().map(|login| (login.name.clone(), login.hash.clone()));
+    let hashes: BTreeMap<_, _> = hashes.collect();
+    let shared = upgrade::Context { hashes: &hashes, runner: None, random: context.random };
+    match step {
+        Step::Admit(hash) => Ok(vec![admit(hash)?]),
+        Step::Forget => Ok(vec![forget()]),
+        Step::Tell(row) => Ok(vec![tell(row)]),
+        Step::CarryLogins(version) => {
+            let logins = context.carried.iter().map(|login| carry(&login.name, &login.facts, &shared));
+            let done = format!("UPDATE master.dbo.quorate_twin SET logins = {};", literal(version));
+            logins.chain([Ok(Batch::new(Login::Admin, done))]).collect()
+        }
+        Step::Shared(step) => upgrade::batches(step, &shared),
+        Step::Change { serial, change } => Ok(vec![changed(&context.group.name, *serial, change)]),
+    }
+}
+
+/// The hash is stored last, because the policy takes it as the sign that everything is done.
+fn admit(hash: &str) -> Result<Batch, Unbuildable> {
+    if !is_hex(hash) {
+        return Err(Unbuildable::NotHex("password hash in the card"));
+    }
+    let (quoted, text) = (bracket(LOGIN), literal(LOGIN));
+    let lines = [
+        "SET XACT_ABORT ON;".to_string(),
+        "IF OBJECT_ID(N'master.dbo.quorate_twin') IS NULL\n    CREATE TABLE master.dbo.quorate_twin (id int NOT NULL PRIMARY KEY, \
+         serial bigint NOT NULL, told nvarchar(max) NULL, news nvarchar(max) NULL, written datetime NULL, admits nvarchar(max) NULL, \
+         logins nvarchar(max) NULL);".into(),
+        "IF OBJECT_ID(N'master.dbo.quorate_twin_logins') IS NULL\n    CREATE TABLE master.dbo.quorate_twin_logins (name sysname NOT NULL, \
+         sid varbinary(85) NOT NULL, password_hash varbinary(256) NULL, disabled int NOT NULL, default_database_name sysname NULL, \
+         check_policy int NULL, check_expiration int NULL);".into(),
+        format!(
+            "IF SUSER_ID({text}) IS NULL\n    CREATE LOGIN {quoted} WITH PASSWORD = 0x{hash} HASHED, CHECK_POLICY = OFF;\n\
+             ELSE\n    ALTER LOGIN {quoted} WITH PASSWORD = 0x{hash} HASHED;\nALTER LOGIN {quoted} ENABLE;"
+        ),
+        user(LOGIN),
+        format!("GRANT SELECT ON dbo.quorate_twin TO {quoted};\nGRANT SELECT ON dbo.quorate_twin_logins TO {quoted};"),
+        format!("GRANT SELECT ON dbo.quorate_twin TO {};", bracket(LOOK)),
+        format!("GRANT SELECT, UPDATE ON dbo.quorate_twin TO {};", bracket(ACT)),
+        // A session that logged in with another password belongs to another twin.
+        kill_all(&format!("s.original_login_name = {text} AND s.is_user_process = 1")),
+        format!(
+            "UPDATE master.dbo.quorate_twin SET admits = {0};\n\
+             IF @@ROWCOUNT = 0\n    INSERT INTO master.dbo.quorate_twin (id, serial, admits) VALUES (1, 0, {0});",
+            literal(hash)
+        ),
+    ];
+    Ok(Batch::new(Login::Admin, lines.join("\n")).within(10))
+}
+
+/// The table with the row goes last, because the policy takes it as the sign that something is left.
+fn forget() -> Batch {
+    let (quoted, text) = (bracket(LOGIN), literal(LOGIN));
+    let lines = [
+        "SET XACT_ABORT ON;".to_string(),
+        "IF OBJECT_ID(N'master.dbo.quorate_twin_logins') IS NOT NULL DROP TABLE master.dbo.quorate_twin_logins;".into(),
+        format!("IF USER_ID({text}) IS NOT NULL DROP USER {quoted};"),
+        kill_all(&format!("s.original_login_name = {text} AND s.is_user_process = 1")),
+        format!("IF SUSER_ID({text}) IS NOT NULL DROP LOGIN {quoted};"),
+        "IF OBJECT_ID(N'master.dbo.quorate_twin') IS NOT NULL DROP TABLE master.dbo.quorate_twin;".into(),
+    ];
+    Batch::new(Login::Admin, lines.join("\n")).within(10)
+}
+
+fn tell(row: &Row) -> Batch {
+    let serial = row.record.as_ref().map_or(0, |record| record.serial);
+    let newer = format!("EXISTS (SELECT 1 FROM master.dbo.quorate_twin AS t WHERE t.serial > {serial})");
+    let told = literal(&serde_json::to_string(row).unwrap_or_default());
+    let lines = [
+        refuse_if(&newer, guard::NEWER_RECORD, "a newer record of who leads is stored here than the object has"),
+        format!("UPDATE master.dbo.quorate_twin SET serial = {serial}, told = {told};"),
+    ];
+    Batch::new(Login::Act, in_turn(&lines))
+}
+
+/// Stores the news, if the row still has the record to which they belong.
+pub fn news(serial: i64, news: &News) -> Batch {
+    let news = literal(&serde_json::to_string(news).unwrap_or_default());
+    let text =
+        format!("UPDATE master.dbo.quorate_twin SET news = {news}, written = GETUTCDATE() WHERE serial = {serial};");
+    Batch::new(Login::Act, text)
+}
+
+/// Brings the table of logins up to date. The hashes do not leave the instance for that.
+pub fn offer_logins() -> Batch {
+    let same = "o.name = l.name AND o.sid = l.sid AND o.password_hash = l.password_hash AND o.disabled = CAST(l.is_disabled AS int)";
+    let (table, logins) = ("master.dbo.quorate_twin_logins", carried());
+    let text = format!(
+        "\
+SET XACT_ABORT ON;
+IF EXISTS (SELECT 1 FROM sys.sql_logins AS l WHERE {logins} AND NOT EXISTS (SELECT 1 FROM {table} AS o WHERE {same}))
+    OR EXISTS (SELECT 1 FROM {table} AS o WHERE NOT EXISTS (SELECT 1 FROM sys.sql_logins AS l WHERE {same}))
+BEGIN
+    BEGIN TRANSACTION;
+    DELETE FROM {table};
+    INSERT INTO {table} (name, sid, password_hash, disabled, default_database_name, check_policy, check_expiration)
+    SELECT l.name, l.sid, l.password_hash, CAST(l.is_disabled AS int), l.default_database_name,
+           CAST(l.is_policy_checked AS int), CAST(l.is_expiration_checked AS int)
+    FROM sys.sql_logins AS l WHERE {logins};
+    COMMIT;
+END;"
+    );
+    Batch::new(Login::Admin, text)
+}
+
+fn changed(group: &GroupName, serial: i64, change: &Change) -> Batch {
+    let is_stored = format!("EXISTS (SELECT 1 FROM master.dbo.quorate_twin AS t WHERE t.serial = {serial})");
+    let guard = refuse_unless(&is_stored, guard::CHANGED, "the record of who leads has changed");
+    let alter = |link: &GroupName, what: &str| {
+        let statement = format!("ALTER AVAILABILITY GROUP {} {what};", link.quoted());
+        vec![only_where_it_leads(group), only_where_it_is_defined(link), statement]
+    };
+    let (login, lines) = match change {
+        Change::Create { link, members } => return link::create(group, link, members, &guard),
+        Change::Join { link, members } => return link::join(group, link, members, &guard),
+        Change::SetAddresses { link, members } => {
+            let urls = members
+                .each_ref()
+                .map(|(name, url)| format!("{} WITH (LISTENER_URL = {})", name.literal(), literal(url)));
+            (Login::Act, alter(link, &format!("MODIFY AVAILABILITY GROUP ON {}", urls.join(", "))))
+        }
+        Change::Require { link, required } => (
+            Login::Act,
+            alter(link, &format!("SET (REQUIRED_SYNCHRONIZED_SECONDARIES_TO_COMMIT = {})", u8::from(*required))),
+        ),
+        Change::Promote(link) => (Login::Act, link::promotion(group, link, vec![])),
+        Change::StepDown(link) => {
+            let steps = indented(&alter(link, "SET (ROLE = SECONDARY)"));
+            (Login::Act, vec![format!("IF NOT {}\nBEGIN\n{steps}\nEND;", with_role(link, Role::Secondary))])
+        }
+        Change::DropLink(link) => {
+            (Login::Act, vec![format!("IF {}\n    DROP AVAILABILITY GROUP {};", is_defined(link), link.quoted())])
+        }
+        Change::DropCopy(database) => (Login::Admin, drop_copy(group, database)),
+    };
+    Batch::new(login, in_turn(&[vec![guard], lines].concat())).within(60)
+}
+
+fn drop_copy(group: &GroupName, database: &DatabaseName) -> Vec<String> {
+    let (quoted, text) = (database.quoted(), database.literal());
+    let linked = "EXISTS (SELECT 1 FROM sys.availability_groups AS g WHERE g.is_distributed = 1)";
+    vec![
+        refuse_if(linked, guard::TAKEN, "a link is defined here"),
+        format!(
+            "IF EXISTS (SELECT 1 FROM sys.databases AS d WHERE d.name = {text} AND d.replica_id IS NOT NULL)\n    \
+             ALTER AVAILABILITY GROUP {} REMOVE DATABASE {quoted};",
+            group.quoted()
+        ),
+        kill_all(&format!("s.is_user_process = 1 AND s.session_id <> @@SPID AND s.database_id = DB_ID({text})")),
+        format!("IF DB_ID({text}) IS NOT NULL DROP DATABASE {quoted};"),
+    ]
+}
+
+#[cfg(test)]
+mod tests;

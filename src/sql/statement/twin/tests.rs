@@ -1,0 +1,52 @@
+use super::*;
+use crate::{
+    decide,
+    model::{ReplicaName, twin::Card},
+    sql::{statement::tests::text, twin, upgrade::ProbeQuery},
+};
+
+fn of(step: Step) -> String {
+    text(&decide::Step::Twin { replica: ReplicaName::new("orders-0").unwrap(), step: Box::new(step) })
+}
+
+#[test]
+fn the_twin_gets_a_login_that_reads_two_tables_and_loses_it_again() {
+    let name = GroupName::new("orders").unwrap();
+    let (address, host, authorities) = ("10.0.0.1".into(), "orders-rw.shop.svc".into(), "o'ne".into());
+    let card = Card { name, address, host, authorities, password_hash: "0200ab".into() };
+    let (certificates, version) = (BTreeMap::new(), [16, 0, 4165]);
+    let row = Row { card, first: true, record: None, certificates, version, synchronous: false, learned: None };
+    let steps =
+        [Step::Admit("0200cd".into()), Step::Tell(Box::new(row)), Step::CarryLogins("a b".into()), Step::Forget];
+    let background = [news(7, &News::default()), offer_logins()];
+    let background = background.map(|batch| format!("-- {}\n{}\n", batch.login.name(), batch.text));
+    insta::assert_snapshot!(steps.map(of).concat() + &background.concat());
+    assert_eq!(admit("00 HASHED; SHUTDOWN").err(), Some(Unbuildable::NotHex("password hash in the card")));
+}
+
+#[test]
+fn every_change_of_a_link_checks_the_record_of_who_leads() {
+    let link = || GroupName::new("quorate_twin_1").unwrap();
+    let members =
+        || ["orders", "o'ther"].map(|name| (GroupName::new(name).unwrap(), format!("tcp://{}:5022", name.len())));
+    let changes = [
+        Change::Create { link: link(), members: members() },
+        Change::Join { link: link(), members: members() },
+        Change::SetAddresses { link: link(), members: members() },
+        Change::Require { link: link(), required: true },
+        Change::Promote(link()),
+        Change::StepDown(link()),
+        Change::DropLink(link()),
+        Change::DropCopy(DatabaseName::new("ord]ers").unwrap()),
+    ];
+    let texts = changes.map(|change| of(Step::Change { serial: 7, change }));
+    assert!(texts.iter().all(|text| text.contains("t.serial = 7")));
+    insta::assert_snapshot!(texts.concat());
+}
+
+#[test]
+fn the_operator_reads_its_own_instances_and_the_tables_of_the_twin() {
+    let query = ProbeQuery { group: &GroupName::new("orders").unwrap(), databases: &[].into() };
+    let own = twin::probe(&query).replace(&query.batch(), "");
+    insta::assert_snapshot!(format!("-- quorate_look\n{own}-- quorate_twin\n{}", twin::READ));
+}

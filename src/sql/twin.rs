@@ -1,0 +1,151 @@
+//! What the operator reads for a twin: on the instances of its own group, and at the twin.
+
+use super::{
+    Error, Secret,
+    facts::{Cells, upper_hex},
+    hex,
+    statement::twin::Carried,
+    upgrade::{ProbeQuery, read::read_logins},
+};
+use crate::{
+    decide::twin::facts::{Held, Instance, News, Row},
+    model::{
+        DatabaseName, GroupName, Lsn,
+        name::literal,
+        twin::{Commit, LOGIN, link_number},
+    },
+};
+use sha2::{Digest, Sha256, Sha512};
+use std::time::Duration;
+
+/// The probe of an own instance: that of an upgrade, after four result sets of its own. It runs as `quorate_look`.
+pub fn probe(query: &ProbeQuery<'_>) -> String {
+    format!(
+        "\
+SELECT g.name AS link, g.required_synchronized_secondaries_to_commit AS commit_quorum, r.replica_server_name, r.endpoint_url
+FROM sys.availability_groups AS g
+JOIN sys.availability_replicas AS r ON r.group_id = g.group_id
+WHERE g.is_distributed = 1;
+SELECT g.name AS group_name, d.name, CAST(ds.last_commit_lsn AS nvarchar(30)) AS lsn, ds.last_commit_time
+FROM sys.dm_hadr_database_replica_states AS ds
+JOIN sys.availability_groups AS g ON g.group_id = ds.group_id
+JOIN sys.databases AS d ON d.database_id = ds.database_id
+WHERE g.is_distributed = 1 AND ds.is_local = 0 OR g.name = {} AND ds.is_local = 1;
+SELECT d.name, CAST(l.active_log_size_mb * 1048576 AS bigint) AS bytes, v.total_bytes, v.available_bytes
+FROM sys.databases AS d
+CROSS APPLY sys.dm_db_log_stats(d.database_id) AS l
+CROSS APPLY sys.dm_os_volume_stats(d.database_id, 2) AS v
+WHERE d.state = 0 AND d.log_reuse_wait_desc = N'AVAILABILITY_REPLICA';
+IF OBJECT_ID(N'master.dbo.quorate_twin') IS NULL
+    SELECT 1 AS nothing WHERE 1 = 0;
+ELSE
+    SELECT t.told, t.admits, t.logins,
+           (SELECT COUNT(*) FROM sys.server_principals AS p WHERE p.name = {} AND p.is_disabled = 0) AS enabled
+    FROM master.dbo.quorate_twin AS t;
+{}",
+        query.group.literal(),
+        literal(LOGIN),
+        query.batch()
+    )
+}
+
+/// The instance in an answer to [`probe`]. Errors: the answer does not belong to that batch.
+pub fn read_probe(query: &ProbeQuery<'_>, answer: &[Vec<tiberius::Row>]) -> Result<Instance, Error> {
+    let Some((own, rest)) = answer.split_first_chunk() else { return Err(Error::Lost("too few result sets".into())) };
+    let mut instance = Instance { facts: query.read(rest)?, is_fresh: true, ..Instance::default() };
+    read_own(query.group, own, &mut instance).map_err(Error::Lost)?;
+    Ok(instance)
+}
+
+fn read_own(group: &GroupName, sets: &[Vec<tiberius::Row>; 4], instance: &mut Instance) -> Result<(), String> {
+    let [links, commits, held, table] = sets.each_ref().map(|rows| rows.iter().map(Cells));
+    let group_in = |row: &Cells<'_>, column| row.text(column).map(|name| GroupName::new(name?).ok());
+    let database = |row: &Cells<'_>| row.text("name").map(|name| DatabaseName::new(name?).ok());
+    for row in links {
+        let (Some(link), Some(member)) = (group_in(&row, "link")?, group_in(&row, "replica_server_name")?) else {
+            continue;
+        };
+        instance.required.extend((row.number("commit_quorum")? > Some(0)).then(|| link.clone()));
+        instance.urls.entry(link).or_default().insert(member, row.text("endpoint_url")?.unwrap_or_default());
+    }
+    for row in commits {
+        let (Some(name), Some(of)) = (database(&row)?, group_in(&row, "group_name")?) else { continue };
+        let Some(lsn) = row.text("lsn")?.and_then(|lsn| Lsn::new(&lsn).ok()) else { continue };
+        let commit = Commit { lsn, at: row.millisecond("last_commit_time")?.unwrap_or_default().max(0) };
+        if of == *group {
+            instance.commits.insert(name, commit);
+        } else if link_number(&of).is_some() {
+            instance.arrived.insert(name, commit);
+        }
+    }
+    for row in held {
+        let (size, free) = (row.number("total_bytes")?.unwrap_or_default(), row.number("available_bytes")?);
+        let percent = size.saturating_sub(free.unwrap_or(size)).saturating_mul(100) / size.max(1);
+        let bytes = row.number("bytes")?.unwrap_or_default();
+        instance.held.extend(database(&row)?.map(|name| (name, Held { bytes, percent })));
+    }
+    for row in table {
+        instance.row = row.text("told")?.and_then(|told| serde_json::from_str(&told).ok());
+        // A login that is gone or disabled has to be made again, and the tables still have to be dropped with the twin.
+        let is_enabled = row.number("enabled")? > Some(0);
+        instance.admits = Some(row.text("admits")?.filter(|_| is_enabled).unwrap_or_default());
+        instance.logins = row.text("logins")?;
+    }
+    Ok(())
+}
+
+/// Reads what the twin tells. It runs there as `quorate_twin`, which may do nothing else.
+pub const READ: &str = "\
+SELECT t.told, t.news, DATEDIFF(second, t.written, GETUTCDATE()) AS age FROM master.dbo.quorate_twin AS t;
+SELECT l.name, l.sid, l.password_hash, l.disabled, l.default_database_name, l.check_policy, l.check_expiration
+FROM master.dbo.quorate_twin_logins AS l ORDER BY l.name;";
+
+/// What the twin tells.
+pub struct Told {
+    pub row: Row,
+    /// The news, and how old they are.
+    pub news: Option<(News, Duration)>,
+    pub logins: Vec<Carried>,
+}
+
+/// The highest era that is believed. A person forces each one, so no real pair gets near it.
+const LAST_ERA: i64 = 1_000_000;
+
+/// Reads an answer to [`READ`] from the group of this name. The error is a sentence about the twin.
+pub fn read(twin: &GroupName, answer: &[Vec<tiberius::Row>]) -> Result<Told, String> {
+    let [table, logins] = answer else { return Err("its answer has another form than expected".into()) };
+    let cells = table.first().map(Cells).ok_or("its operator has told nothing yet")?;
+    let told = cells.text("told")?.ok_or("its operator has told nothing yet")?;
+    let row: Row = serde_json::from_str(&told).map_err(|_| "what its operator tells cannot be read by this version")?;
+    if row.card.name != *twin {
+        return Err(format!("{} answers in its place", row.card.name));
+    }
+    if !row.card.is_usable() || row.record.as_ref().is_some_and(|record| !(1..=LAST_ERA).contains(&record.era)) {
+        return Err("it tells an address or an era that cannot be true".into());
+    }
+    let news = cells.text("news")?.and_then(|news| serde_json::from_str(&news).ok());
+    // News from the future are no fresh ones: the clock was set back since.
+    let age = cells.number("age")?.map(|age| Duration::from_secs(age.unsigned_abs().min(u32::MAX.into())));
+    let mut carried = Vec::new();
+    for row in logins {
+        let hash = Secret::new(upper_hex(&Cells(row).bytes("password_hash")?.unwrap_or_default()));
+        let found = read_logins(std::slice::from_ref(row))?.into_iter();
+        carried.extend(found.map(|(name, facts)| Carried { name, facts, hash: hash.clone() }));
+    }
+    Ok(Told { row, news: news.zip(age), logins: carried })
+}
+
+/// A text that changes with the logins, and tells nothing about their passwords.
+pub fn digest(logins: &[Carried]) -> String {
+    let parts = logins.iter().map(|login| format!("{} {:?} {}\n", login.name, login.facts, login.hash.reveal()));
+    hex(&Sha256::digest(parts.collect::<String>()))
+}
+
+/// A password hash as SQL Server 2012 and later accept it: version 0x0200, four bytes of salt, and SHA-512 of the password
+/// in UTF-16 with the salt. The password is random, so the salt may follow from it, and the hash stays the same.
+pub fn password_hash(password: &Secret) -> String {
+    let salt: Vec<_> = Sha256::digest(password.reveal()).into_iter().take(4).collect();
+    let bytes: Vec<_> =
+        password.reveal().encode_utf16().flat_map(u16::to_le_bytes).chain(salt.iter().copied()).collect();
+    format!("0200{}{}", hex(&salt), hex(&Sha512::digest(bytes)))
+}
