@@ -58,6 +58,8 @@ fn every_reason_is_explained_in_the_documentation() {
     let of_backups =
         quorate::decide::protection::Reason::ALL.iter().map(|reason| (reason.as_str(), reason.explained()));
     reasons("docs/backup.md", "src/decide/protection/reason.rs", of_backups);
+    let of_twins = quorate::decide::twin::Reason::ALL.iter().map(|reason| (reason.as_str(), reason.explained()));
+    reasons("docs/regions.md", "src/decide/twin/reason.rs", of_twins);
 }
 
 #[test]

@@ -16,6 +16,7 @@ mod release;
 mod shop;
 mod support;
 mod tables;
+mod twins;
 mod updates;
 mod upgrade;
 mod verbs;

@@ -183,3 +183,15 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, namespace: shop, group: orders}
             exp_annotations: {summary: "The last drill of group shop/orders has failed or is overdue."}
+  # One group has lost the path to its twin.
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_group_condition{namespace="shop", group="orders", type="TwinFollows", reason="TwinSilent"}', values: '0x15'}
+      - {series: 'quorate_group_condition{namespace="shop", group="stock", type="TwinFollows", reason="Synchronizing"}', values: '1x15'}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: QuorateTwinBehind}
+      - eval_time: 11m
+        alertname: QuorateTwinBehind
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: shop, group: orders}
+            exp_annotations: {summary: "Group shop/orders and its twin do not have the same data."}

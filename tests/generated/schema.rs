@@ -364,3 +364,27 @@ fn a_backup_object_cannot_be_changed() {
     assert!(refusals("backups", &backup(0), None)[0].contains("from 1 to 36500"));
     assert!(refusals("backups", &backup(1), Some(&backup(365)))[0].contains("immutable"));
 }
+
+#[test]
+fn a_twin_needs_readable_copies_and_keeps_its_first_leader() {
+    let twin = |first: &str| ("/spec/twin", json!({"card": "west-card", "firstLeader": first}));
+    accepted(&[twin("orders")]);
+    refused(&[twin("orders"), ("/spec/secondaryConnections", json!("No"))], "spec.twin needs");
+    let standard = [twin("orders"), ("/spec/edition", json!("Standard")), ("/spec/synchronous/replicas", json!(2))];
+    refused(&standard, "spec.twin needs");
+    let [old, new] = ["orders", "west"].map(|first| set(group(), &[twin(first)]));
+    assert!(refusals("availabilitygroups", &new, Some(&old)).concat().contains("firstLeader is immutable"));
+}
+
+#[test]
+fn a_forced_change_of_the_leader_names_its_era_and_no_replica() {
+    let forced = json!({"spec": {
+        "availabilityGroup": "west", "mode": "Forced", "leader": "west", "acceptDataLoss": "I accept data loss in west",
+    }});
+    let told = |changes: &[(&str, Value)]| refusals("failovers", &set(forced.clone(), changes), None).concat();
+    assert!(told(&[]).contains("spec.expectedEra"));
+    assert_eq!(told(&[("/spec/expectedEra", json!(1))]), "");
+    assert!(
+        told(&[("/spec/expectedEra", json!(1)), ("/spec/target", json!("west-1"))]).contains("one Failover for each")
+    );
+}

@@ -41,5 +41,6 @@ mod stream;
 mod tables;
 mod tenants;
 mod told;
+mod twins;
 mod updates;
 mod upgrades;

@@ -264,7 +264,10 @@ impl Run<'_> {
         self.step("tests of manifests", |run| run.cluster_tests("ground", ground))?;
         product::install(self.layout, self.progress)?;
         self.step("tests of Quorate on the lab", |run| {
-            run.cluster_tests("group", &["backup::", "group::", "platforms::", "updates::", "upgrade::", "verbs::"])
+            run.cluster_tests(
+                "group",
+                &["backup::", "group::", "platforms::", "twins::", "updates::", "upgrade::", "verbs::"],
+            )
         })?;
         let long = ["long::", "tables::", "regions::", "window::"];
         if self.long { self.step("long tests on the lab", |run| run.cluster_tests("long", &long)) } else { Ok(()) }

@@ -24,7 +24,7 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-type Resolver = Box<dyn Fn(&str) -> Option<String> + Send>;
+type Resolver = Box<dyn Fn(&str, &str) -> Option<String> + Send>;
 
 #[derive(Debug, Default)]
 struct Host {
@@ -128,6 +128,11 @@ impl SimNet {
     /// Sets how names that are not host names are resolved. Without a resolver, the first label of a DNS name is the
     /// host.
     pub fn set_resolver(&self, resolver: impl Fn(&str) -> Option<String> + Send + 'static) {
+        self.set_resolvers(move |_, name| resolver(name));
+    }
+
+    /// The same for hosts that have different name services. The first argument is the host that asks.
+    pub fn set_resolvers(&self, resolver: impl Fn(&str, &str) -> Option<String> + Send + 'static) {
         self.lock().resolver = Some(Box::new(resolver));
     }
 
@@ -217,13 +222,13 @@ impl SimNet {
         });
     }
 
-    fn resolve(&self, name: &str) -> Option<String> {
+    fn resolve(&self, from: &str, name: &str) -> Option<String> {
         let state = self.lock();
         if state.hosts.contains_key(name) {
             return Some(name.to_owned());
         }
         match &state.resolver {
-            Some(resolver) => resolver(name),
+            Some(resolver) => resolver(from, name),
             None => name.split('.').next().filter(|label| state.hosts.contains_key(*label)).map(str::to_owned),
         }
     }
@@ -241,7 +246,7 @@ impl SimNet {
 
     async fn dial(&self, from: &str, name: &str, port: u16) -> io::Result<Stream> {
         let unknown = || io::Error::new(io::ErrorKind::NotFound, format!("failed to lookup address of {name}"));
-        let to = self.resolve(name).ok_or_else(unknown)?;
+        let to = self.resolve(from, name).ok_or_else(unknown)?;
         self.passage(from, &to).await;
         let there = self.lock().draw_latency();
         sleep(there).await;

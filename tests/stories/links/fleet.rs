@@ -212,6 +212,7 @@ impl Fleet {
     async fn step(&self, step: &Step, group: &Group) {
         let secret = Secret::new(ADMIN);
         let context = statement::Context {
+            carried: &[],
             group,
             partners: BTreeSet::new(),
             certificates: &BTreeMap::new(),

@@ -137,20 +137,29 @@ pub struct Stage {
 impl Stage {
     /// A stage without an operator.
     pub fn empty(setup: Setup) -> Self {
+        let stage = Self::on(ControlPlane::start(setup.seed), SimNet::new(setup.seed), setup, 0);
+        let api = stage.plane.api.clone();
+        stage.net.set_resolver(move |name| resolve::resolve(&api, name));
+        stage
+    }
+
+    /// A second cluster on the same network. Its operators draw other passwords and keys.
+    pub fn beside(&self, setup: Setup) -> Self {
+        let plane = ControlPlane::beside(self.plane.clock, self.plane.history.clone(), setup.seed);
+        Self::on(plane, self.net.clone(), setup, 1_004)
+    }
+
+    fn on(plane: ControlPlane, net: SimNet, setup: Setup, lives: u64) -> Self {
         let Setup { seed, switches, desired } = setup;
-        let plane = ControlPlane::start(seed);
         let log = log::start(&plane.history);
         for (_, crd) in CRDS.iter() {
             plane.api.install(crd);
         }
-        let net = SimNet::new(seed);
-        let api = plane.api.clone();
-        net.set_resolver(move |name| resolve::resolve(&api, name));
         let host = SqlHost::new(plane.api.clone(), plane.history.clone(), net.clone(), Faults::new(switches), seed);
         let containers = Containers::new(host.clone(), net.clone());
         let cluster = Cluster::start(&plane, Arc::new(containers.clone()));
         let ledger = Ledger::new(plane.clock, plane.history.clone());
-        let (operators, lives) = (Mutex::default(), AtomicU64::new(0));
+        let (operators, lives) = (Mutex::default(), AtomicU64::new(lives));
         let (image, is_faulty) = (Mutex::new("quorate:1".into()), Arc::default());
         let desired = Mutex::new(desired);
         Self { plane, cluster, net, host, containers, ledger, desired, operators, lives, image, is_faulty, _log: log }
@@ -187,10 +196,15 @@ impl Stage {
         self.desired.lock().unwrap()["spec"].clone()
     }
 
+    /// The name of the group.
+    pub fn name(&self) -> String {
+        self.desired.lock().unwrap()["metadata"]["name"].as_str().unwrap().into()
+    }
+
     /// The names of the pods with synchronous replicas.
     pub fn replicas(&self) -> Vec<String> {
         let count = self.spec()["synchronous"]["replicas"].as_u64().unwrap_or_default();
-        (0..count).map(|ordinal| format!("orders-{ordinal}")).collect()
+        (0..count).map(|ordinal| format!("{}-{ordinal}", self.name())).collect()
     }
 
     /// The names of the pods with voters.
@@ -202,7 +216,7 @@ impl Stage {
     }
 
     pub fn group(&self) -> Arc<Value> {
-        self.plane.api.find("availabilitygroups", "shop", "orders").unwrap_or_default()
+        self.plane.api.find("availabilitygroups", "shop", &self.name()).unwrap_or_default()
     }
 
     pub fn election(&self) -> Value {
@@ -233,7 +247,7 @@ impl Stage {
 
     /// The pod that the Service for writers selects.
     pub fn routed(&self) -> String {
-        let service = self.plane.api.find("services", "shop", "orders-rw").unwrap_or_default();
+        let service = self.plane.api.find("services", "shop", &format!("{}-rw", self.name())).unwrap_or_default();
         service["spec"]["selector"]["statefulset.kubernetes.io/pod-name"].as_str().unwrap_or_default().to_owned()
     }
 

@@ -169,6 +169,7 @@ impl Site {
     pub async fn step(&self, step: Step) {
         let secret = &Secret::new(PASSWORD);
         let context = statement::Context {
+            carried: &[],
             group: &group(),
             partners: BTreeSet::new(),
             certificates: &BTreeMap::new(),

@@ -36,7 +36,11 @@ impl ControlPlane {
     /// Starts a control plane. The clock of the runtime has to be paused.
     pub fn start(seed: u64) -> Self {
         let clock = Clock::start();
-        let history = History::new(clock);
+        Self::beside(clock, History::new(clock), seed)
+    }
+
+    /// Starts one more in the same story.
+    pub fn beside(clock: Clock, history: History, seed: u64) -> Self {
         let random = Random::new(seed);
         let api = ApiServer::new(clock, history.clone(), &random);
         tokio::spawn(apiserver::garbage::collect(api.clone()));

@@ -127,6 +127,14 @@ impl Door {
             self.judge_link(pod, "FORCE", link);
             return false;
         }
+        if force && sql.contains("[quorate_twin_") {
+            let group = self.0.api.find("availabilitygroups", "shop", group_of(pod)).unwrap_or_default();
+            let record = &group["status"]["election"]["twin"];
+            if record["led"] != record["era"] {
+                self.0.history.break_rule(format!("{pod} takes over the link to its twin, but recorded is {record}"));
+            }
+            return false;
+        }
         if force && !self.accepted(pod) {
             self.0.history.break_rule(format!("a forced failover on {pod} that nobody asked for"));
         }

@@ -1,0 +1,207 @@
+//! A region is lost, a person forces the other one, and the old one returns.
+
+use super::regions::*;
+use crate::stage::{Setup, clients::direct, in_a_world_of_its_own, seconds};
+use std::cell::RefCell;
+
+/// The engine may undo what only the old leader has, or need a new copy. After a restart, the link may have a role or none.
+#[test]
+fn a_region_without_power_asks_before_it_leads_and_keeps_what_was_lost_until_a_person_lets_it_go() {
+    for worse in [true, false] {
+        in_a_world_of_its_own(async {
+            let setup =
+                Setup::new(1_340).switch(|it| (it.forwarder_ahead_is_stuck, it.side_keeps_its_role) = (worse, worse));
+            let regions = Regions::linked(setup, "Asynchronous").await;
+            let Regions { east, west, .. } = &regions;
+            let writers = regions.writers().into_iter().chain([regions.writer(east, Some(&east.primary()))]);
+            regions.takes_writes(east).await;
+            let cut = east.plane.clock.elapsed();
+            regions.cut_link();
+            east.pass(seconds(20)).await;
+            regions.power_off(east).await;
+            east.heal_all();
+            regions.until("there is evidence", 60, || west.group()["status"]["twin"]["evidence"].is_array()).await;
+            let shown = RefCell::new(String::new());
+            let accept = |known: &str, sentence: &str| {
+                shown.replace(known.split_whitespace().collect::<Vec<_>>().join(" "));
+                Ok(sentence.to_owned())
+            };
+            let said =
+                quorate::cli::twin::lead(west.plane.api.client("person"), "shop".into(), WEST.into(), accept, |_| {})
+                    .await;
+            regions.check(
+                said.as_ref().is_ok_and(|said| said.starts_with("orders-west leads in era 2")),
+                &format!("{said:?}"),
+            );
+            println!("{}", shown.borrow());
+            assert!(shown.borrow().contains("these are missing"), "{shown:?}");
+            regions.takes_writes(west).await;
+
+            let before = regions.acknowledged(|row| row.by == EAST);
+            regions.power_on(east);
+            regions
+                .until("it keeps its commits", 200, || {
+                    east.message("Ready").contains("may have commits that orders-west lacks")
+                })
+                .await;
+            assert!(has(east, "Stalled", "True", "Superseded"));
+            east.pass(seconds(60)).await;
+            regions.check(has(west, "TwinFollows", "False", "Superseded") && west.is_ready(), "the west tells it");
+            regions.check(regions.acknowledged(|row| row.by == EAST).len() == before.len(), "the east took a write");
+            if worse {
+                let secondary = east.replicas().into_iter().find(|pod| *pod != east.primary()).unwrap();
+                let kept = regions.rows_on(east, &secondary).await;
+                assert!(before.keys().all(|id| kept.contains(id)), "what was lost cannot be read");
+            }
+            regions.force(east, "follow", (WEST, 1), true);
+            regions.succeeds(east, "follow").await;
+            regions.follows(east).await;
+            assert_eq!(record(east)["link"] != 1, worse);
+            regions.hand_over(west, "home");
+            regions.takes_writes(east).await;
+            regions.follows(west).await;
+            let lost = regions.lost(writers).await;
+            regions.check(
+                !lost.is_empty() && lost.values().all(|row| row.era == 1 && row.at >= cut),
+                &format!("lost: {lost:?}"),
+            );
+        });
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_region_that_lost_nothing_follows_by_itself_when_it_returns() {
+    let regions = Regions::linked(Setup::new(1_341), "Asynchronous").await;
+    let (Regions { east, west, .. }, writer) = (&regions, regions.writer(&regions.east, None));
+    regions.takes_writes(east).await;
+    regions.force(west, "hasty", (WEST, 1), false);
+    let (succeeded, message) = regions.answer(west, "hasty").await;
+    regions.check(!succeeded && message.contains("orders-east runs"), &message);
+    writer.stop().await;
+    east.pass(seconds(12)).await;
+    regions.power_off(east).await;
+    regions.force(west, "disaster", (WEST, 1), false);
+    let (succeeded, message) = regions.answer(west, "disaster").await;
+    regions.check(succeeded && message.contains("told its last commit, which is here"), &message);
+    let writers = regions.writers();
+    regions.takes_writes(west).await;
+    regions.power_on(east);
+    regions.follows(east).await;
+    regions.force(west, "replayed", (WEST, 1), false);
+    assert!(regions.answer(west, "replayed").await.1.contains("the group is in era 2"));
+    regions.nothing_is_lost(writers).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_that_restarts_whole_without_its_twin_waits_and_if_both_are_forced_the_higher_era_wins() {
+    let regions = Regions::linked(Setup::new(1_342), "Asynchronous").await;
+    let (Regions { east, west, .. }, writers) = (&regions, regions.writers());
+    regions.takes_writes(east).await;
+    regions.cut();
+    regions.power_off(east).await;
+    east.pass(seconds(10)).await;
+    regions.power_on(east);
+    regions.until("it waits", 120, || has(east, "FailoverBlocked", "True", "TwinSilent")).await;
+    east.pass(seconds(60)).await;
+    regions.check(east.primary().is_empty() && east.message("Ready").contains("force --lead"), "it promotes nobody");
+    for stage in [east, west] {
+        regions.force(stage, "here", (&stage.name(), 1), false);
+        regions.succeeds(stage, "here").await;
+        regions.takes_writes(stage).await;
+    }
+    assert_eq!([&record(east)["era"], &record(west)["era"]], [3, 2]);
+    east.heal_all();
+    regions.until("the west gives way", 60, || has(west, "Stalled", "True", "Superseded")).await;
+    regions.force(west, "follow", (EAST, 2), true);
+    regions.follows(west).await;
+    let lost = regions.lost(writers).await;
+    regions.check(lost.values().all(|row| row.by == WEST), &format!("lost: {lost:?}"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_that_sees_only_the_repository_shuts_its_writers_out_and_remembers_it_without_its_status() {
+    let regions = Regions::linked(Setup::new(1_343), "Asynchronous").await;
+    let (Regions { east, west, .. }, writers) = (&regions, regions.writers());
+    regions.takes_writes(east).await;
+    regions.cut();
+    for stage in [west, east] {
+        regions.force(stage, "disaster", (WEST, 1), false);
+        regions.succeeds(stage, "disaster").await;
+    }
+    east.pass(seconds(5)).await;
+    east.crash(&operator(east)).await;
+    east.plane.api.change("person", "availabilitygroups", "shop", EAST, |group| drop(group["status"].take()));
+    east.start(&operator(east));
+    regions.until("it knows again", 60, || has(east, "Stalled", "True", "Superseded")).await;
+    let late = east
+        .connection("late-orders-east", &direct(&east.primary()))
+        .run("INSERT INTO dbo.ledger (id) VALUES (-1)")
+        .await;
+    assert_eq!(late.unwrap_err().number(), Some(17_892));
+    east.heal_all();
+    regions.force(east, "follow", (WEST, 1), true);
+    regions.follows(east).await;
+    assert!(regions.lost(writers).await.values().all(|row| row.era == 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn required_commits_allow_one_writer_whatever_is_cut() {
+    let regions = Regions::linked(Setup::new(1_344), "Required").await;
+    let (Regions { east, west, .. }, writers) = (&regions, regions.writers());
+    regions.takes_writes(east).await;
+    regions.hand_over(east, "west");
+    regions.takes_writes(west).await;
+    regions.follows(east).await;
+    regions.cut();
+    regions.until("it is told", 60, || has(west, "Available", "False", "CommitQuorumLost")).await;
+    // The twin relies on it, so a changed spec does not end it.
+    west.change(|spec| spec["twin"]["commit"] = "Asynchronous".into());
+    let before = regions.acknowledged(|row| row.by == WEST).len();
+    regions.force(east, "disaster", (EAST, 2), false);
+    regions.takes_writes(east).await;
+    east.pass(seconds(30)).await;
+    assert_eq!(regions.acknowledged(|row| row.by == WEST).len(), before);
+    east.heal_all();
+    regions.until("the west gives way", 60, || record(west)["era"] == 3).await;
+    regions.force(west, "follow", (EAST, 2), true);
+    regions.follows(west).await;
+    assert_eq!(record(east)["required"], true);
+    regions.nothing_is_lost(writers).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_region_that_is_rebuilt_from_the_repository_creates_no_database_and_becomes_a_copy() {
+    let regions = Regions::linked(Setup::new(1_345), "Asynchronous").await;
+    let (Regions { east, west, .. }, writer) = (&regions, regions.writer(&regions.east, None));
+    regions.takes_writes(east).await;
+    writer.stop().await;
+    east.pass(seconds(3)).await;
+    let api = &east.plane.api;
+    api.remove("person", "availabilitygroups", "shop", EAST, None);
+    regions.until("its pods are gone", 200, || api.all("pods", "shop").is_empty()).await;
+    east.replicas().iter().for_each(|pod| east.host.destroy(pod));
+    for object in ["secrets", "configmaps"]
+        .into_iter()
+        .flat_map(|kind| api.all(kind, "shop").into_iter().map(move |it| (kind, it)))
+    {
+        let name = object.1["metadata"]["name"].as_str().unwrap();
+        if name.starts_with(EAST) {
+            api.remove("person", object.0, "shop", name, None);
+        }
+    }
+    east.apply();
+    regions
+        .until("it asks first", 200, || !east.primary().is_empty() && has(east, "TwinFollows", "False", "TwinUnread"))
+        .await;
+    east.pass(seconds(30)).await;
+    assert!(east.group()["status"]["databases"].is_null() && east.routed() == "nobody");
+    regions.introduce().await;
+    regions
+        .until("nobody leads", 120, || [east, west].iter().all(|it| has(it, "TwinFollows", "False", "NoLeader")))
+        .await;
+    regions.force(east, "empty", (EAST, 1), false);
+    assert!(regions.answer(east, "empty").await.1.contains("has no complete copy"));
+    regions.force(west, "disaster", (WEST, 1), false);
+    regions.follows(east).await;
+    regions.nothing_is_lost([]).await;
+}

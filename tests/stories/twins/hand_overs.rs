@@ -1,0 +1,87 @@
+//! Planned changes of the leader, which lose nothing.
+
+use super::regions::*;
+use crate::{
+    stage::{Setup, in_a_world_of_its_own, is_long, seconds},
+    world::effects::EDGES,
+};
+
+#[tokio::test(start_paused = true)]
+async fn the_lead_goes_to_the_twin_and_back_within_seconds_and_nothing_is_lost() {
+    let regions = Regions::linked(Setup::new(1_320), "Asynchronous").await;
+    let Regions { east, west, .. } = &regions;
+    let writers = regions.writers().into_iter().chain([regions.writer(east, Some(&east.primary()))]);
+    request(west, "taken", serde_json::json!({ "mode": "Planned", "leader": WEST }));
+    assert_eq!(
+        regions.answer(west, "taken").await,
+        (false, "orders-west does not lead; apply this Failover to the group that does".into())
+    );
+    for (era, from, to) in [(2, east, west), (3, west, east)] {
+        regions.takes_writes(from).await;
+        let said =
+            quorate::cli::twin::hand_over(from.plane.api.client("person"), "shop".into(), from.name(), |_| {}).await;
+        regions
+            .check(said == Ok(format!("{} leads in era {era}, and nothing was lost", to.name())), &format!("{said:?}"));
+        regions.takes_writes(to).await;
+        regions.follows(from).await;
+        let last = regions.acknowledged(|row| row.era < era).into_values().map(|row| row.at).max().unwrap();
+        let first = regions.acknowledged(|row| row.era == era).into_values().map(|row| row.at).min().unwrap();
+        println!("no writes for {:?}", first - last);
+        regions.check(first - last < seconds(12), &format!("no writes for {:?}", first - last));
+    }
+    assert_eq!(record(west)["link"], 1, "no database was copied again");
+    regions.nothing_is_lost(writers).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_hand_over_whose_path_breaks_goes_back_or_waits_for_a_person_and_never_has_two_leaders() {
+    let regions = Regions::linked(Setup::new(1_321), "Asynchronous").await;
+    let (Regions { east, west, .. }, writers) = (&regions, regions.writers());
+    regions.takes_writes(east).await;
+    regions.hand_over(east, "early");
+    regions.until("writers are shut out", 30, || record(east)["state"] == "Fencing").await;
+    regions.cut();
+    let (succeeded, message) = regions.answer(east, "early").await;
+    regions.check(!succeeded && message.contains("goes on leading"), &message);
+    regions.takes_writes(east).await;
+    east.heal_all();
+    regions.follows(west).await;
+
+    regions.hand_over(east, "late");
+    regions.until("writers are shut out", 30, || record(east)["state"] == "Fencing").await;
+    regions.cut_reading(west);
+    let (succeeded, message) = regions.answer(east, "late").await;
+    regions.check(!succeeded && message.contains("was not seen to take it"), &message);
+    regions.check(has(east, "TwinFollows", "False", "NoLeader"), "nobody leads, and it is told");
+    east.heal_all();
+    regions.takes_writes(west).await;
+    regions.follows(east).await;
+    regions.nothing_is_lost(writers).await;
+}
+
+/// One pair of groups hands over again and again. Each time one of the operators dies, at a later effect.
+#[test]
+fn a_hand_over_survives_a_crash_of_either_operator_at_its_effects() {
+    in_a_world_of_its_own(async {
+        let regions = Regions::linked(Setup::new(1_322), "Asynchronous").await;
+        let (writers, mut from, mut deaths) = (regions.writers(), &regions.east, 0);
+        let cases = (1..60_u64).flat_map(|k| [true, false].map(|giver| (k, giver)));
+        for (k, giver) in cases.filter(|(k, giver)| is_long() || k % 12 == 3 + 5 * u64::from(*giver)) {
+            let (to, name) = (regions.other(from), format!("{k}-{giver}"));
+            let (victim, operator) = if giver { (from, operator(from)) } else { (to, operator(to)) };
+            victim.link(&operator).effects.stop_at(k, EDGES[(k / 12 + k) as usize % 3]);
+            regions.hand_over(from, &name);
+            if victim.dies_at_its_effect(&operator, seconds(60), |_| regions.is_following(from)).await {
+                deaths += 1;
+                victim.start(&operator);
+            }
+            victim.link(&operator).effects.spare();
+            regions.succeeds(from, &name).await;
+            regions.follows(from).await;
+            regions.takes_writes(to).await;
+            from = to;
+        }
+        assert!(deaths >= 6, "only {deaths} operators died");
+        regions.nothing_is_lost(writers).await;
+    });
+}

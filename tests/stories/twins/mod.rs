@@ -1,0 +1,7 @@
+//! Twins in two clusters: two API servers and two operators, which share a network path and a repository.
+
+mod disasters;
+mod hand_overs;
+mod histories;
+mod living;
+mod regions;
