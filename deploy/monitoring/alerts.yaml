@@ -122,6 +122,12 @@ spec:
           labels: {severity: warning}
           annotations:
             summary: The last drill of group {{ $labels.namespace }}/{{ $labels.group }} has failed or is overdue.
+        - alert: QuorateTwinBehind
+          expr: max by (namespace, group) (quorate_group_condition{type="TwinFollows"}) == 0
+          for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: Group {{ $labels.namespace }}/{{ $labels.group }} and its twin do not have the same data.
         - alert: QuorateWarning
           expr: max by (namespace, group, reason) (quorate_group_warning)
           for: 1h
