@@ -17,9 +17,9 @@ use crate::quirk::{Quirk, State};
 use crate::shop::{Shop, Visitor};
 use crate::writer::Writer;
 use crate::{
-    bench, cargo, cgroups, client, cluster, components, demo, demo_disaster, demo_update, demo_upgrade, faults, images,
-    kubectl, lock, mutants, network, node, node_init, peer, product, quirk, release, shell, storage, store, test,
-    writer,
+    bench, cargo, cgroups, client, cluster, components, demo, demo_disaster, demo_region, demo_update, demo_upgrade,
+    faults, images, kubectl, lock, mutants, network, node, node_init, peer, product, quirk, release, shell, storage,
+    store, test, writer,
 };
 
 #[derive(Debug, Parser)]
@@ -64,7 +64,7 @@ enum Command {
         #[arg(short, long)]
         follow: bool,
     },
-    /// Show a demo: a group loses its primary or all of its volumes, gets an update, or an application is upgraded
+    /// Show a demo: a group loses its primary, its volumes or its region, gets an update, or an application is upgraded
     Demo {
         #[arg(default_value = "failover")]
         story: Story,
@@ -166,6 +166,7 @@ enum Story {
     Update,
     Upgrade,
     Disaster,
+    Region,
 }
 
 #[derive(Debug, Subcommand)]
@@ -207,6 +208,7 @@ pub(crate) fn run(cli: Cli) -> Result<i32> {
             match story {
                 Story::Failover => demo::run(&layout, progress)?,
                 Story::Disaster => demo_disaster::run(&layout, progress)?,
+                Story::Region => demo_region::run(&layout, progress)?,
                 Story::Update => demo_update::run(&layout, progress)?,
                 Story::Upgrade => demo_upgrade::run(&layout, progress)?,
             }

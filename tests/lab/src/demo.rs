@@ -52,6 +52,7 @@ pub(crate) fn installed(
     if !earlier.trim().is_empty() {
         progress.say(format!("removed namespace {SHOP}, which an earlier demo left"));
     }
+    let _ = fs::remove_file(ledger(layout));
     let outcome = story(layout, progress);
     if outcome.is_err() {
         eprintln!("the cluster is left running: cargo lab kubectl get ag,pods -A; cargo lab down");
@@ -131,64 +132,69 @@ pub(crate) fn while_writing(
     progress: Progress,
     happens: impl FnOnce() -> Result<()>,
 ) -> Result<Value> {
-    let (writer, acknowledged) = write(layout, progress)?;
-    let writing = |from: u64, what: &str| {
-        shell::wait_until(60, what, || {
+    write(layout, ORDERS, progress, |more_writes| {
+        happens()?;
+        more_writes()
+    })?;
+    check(layout, ORDERS)
+}
+
+/// Lets a client write to a group for some seconds, and while something happens. That gets a function which waits for
+/// more writes.
+pub(crate) fn write(
+    layout: &Layout,
+    group: &str,
+    progress: Progress,
+    happens: impl FnOnce(&dyn Fn() -> Result<()>) -> Result<()>,
+) -> Result<()> {
+    let mut command = cli::inside(layout, &arguments(layout, group)?)?;
+    command.env("LAB_PASSWORD", password(layout, group)?);
+    let child = command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn();
+    let child = child.map_err(|error| Error::refused(format!("cannot start the writer: {error}")))?;
+    let (writer, acknowledged) = shown(child, progress, "  > ", 2);
+    let more_writes = || {
+        let from = acknowledged.load(Ordering::Relaxed);
+        shell::wait_until(60, "writes", || {
             let now = acknowledged.load(Ordering::Relaxed);
             Ok(Look::when(now > from + 20, format!("{now} acknowledged")))
-        })
-    };
-    let outcome = (|| -> Result<()> {
-        writing(0, "the first writes")?;
-        sleep(Duration::from_secs(4));
-        happens()?;
-        writing(acknowledged.load(Ordering::Relaxed), "more writes")?;
+        })?;
         sleep(Duration::from_secs(3));
         Ok(())
-    })();
+    };
+    let outcome = more_writes().and_then(|()| happens(&more_writes));
     writer.end(Signal::TERM);
-    outcome?;
-    check(layout)
+    outcome
 }
 
 fn ledger(layout: &Layout) -> PathBuf {
     layout.root().join("demo-ledger")
 }
 
-fn arguments(layout: &Layout) -> Result<Vec<OsString>> {
+fn arguments(layout: &Layout, group: &str) -> Result<Vec<OsString>> {
     let program = std::env::current_exe().at(Path::new("/proc/self/exe"))?;
     let ca = layout.root().join("demo-ca.crt");
     let text = kubectl::output(
         layout,
-        &["get", "configmap", "--namespace", SHOP, &format!("{ORDERS}-ca"), "--output=jsonpath={.data.ca\\.crt}"],
+        &["get", "configmap", "--namespace", SHOP, &format!("{group}-ca"), "--output=jsonpath={.data.ca\\.crt}"],
     )?;
     fs::write(&ca, text).at(&ca)?;
-    let host = format!("{ORDERS}-rw.{SHOP}.svc.cluster.local");
+    let host = format!("{group}-rw.{SHOP}.svc.cluster.local");
     let mut arguments = vec![program.into_os_string(), "writer".into(), "--host".into(), host.into()];
     arguments.extend(["--database", ORDERS, "--user", "sa", "--table", "demo"].map(OsString::from));
     arguments.extend(["--ca".into(), ca.into_os_string(), "--ledger".into(), ledger(layout).into_os_string()]);
     Ok(arguments)
 }
 
-fn password(layout: &Layout) -> Result<String> {
-    let secret = format!("{ORDERS}-admin");
+fn password(layout: &Layout, group: &str) -> Result<String> {
+    let secret = format!("{group}-admin");
     let template = "--output=go-template={{.data.password | base64decode}}";
     kubectl::output(layout, &["get", "secret", "--namespace", SHOP, &secret, template])
 }
 
-fn write(layout: &Layout, progress: Progress) -> Result<(Shown, std::sync::Arc<AtomicU64>)> {
-    let _ = fs::remove_file(ledger(layout));
-    let mut command = cli::inside(layout, &arguments(layout)?)?;
-    command.env("LAB_PASSWORD", password(layout)?);
-    let child = command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn();
-    let child = child.map_err(|error| Error::refused(format!("cannot start the writer: {error}")))?;
-    Ok(shown(child, progress, "  > ", 2))
-}
-
 /// Compares the table with the ledger.
-pub(crate) fn check(layout: &Layout) -> Result<Value> {
-    let mut command = cli::inside(layout, &arguments(layout)?)?;
-    let text = shell::output(command.arg("--check").env("LAB_PASSWORD", password(layout)?))?;
+pub(crate) fn check(layout: &Layout, group: &str) -> Result<Value> {
+    let mut command = cli::inside(layout, &arguments(layout, group)?)?;
+    let text = shell::output(command.arg("--check").env("LAB_PASSWORD", password(layout, group)?))?;
     serde_json::from_str(&text).map_err(|source| Error::Json { what: "the writer".to_owned(), source })
 }
 

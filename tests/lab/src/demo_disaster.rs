@@ -31,7 +31,7 @@ fn story(layout: &Layout, progress: Progress) -> Result<()> {
     let told = ["get", "events", "-n", SHOP, "--field-selector=reason=Restored", "-o=jsonpath={.items[*].message}"];
     println!("\nEvery volume was deleted. {seconds} s after the same manifest was applied again, the group was Ready.");
     println!("Quorate {}.", kubectl::output(layout, &told)?);
-    println!("{}", rows(&check(layout)?));
+    println!("{}", rows(&check(layout, ORDERS)?));
     println!("\nThe cluster is yours. Try:");
     println!("  cargo lab kubectl describe ag {ORDERS} -n {SHOP}    # what was restored, and how far back it can go");
     println!("  cargo lab kubectl logs deploy/{ORDERS}-backup -n {SHOP}    # each backup");

@@ -41,6 +41,7 @@ mod contents;
 mod control_plane;
 mod demo;
 mod demo_disaster;
+mod demo_region;
 mod demo_update;
 mod demo_upgrade;
 mod error;

@@ -49,8 +49,11 @@ pub(crate) fn wait_for_operator(layout: &Layout) -> Result<()> {
 
 /// Applies the example with three synchronous replicas, which run on the stand-in, with `more` lines in its spec.
 pub(crate) fn example(layout: &Layout, more: &str) -> Result<()> {
-    let file = binaries::workspace()?.join("deploy/examples/three-synchronous.yaml");
-    let manifest = on_the_lab(&fs::read_to_string(&file).at(&file)?) + more;
+    apply_in_shop(layout, &(read_example("three-synchronous")? + more))
+}
+
+/// Creates the namespace of the examples, and applies a manifest.
+pub(crate) fn apply_in_shop(layout: &Layout, manifest: &str) -> Result<()> {
     // If the namespace is still being deleted, the new objects would be deleted with it.
     shell::wait_until(180, "an earlier namespace of the example to be gone", || {
         let phase = ["get", "namespace", SHOP, "--ignore-not-found", "--output=jsonpath={.status.phase}"];
@@ -59,13 +62,12 @@ pub(crate) fn example(layout: &Layout, more: &str) -> Result<()> {
     })?;
     let namespace = format!("{{apiVersion: v1, kind: Namespace, metadata: {{name: {SHOP}}}}}");
     kubectl::apply(layout, &namespace)?;
-    kubectl::apply(layout, &manifest)
+    kubectl::apply(layout, manifest)
 }
 
 /// The example of a staged upgrade on the stand-in. Only its start has to be approved.
 pub(crate) fn upgrade() -> Result<String> {
-    let file = binaries::workspace()?.join("deploy/examples/staged-upgrade.yaml");
-    let manifest = on_the_lab(&fs::read_to_string(&file).at(&file)?);
+    let manifest = read_example("staged-upgrade")?;
     let shipped = "start: Manual, switch: Manual, retire: Manual";
     Ok(manifest.replace(shipped, "start: Manual, switch: Automatic, retire: Automatic"))
 }
@@ -86,13 +88,15 @@ pub(crate) fn wait_for_group(layout: &Layout, seconds: u64) -> Result<String> {
     Ok(primary)
 }
 
-/// Adapts an example to the lab: it runs on the stand-in, and it reserves no whole processors, which the machine does
-/// not have.
-fn on_the_lab(example: &str) -> String {
-    let example = example
+/// Reads an example and adapts it to the lab: it runs on the stand-in, and it reserves no whole processors, which the
+/// machine does not have.
+pub(crate) fn read_example(name: &str) -> Result<String> {
+    let file = binaries::workspace()?.join(format!("deploy/examples/{name}.yaml"));
+    let example = fs::read_to_string(&file)
+        .at(&file)?
         .replace("requests: {cpu: \"2\", ", "requests: {cpu: 50m, ")
         .replace("limits: {cpu: \"2\", ", "limits: {");
-    with_image(&example, "mssql", images::STANDIN)
+    Ok(with_image(&example, "mssql", images::STANDIN))
 }
 
 /// Replaces every image whose name contains `part`, whatever the indentation, list mark or comment of its line is.
