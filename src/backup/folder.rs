@@ -7,7 +7,7 @@ use super::{
 use crate::{
     decide::backup::{
         due::{self, Database, Primary},
-        receipt::{self, Catalogue, Files, Header, MOST_STRIPES, Receipt},
+        receipt::{self, Catalogue, EPOCHS, Files, Header, MOST_STRIPES, Receipt},
     },
     model::{
         DatabaseName,
@@ -84,7 +84,7 @@ impl<'a> Folder<'a> {
                     format!("its URL has more than {LONGEST_URL} characters; to go on: choose a shorter path");
                 return Err(Trouble::new(Cause::Unsupported, message).during(what));
             }
-            let batch = take::backup(&pod.order.group, primary.epoch, &self.name, kind, &media, bytes);
+            let batch = take::backup(&pod.order.group, primary.epoch % EPOCHS, &self.name, kind, &media, bytes);
             let answer = tokio::select! {
                 biased;
                 answer = Box::pin(pod.long(at, &what, &batch, STALL, &|_| ())) => answer,

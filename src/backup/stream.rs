@@ -11,6 +11,7 @@ use crate::{
     decide::backup::{
         due::Pressure,
         protection::{Situation, summary},
+        receipt::EPOCHS,
     },
     model::{
         DatabaseName,
@@ -89,7 +90,8 @@ impl Stream<'_> {
     async fn pass(&mut self, began: Instant, round: u32) -> Result<Option<String>, Trouble> {
         let (pod, beat) = (self.pod, self.beat.take());
         let (at, primary) = pod.primary().await?;
-        let mut state = format!("the primary of {} is {}, in epoch {}", pod.order.group, at.host, primary.epoch);
+        let mut state =
+            format!("the primary of {} is {}, in epoch {}", pod.order.group, at.host, primary.epoch % EPOCHS);
         let mut databases = pod.ask(at, &look::databases(&pod.order.group), look::read_databases).await?;
         let beat = beat.filter(|beat| {
             began < beat.began + LOOK

@@ -1,6 +1,6 @@
 //! Which backups lead to a moment.
 
-use super::receipt::Receipt;
+use super::receipt::{EPOCHS, Receipt};
 use crate::model::{Lsn, backup::Kind};
 use jiff::{SignedDuration, Timestamp};
 use std::collections::BTreeSet;
@@ -90,7 +90,8 @@ fn whole(receipt: &Receipt) -> Step {
 
 impl Chain {
     pub fn new(receipts: &[Receipt]) -> Self {
-        let forced: BTreeSet<_> = receipts.iter().filter(|it| it.forced).map(|it| it.files.epoch).collect();
+        let eras = receipts.iter().map(|it| it.files.epoch / EPOCHS * EPOCHS).filter(|first| *first > 0);
+        let forced: BTreeSet<_> = receipts.iter().filter(|it| it.forced).map(|it| it.files.epoch).chain(eras).collect();
         let abandoned = forced.into_iter().filter_map(|epoch| {
             let (before, after): (Vec<_>, Vec<_>) = receipts.iter().partition(|it| it.files.epoch < epoch);
             Some((after.iter().map(|it| it.began).min()?, Self::line(&before)))

@@ -22,8 +22,10 @@ const STRIPE: u64 = 150_000_000_000;
 pub struct Primary {
     /// The beginning of the group's id.
     pub life: String,
+    /// The epoch of the last election, plus [`super::receipt::EPOCHS`] for each era before the one in which the group led its twin last.
+    /// Backups of a later era thereby replace those of an earlier one, whose last commits may have been discarded.
     pub epoch: u64,
-    /// The epoch of the last election, if it was forced.
+    /// The same number, if the last election was forced. Otherwise the first one of its era, unless that is the first era.
     pub forced: Option<u64>,
     /// Read before anything about its databases.
     pub now: Timestamp,

@@ -14,6 +14,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// So many digits of the group's id name one life of it.
 pub const LIFE: usize = 8;
+/// More elections than any group has. The epoch in a name grows by this with each era of twins.
+pub const EPOCHS: u64 = 1_000_000;
 /// The most files of one backup.
 pub const MOST_STRIPES: u32 = 64;
 const KINDS: [(Kind, &str); 3] = [(Kind::Full, "full"), (Kind::Differential, "diff"), (Kind::Log, "log")];

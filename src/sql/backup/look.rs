@@ -4,7 +4,7 @@ use super::cells::{row, rows};
 use crate::{
     decide::backup::{
         due::{Database, Pressure, Primary},
-        receipt::{LIFE, short},
+        receipt::{EPOCHS, LIFE, short},
     },
     model::{DatabaseName, GroupName, Lsn, version},
     sql::Answer,
@@ -30,13 +30,21 @@ pub fn read_primary(answer: &Answer) -> Result<Option<Primary>, String> {
     struct Settled {
         epoch: u64,
         forced: Option<serde::de::IgnoredAny>,
+        twin: Option<Twin>,
+    }
+    #[derive(serde::Deserialize)]
+    struct Twin {
+        led: u32,
     }
     let Some(row) = rows(answer, 0).next() else { return Ok(None) };
     let settled = serde_json::from_str::<Settled>(&row.word("settled")?).ok();
+    let led = settled.as_ref().and_then(|settled| settled.twin.as_ref()).map_or(0, |twin| twin.led);
+    let first = u64::from(led.saturating_sub(1)) * EPOCHS;
+    let forced = settled.and_then(|settled| settled.forced.map(|_| settled.epoch)).or((first > 0).then_some(0));
     Ok(Some(Primary {
         life: row.word("group_id")?.chars().filter(char::is_ascii_hexdigit).take(LIFE).collect(),
-        epoch: row.amount("epoch")?,
-        forced: settled.and_then(|settled| settled.forced.map(|_| settled.epoch)),
+        epoch: first.saturating_add(row.amount("epoch")?),
+        forced: forced.map(|epoch| first.saturating_add(epoch)),
         now: row.timestamp("utc_now")?,
         major: version::major(&row.word("product_version")?).ok_or("the version is none")?,
     }))
