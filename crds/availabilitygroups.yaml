@@ -3390,6 +3390,14 @@ spec:
                         spec.twin.firstLeader is immutable; to change the leader, apply a Failover with
                         spec.leader
                       rule: self == oldSelf
+                  leaderAnnotations:
+                    additionalProperties:
+                      type: string
+                    description: |-
+                      Annotations that Service `<name>-rw` has only while this group takes writes, such as
+                      `external-dns.alpha.kubernetes.io/hostname: east.orders.example.com`.
+                    maxProperties: 64
+                    type: object
                 required:
                 - card
                 - firstLeader

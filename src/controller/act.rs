@@ -290,8 +290,9 @@ fn remember_failure(step: &Step, replica: &ReplicaName, answer: &Result<(), Erro
         Ok(()) => remember(step, replica.as_str(), None, memory),
         Err(error) => {
             let number = error.number().unwrap_or_default();
+            let is_taken = number == guard::TAKEN && matches!(step, Step::Twin { .. });
             let told = error.is_login_refused()
-                || guard::ALL.contains(&number) && number != guard::BUSY
+                || guard::ALL.contains(&number) && number != guard::BUSY && !is_taken
                 || WAITS.contains(&number)
                 || COMMIT_QUORUM.contains(&number)
                 || matches!(step, Step::Failover { .. });

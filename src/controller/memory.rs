@@ -20,7 +20,7 @@ use crate::{
         outdated,
         protection::complete_login,
         rejoin,
-        twin::set_spec_aside,
+        twin::adapt_spec,
     },
     model::{DatabaseName, Group, LoginName, Mode, ReplicaName, Role, SequenceNumber, group::Pods},
 };
@@ -273,7 +273,7 @@ impl Memory {
 
     /// Sets the timers that depend on the record. This runs again when the record was read again.
     pub fn judge(&mut self, seen: &mut Observation, now: Instant) {
-        set_spec_aside(seen);
+        adapt_spec(seen);
         complete_login(seen);
         seen.respell();
         let state = seen.record.as_ref().map(|record| (record.epoch, record.state()));

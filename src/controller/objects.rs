@@ -382,7 +382,13 @@ pub fn fingerprint(seen: &Observation, members: &BTreeSet<ReplicaName>) -> Strin
     let members: Vec<Value> = members.iter().map(|name| Value::from(name.as_str())).collect();
     let backups = group.protection.backup.as_ref().map(|_| paused(seen).is_none());
     let authorities = hash(&format!("{:?}", group.pods.store_authorities));
-    format!("{}/{}/{}/{former}/{backups:?}/{authorities}", group.uid, group.generation, Value::from(members))
+    let annotations = hash(&format!("{:?}", group.pods.read_write.annotations));
+    format!(
+        "{}/{}/{}/{former}/{backups:?}/{authorities}/{annotations}",
+        group.uid,
+        group.generation,
+        Value::from(members)
+    )
 }
 
 #[cfg(test)]

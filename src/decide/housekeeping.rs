@@ -4,11 +4,11 @@
 use super::{
     databases,
     diagnose::View,
-    observation::SYNCHRONIZED,
+    observation::{SYNCHRONIZED, SYNCHRONIZING},
     plan::{Plan, Step},
-    rejoin,
+    rejoin, twin,
 };
-use crate::model::{Mode, ReplicaName, Role, SecondaryConnections};
+use crate::model::{Mode, ReplicaName, Role, SecondaryConnections, twin::State};
 
 /// The label of the primary's pod.
 pub const PRIMARY: &str = "primary";
@@ -60,11 +60,13 @@ fn silent_label(view: &View<'_>, name: &ReplicaName, before: &str) -> String {
 }
 
 /// Whether Service `-ro` may select a replica. It has to be a readable secondary of a settled primary, with every
-/// database synchronized.
+/// database synchronized. In a group that follows its twin, SQL Server calls every copy SYNCHRONIZING.
 fn readable(view: &View<'_>, name: &ReplicaName) -> bool {
     let Some(group) = view.seen.member(name) else { return false };
     let allowed = view.primary().and_then(|own| own.members.get(name)?.connections);
-    let synchronized = group.databases.values().all(|database| database.local.as_deref() == Some(SYNCHRONIZED));
+    let follows = twin::record(view.seen).is_some_and(|record| record.state == State::Following);
+    let is_level = |state: &str| state == SYNCHRONIZED || follows && state == SYNCHRONIZING;
+    let synchronized = group.databases.values().all(|database| database.local.as_deref().is_some_and(is_level));
     view.record.is_settled()
         && name != view.record.primary()
         && allowed.unwrap_or(view.seen.group.secondary_connections) != SecondaryConnections::No

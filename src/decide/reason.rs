@@ -79,7 +79,7 @@ reasons! {
         "Mend the path to the twin. If you know that it does not lead, force this group as `spec.leader`.";
     Superseded: Stalled,
         "The twin was made the leader by force, and this group may have commits that the twin lacks.",
-        "Keeps writers out, and keeps those commits. If there are none, it follows by itself.",
+        "Keeps writers out, and keeps those commits.",
         "Save what you need, then apply the `Failover` that the message names.";
     StillFollowing: Stalled,
         "`spec.twin` was taken out of a follower.",

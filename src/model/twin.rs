@@ -22,6 +22,9 @@ pub struct Twin {
     pub address: Option<String>,
     /// The settings of that Service.
     pub service: ServiceSettings,
+    /// What Service `<name>-rw` has besides while this group takes writes.
+    #[serde(default)]
+    pub leader_annotations: BTreeMap<String, String>,
 }
 
 /// Whether a commit waits for the twin.
@@ -52,9 +55,12 @@ pub struct Card {
 }
 
 impl Card {
-    /// Whether address and host can be used.
+    /// Whether it can be used, and is small enough to be stored with the own card. The twin may tell anything.
     pub fn is_usable(&self) -> bool {
-        is_address(&self.address) && is_address(&self.host)
+        let hash = &self.password_hash;
+        let is_hash = hash.len() == 140 && hash.starts_with("0200") && hash.bytes().all(|it| it.is_ascii_hexdigit());
+        let is_pem = self.authorities.chars().all(|it| it.is_ascii_graphic() || it.is_ascii_whitespace());
+        is_address(&self.address) && is_address(&self.host) && is_hash && is_pem && self.authorities.len() <= 12_000
     }
 }
 
@@ -183,6 +189,11 @@ impl Record {
     pub fn to(&self, state: State, at: i64) -> Self {
         let led = if state.leads() { self.era } else { self.led };
         Self { state, since: at, led, ..self.clone() }
+    }
+
+    /// Whether a user has allowed this group to discard what only it has.
+    pub fn discards(&self) -> bool {
+        self.change.as_ref().is_some_and(|change| change.discards)
     }
 
     /// The first era after the present one that belongs to this group (`own`), or to its twin.

@@ -3,7 +3,7 @@
 use super::{
     Error, Secret,
     facts::{Cells, upper_hex},
-    hex,
+    hex, is_hex,
     statement::twin::Carried,
     upgrade::{ProbeQuery, read::read_logins},
 };
@@ -110,6 +110,9 @@ pub struct Told {
 
 /// The highest era that is believed. A person forces each one, so no real pair gets near it.
 const LAST_ERA: i64 = 1_000_000;
+/// Each replica and each login of the twin becomes a batch for every instance, so their numbers have limits.
+const MOST_REPLICAS: usize = 27;
+const MOST_LOGINS: usize = 1_000;
 
 /// Reads an answer to [`READ`] from the group of this name. The error is a sentence about the twin.
 pub fn read(twin: &GroupName, answer: &[Vec<tiberius::Row>]) -> Result<Told, String> {
@@ -121,14 +124,21 @@ pub fn read(twin: &GroupName, answer: &[Vec<tiberius::Row>]) -> Result<Told, Str
         return Err(format!("{} answers in its place", row.card.name));
     }
     if !row.card.is_usable() || row.record.as_ref().is_some_and(|record| !(1..=LAST_ERA).contains(&record.era)) {
-        return Err("it tells an address or an era that cannot be true".into());
+        return Err("it tells a card or an era that cannot be true".into());
+    }
+    if row.certificates.len() > MOST_REPLICAS || !row.certificates.values().all(|it| is_hex(it)) {
+        return Err("it tells certificates that cannot be true".into());
+    }
+    if logins.len() > MOST_LOGINS {
+        return Err(format!("it has more than {MOST_LOGINS} logins"));
     }
     let news = cells.text("news")?.and_then(|news| serde_json::from_str(&news).ok());
     // News from the future are no fresh ones: the clock was set back since.
     let age = cells.number("age")?.map(|age| Duration::from_secs(age.unsigned_abs().min(u32::MAX.into())));
     let mut carried = Vec::new();
     for row in logins {
-        let hash = Secret::new(upper_hex(&Cells(row).bytes("password_hash")?.unwrap_or_default()));
+        let hash = Cells(row).bytes("password_hash")?.filter(|hash| hash.len() <= 256);
+        let hash = Secret::new(upper_hex(&hash.ok_or("it tells a password hash that cannot be true")?));
         let found = read_logins(std::slice::from_ref(row))?.into_iter();
         carried.extend(found.map(|(name, facts)| Carried { name, facts, hash: hash.clone() }));
     }

@@ -30,12 +30,12 @@ pub fn setup(seed: u64) -> Setup {
     Setup::new(seed).spec(|spec| spec["backup"] = policy())
 }
 
-fn give_secret(stage: &Stage, key: &str, authority: &str) {
+pub fn give_secret(stage: &Stage, key: &str, authority: &str) {
     let data = json!({ "accessKeyId": Bucket::KEY_ID, "secretAccessKey": key, "ca.crt": authority });
     stage.with(("v1", "Secret"), ("shop", "store"), ("stringData", data));
 }
 
-fn open_bucket(stage: &Stage) -> Bucket {
+pub fn open_bucket(stage: &Stage) -> Bucket {
     let bucket = Bucket::start(&stage.net, stage.plane.clock.now());
     give_secret(stage, Bucket::KEY, bucket.ca_pem());
     bucket

@@ -49,6 +49,7 @@ pub(super) fn twin(validator: &mut Validator, spec: &AvailabilityGroupSpec) -> O
         first_leader: first_leader.ok()?,
         commit: twin.commit.unwrap_or_default(),
         address,
+        leader_annotations: twin.leader_annotations.clone(),
         service: service(spec.services.as_ref().and_then(|services| services.twin.clone())),
     }))
 }

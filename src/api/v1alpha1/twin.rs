@@ -3,6 +3,7 @@
 use crate::model::twin::CommitMode;
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// Another group with the same databases, usually in another cluster. One of the two leads and takes writes, and the
 /// other one follows it.
@@ -27,6 +28,11 @@ pub struct Twin {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253), regex(pattern = "^[-A-Za-z0-9.:]*$"))]
     pub address: Option<String>,
+    /// Annotations that Service `<name>-rw` has only while this group takes writes, such as
+    /// `external-dns.alpha.kubernetes.io/hostname: east.orders.example.com`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(extend("maxProperties" = 64))]
+    pub leader_annotations: BTreeMap<String, String>,
 }
 
 /// The part that a group plays for its twin. Condition TwinFollows says how the link is doing.

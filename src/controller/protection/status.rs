@@ -14,6 +14,7 @@ use crate::{
         Observation,
         observation::{BackupRequest, LastDrill, ProtectionFacts},
         protection::{Reason, drill, in_words, recoverable, restore},
+        twin,
     },
     model::{
         DatabaseName,
@@ -189,7 +190,8 @@ pub fn restored(seen: &Observation, before: Before<'_>) -> Option<Restored> {
     let wall = Timestamp::from_millisecond(seen.at).unwrap_or_default();
     let before = before.and_then(|status| status.restored.clone());
     match restore::done(seen) {
-        _ if restore::is_new(seen) => before,
+        // A group that waits for its twin has not begun to restore.
+        _ if restore::is_new(seen) || !twin::takes_writes(seen) => before,
         Some(done) => {
             let same = before.filter(|before| *before == to_status(before.at.0, Ok(done)));
             Some(same.unwrap_or_else(|| to_status(wall, Ok(done))))

@@ -7,8 +7,9 @@ use super::{
 use crate::{
     decide::{Observation, diagnose::View},
     model::{
-        Role,
-        twin::{Change, CommitMode, Record, State},
+        DatabaseName, Role,
+        backup::Report,
+        twin::{Change, Commit, CommitMode, Record, State},
         version::major,
     },
 };
@@ -16,6 +17,8 @@ use std::time::Duration;
 
 /// A hand-over is given up if one of its two first states lasts this long.
 pub const HAND_OVER: Duration = Duration::from_secs(60);
+/// A superseded leader has ended the sessions of its writers after this time.
+const SHUTS_OUT: Duration = Duration::from_secs(10);
 /// The leader drops the link when the log that it holds for the twin has filled its volume to this percentage.
 pub const LOG_LIMIT: i64 = 70;
 /// SQL Server 2022 is the first in which a link can demand the other side for every commit.
@@ -108,7 +111,7 @@ pub fn next(pair: &Pair<'_>) -> Option<Record> {
                 pair.fresh().is_some() && (pair.has_role(Role::Secondary) || pair.databases().next().is_none());
             if is_done { Some(pair.to(State::Following)) } else { other_link(pair) }
         }
-        State::Following => other_link(pair),
+        State::Following => other_link(pair).or_else(|| consent_ends(pair)),
         State::Alone => None,
     }
 }
@@ -211,18 +214,55 @@ fn taken_over(pair: &Pair<'_>) -> Option<Record> {
     (pair.link().is_none_or(is_set) && is_open).then(|| Record { change, ..pair.to(State::Leading) })
 }
 
-/// A former leader follows only if that discards nothing, or if a user has allowed it.
+/// A former leader follows only after a `Failover` here, because a twin that lies must not be able to destroy its data. If
+/// it has commits that the twin lacks, that request has to allow their loss.
 fn superseded(pair: &Pair<'_>) -> Option<Record> {
     let (theirs, _) =
         pair.attended().filter(|(theirs, _)| theirs.state.takes_writes() && theirs.era == pair.record.era)?;
-    let may = pair.record.change.as_ref().is_some_and(|change| change.discards);
-    let is_safe = pair.has_role(Role::Secondary) || may || lag::only_here(pair).is_some_and(|names| names.is_empty());
+    let may = pair.record.discards() && !awaits_backup(pair);
+    let loses_nothing = pair.record.change.is_some() && lag::only_here(pair).is_some_and(|names| names.is_empty());
+    let is_safe = pair.has_role(Role::Secondary) || may || loses_nothing;
     (pair.is_quiet() && is_safe).then(|| Record { link: theirs.link, ..pair.to(State::SteppingDown) })
+}
+
+/// Whether the backups of a former leader still lack its last commits. If they fail, it does not wait for ever: a user
+/// has allowed it to discard those.
+pub fn awaits_backup(pair: &Pair<'_>) -> bool {
+    let (Some(backup), facts) = (&pair.seen.group.protection.backup, &pair.seen.protection) else { return false };
+    let limit = backup.policy.log_interval * 2 + HAND_OVER;
+    let last_commit = pair.record.since.saturating_add(SHUTS_OUT.as_millis() as i64);
+    let is_saved = |name| {
+        let report = facts.reports.get(name).map(|row| &row.report);
+        matches!(report, Some(Report::Protection(it)) if it.to.is_some_and(|to| to.as_millisecond() >= last_commit))
+    };
+    !pair.databases().all(is_saved) && (facts.expected_for < limit || !pair.has_lasted(limit))
 }
 
 /// A follower takes the link that its leader names.
 fn other_link(pair: &Pair<'_>) -> Option<Record> {
     let (theirs, _) = pair.attended()?;
     let is_other = theirs.state == State::Leading && theirs.era == pair.record.era && theirs.link != pair.record.link;
-    is_other.then(|| Record { link: theirs.link, ..pair.record.clone() })
+    (is_other && keeps_copy(pair).is_none()).then(|| Record { link: theirs.link, ..pair.record.clone() })
+}
+
+/// A database of a follower that a new link would replace by an older copy. That happens when the leader is restored from a
+/// snapshot of its volumes, or forced to a replica that was behind.
+pub fn keeps_copy<'a>(pair: &Pair<'a>) -> Option<&'a DatabaseName> {
+    let ((theirs, news), record) = (pair.attended()?, pair.record);
+    let is_replaced = record.state == State::Following && theirs.state.leads() && theirs.link != record.link;
+    let commits = &pair.own().filter(|_| is_replaced && !record.discards())?.commits;
+    let is_ahead = |(name, here): &(&DatabaseName, &Commit)| news.commits.get(*name).is_none_or(|it| it.lsn < here.lsn);
+    commits.iter().find(is_ahead).map(|(name, _)| name)
+}
+
+/// A user allows one loss, not all later ones. It has happened when every copy follows.
+fn consent_ends(pair: &Pair<'_>) -> Option<Record> {
+    let (own, change) = (pair.fresh()?, pair.record.change.clone().filter(|change| change.discards)?);
+    let follows = |name| {
+        let copy = own.facts.databases.get(name).and_then(|database| database.own.as_ref());
+        copy.is_some_and(|copy| !copy.suspended && copy.state.starts_with("SYNCHRONIZ"))
+    };
+    let is_over = pair.agrees(State::takes_writes).is_some() && pair.is_connected() && pair.databases().all(follows);
+    (is_over && pair.has_lasted(HAND_OVER))
+        .then(|| Record { change: Some(Change { discards: false, ..change }), ..pair.record.clone() })
 }

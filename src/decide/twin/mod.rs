@@ -37,10 +37,20 @@ use pair::Pair;
 use requests::Verdict;
 use std::time::Duration;
 
-/// `spec.databases` and `spec.logins` count only while the group takes writes. Otherwise it has the databases that are there.
-pub fn set_spec_aside(seen: &mut Observation) {
+/// `spec.databases`, `spec.logins` and `spec.twin.leaderAnnotations` count only while the group takes writes. Otherwise
+/// it has the databases that are there.
+pub fn adapt_spec(seen: &mut Observation) {
     if takes_writes(seen) {
-        return;
+        // A database that had not arrived before a forced change is missing, and must not begin empty. The status keeps that.
+        let is_forced = |it: &Record| it.change.as_ref().is_some_and(|change| change.forced);
+        if record(seen).is_some_and(|it| is_forced(it) && seen.since(it.since / 1_000) < eras::HAND_OVER) {
+            let names =
+                seen.group.databases.iter().filter(|it| it.management == Management::Managed).map(|it| &it.name);
+            let sources = &seen.group.protection.sources;
+            seen.known_databases.extend(names.filter(|name| !sources.contains_key(*name)).cloned());
+        }
+        let annotations = seen.group.twin.iter().flat_map(|twin| twin.leader_annotations.clone());
+        return seen.group.pods.read_write.annotations.extend(annotations);
     }
     let primary = seen.record.as_ref().and_then(|record| seen.member(record.primary()));
     let there = primary.into_iter().flat_map(|own| own.databases.keys());
@@ -95,9 +105,11 @@ pub fn blocks_promotion(view: &View<'_>) -> Option<String> {
     let (seen, election) = (view.seen, view.record);
     let record = record(seen).filter(|it| matches!(it.state, State::Leading | State::Offering | State::Fencing))?;
     let opened = election.times.opened.filter(|_| !election.is_settled()).map(|opened| seen.at.saturating_sub(opened));
-    // An instance has no role after a restart. During an election, it may have none for other reasons.
+    // An instance has no role after a restart. During an election, it may have none for other reasons. A witness has
+    // no say: the twin may have been forced while it ran alone.
     let mut restarted = seen
         .members()
+        .filter(|(name, ..)| view.mode_of(name).holds_data())
         .map(|(_, facts, group)| group.role == Role::Resolving && opened.is_none_or(|ago| facts.server.uptime < ago));
     let are_all = restarted.next()? && restarted.all(|restarted| restarted);
     (are_all && reading(seen).is_none()).then(|| {

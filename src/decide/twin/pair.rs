@@ -38,10 +38,18 @@ pub fn takes_writes(seen: &Observation) -> bool {
     match (record(seen), &seen.group.twin) {
         (Some(record), _) => record.state.takes_writes(),
         (None, Some(twin)) => {
-            has_databases(seen) || twin.first_leader == seen.group.name && seen.twin.given == Given::Missing
+            let is_first = twin.first_leader == seen.group.name && seen.twin.given == Given::Missing;
+            (has_databases(seen) || is_first) && !is_successor(seen)
         }
         (None, None) => true,
     }
+}
+
+/// Whether this group was made anew in the place of the first leader, while the twin leads.
+fn is_successor(seen: &Observation) -> bool {
+    let theirs = seen.twin.reading.as_ref().and_then(|reading| reading.row.record.as_ref());
+    seen.group.twin.as_ref().is_some_and(|spec| spec.first_leader == seen.group.name)
+        && theirs.is_some_and(|it| it.twin == seen.group.name && it.state.leads() && it.state != State::Alone)
 }
 
 /// The card that the twin has told last, if it did so since a user gave the present one.
@@ -97,9 +105,11 @@ pub fn refused(seen: &Observation) -> Option<String> {
     }
     let follows = row.is_some_and(|row| row.record.is_some()) || !first;
     (record(seen).is_none() && follows && has_databases(seen)).then(|| {
-        format!(
-            "{own} would follow {name}, and has databases of its own; to go on: take spec.twin out, or delete this group with its volumes and apply it again"
-        )
+        let (why, other) = match is_successor(seen) {
+            true => (format!("{name} leads, so Service {own}-rw is closed"), "save what was written here, then"),
+            false => (format!("{own} would follow {name}"), "take spec.twin out, or"),
+        };
+        format!("{why}, and {own} has databases of its own; to go on: {other} delete this group with its volumes and apply it again")
     })
 }
 

@@ -52,6 +52,10 @@ reasons! {
         "The former leader may have commits that the new one lacks.",
         "Keeps them, and keeps writers out of the former leader.",
         "As condition `Ready` of the former leader says.";
+    FollowerAhead: Warning,
+        "The follower would get new copies, and has commits or a database that the leader lacks. The leader may have been restored from a snapshot.",
+        "Keeps the copies of the follower, which does not follow meanwhile.",
+        "Make the follower the leader, or discard its copies, as the message says.";
     NoLeader: Warning,
         "Neither group leads: the leader was made anew, or has given up an era that the other group did not take.",
         "Nothing.",

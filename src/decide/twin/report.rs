@@ -90,6 +90,16 @@ fn follows(seen: &Observation, pair: Option<&Pair<'_>>) -> (Reason, String) {
     if pair.own().is_none() {
         return (Reason::NoPrimary, format!("{own} has no primary that answers"));
     }
+    if let Some(name) = eras::keeps_copy(pair) {
+        let message = format!(
+            "{name} has later commits here than on {twin}, which may have been restored or forced; {own} keeps its copies, and does not \
+             follow; to go on: stop {twin} and for this group {}; or discard them with a Failover here of mode Forced, leader {twin}, \
+             expectedEra {} and resumeDatabases true",
+            force(record),
+            record.era
+        );
+        return (Reason::FollowerAhead, message);
+    }
     match theirs.map(|theirs| (record.state.leads(), theirs.state)) {
         Some((true, State::Superseded)) => {
             (Reason::Superseded, format!("{twin} is back and keeps commits that {own} lacks; see its condition Ready"))
@@ -220,7 +230,17 @@ fn superseded(pair: &Pair<'_>) -> String {
     let Some(names) = lag::only_here(pair).filter(|_| pair.attended().is_some()) else {
         return format!("{what}; it follows when it sees {twin} lead; to lead here instead: {}", force(pair.record));
     };
-    if names.is_empty() || pair.record.change.as_ref().is_some_and(|change| change.discards) {
+    let discards = pair.record.discards();
+    if names.is_empty() && pair.record.change.is_none() {
+        return format!(
+            "{what}; {twin} says that it has every commit; to go on: if you have made it the leader, apply a Failover here of mode \
+             Forced, leader {twin} and expectedEra {led}"
+        );
+    }
+    if discards && !names.is_empty() && eras::awaits_backup(pair) {
+        return format!("{what}; it follows after its next log backup, which saves what only it has");
+    }
+    if names.is_empty() || discards {
         return format!("{what}; it is about to follow");
     }
     let names: Vec<_> = names.into_iter().map(DatabaseName::as_str).collect();
@@ -257,7 +277,8 @@ pub fn readiness(view: &View<'_>) -> Option<(decide::Reason, String)> {
 /// `spec.twin` was taken out, and the group cannot simply do without its twin.
 fn pruned(pair: &Pair<'_>) -> Option<(decide::Reason, String)> {
     let (own, record, twin) = (&pair.seen.group.name, pair.record, &pair.record.twin);
-    let remedy = format!("to go on: put it back, or, for {own} to take writes alone, {}", force(record));
+    let first = if record.state.leads() { String::new() } else { format!("take it out of {twin}, too, and then ") };
+    let remedy = format!("to go on: put it back, or, for {own} to take writes alone, {first}{}", force(record));
     match record.state {
         State::Following => Some((
             decide::Reason::StillFollowing,

@@ -155,7 +155,9 @@ fn take(pair: &Pair<'_>, request: &Request) -> Verdict {
     // The leader may have named a new link, while the copies still belong to the old one.
     let link = pair.links().find(|(.., link)| link.role != Role::Resolving).map(|(number, ..)| number);
     let Some(link) = link.filter(|_| pair.databases().next().is_some()) else {
-        return illegal(format!("{own} has no complete copy of any database; restore from backups instead"));
+        return illegal(format!(
+            "{own} has no complete copy of any database; delete it with its volumes, and apply it with restoreFrom and without spec.twin"
+        ));
     };
     let change = Some(Change { note: lag::evidence(pair).join("; "), ..change });
     Verdict::Begin(Record { link, resumes: true, change, ..next })
@@ -170,6 +172,7 @@ fn give_up(pair: &Pair<'_>, request: &Request) -> Verdict {
     match record.state {
         _ if !is_since_it_led => other_era(pair, request),
         State::Superseded => Verdict::Begin(Record { change, ..record.clone() }),
+        State::Following if request.discards => Verdict::Begin(Record { change, ..record.clone() }),
         State::SteppingDown | State::Following => Verdict::Done(format!("{own} follows {} already", record.twin)),
         _ => Verdict::Begin(Record { era: record.next_era(false), change, ..pair.to(State::Superseded) }),
     }

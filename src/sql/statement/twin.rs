@@ -95,9 +95,11 @@ fn forget() -> Batch {
     let (quoted, text) = (bracket(LOGIN), literal(LOGIN));
     let lines = [
         "SET XACT_ABORT ON;".to_string(),
+        // Its sessions end first, because they may hold locks on the tables.
+        format!("IF SUSER_ID({text}) IS NOT NULL ALTER LOGIN {quoted} DISABLE;"),
+        kill_all(&format!("s.original_login_name = {text} AND s.is_user_process = 1")),
         "IF OBJECT_ID(N'master.dbo.quorate_twin_logins') IS NOT NULL DROP TABLE master.dbo.quorate_twin_logins;".into(),
         format!("IF USER_ID({text}) IS NOT NULL DROP USER {quoted};"),
-        kill_all(&format!("s.original_login_name = {text} AND s.is_user_process = 1")),
         format!("IF SUSER_ID({text}) IS NOT NULL DROP LOGIN {quoted};"),
         "IF OBJECT_ID(N'master.dbo.quorate_twin') IS NOT NULL DROP TABLE master.dbo.quorate_twin;".into(),
     ];
@@ -123,15 +125,17 @@ pub fn news(serial: i64, news: &News) -> Batch {
     Batch::new(Login::Act, text)
 }
 
-/// Brings the table of logins up to date. The hashes do not leave the instance for that.
+/// Brings the table of logins up to date. The hashes do not leave the instance for that. Logins with a role on the server
+/// are left out: each region has its own administrators.
 pub fn offer_logins() -> Batch {
     let same = "o.name = l.name AND o.sid = l.sid AND o.password_hash = l.password_hash AND o.disabled = CAST(l.is_disabled AS int)";
-    let (table, logins) = ("master.dbo.quorate_twin_logins", carried());
+    let has_role = "EXISTS (SELECT 1 FROM sys.server_role_members AS m WHERE m.member_principal_id = l.principal_id)";
+    let (table, logins) = ("master.dbo.quorate_twin_logins", format!("{} AND NOT {has_role}", carried()));
     let text = format!(
         "\
 SET XACT_ABORT ON;
 IF EXISTS (SELECT 1 FROM sys.sql_logins AS l WHERE {logins} AND NOT EXISTS (SELECT 1 FROM {table} AS o WHERE {same}))
-    OR EXISTS (SELECT 1 FROM {table} AS o WHERE NOT EXISTS (SELECT 1 FROM sys.sql_logins AS l WHERE {same}))
+    OR EXISTS (SELECT 1 FROM {table} AS o WHERE NOT EXISTS (SELECT 1 FROM sys.sql_logins AS l WHERE {same} AND NOT {has_role}))
 BEGIN
     BEGIN TRANSACTION;
     DELETE FROM {table};

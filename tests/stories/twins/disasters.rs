@@ -2,7 +2,26 @@
 
 use super::regions::*;
 use crate::stage::{Setup, clients::direct, in_a_world_of_its_own, seconds};
+use serde_json::json;
 use std::cell::RefCell;
+
+/// Deletes the east with its volumes and Secrets.
+async fn burn(regions: &Regions) {
+    let east = &regions.east;
+    let api = &east.plane.api;
+    api.remove("person", "availabilitygroups", "shop", EAST, None);
+    regions.until("its pods are gone", 200, || api.all("pods", "shop").is_empty()).await;
+    east.replicas().iter().for_each(|pod| east.host.destroy(pod));
+    for object in ["secrets", "configmaps"]
+        .into_iter()
+        .flat_map(|kind| api.all(kind, "shop").into_iter().map(move |it| (kind, it)))
+    {
+        let name = object.1["metadata"]["name"].as_str().unwrap();
+        if name.starts_with(EAST) {
+            api.remove("person", object.0, "shop", name, None);
+        }
+    }
+}
 
 /// The engine may undo what only the old leader has, or need a new copy. After a restart, the link may have a role or none.
 #[test]
@@ -70,7 +89,7 @@ fn a_region_without_power_asks_before_it_leads_and_keeps_what_was_lost_until_a_p
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_region_that_lost_nothing_follows_by_itself_when_it_returns() {
+async fn a_region_that_lost_nothing_needs_no_consent_to_a_loss_and_does_not_take_the_word_of_its_twin() {
     let regions = Regions::linked(Setup::new(1_341), "Asynchronous").await;
     let (Regions { east, west, .. }, writer) = (&regions, regions.writer(&regions.east, None));
     regions.takes_writes(east).await;
@@ -86,6 +105,8 @@ async fn a_region_that_lost_nothing_follows_by_itself_when_it_returns() {
     let writers = regions.writers();
     regions.takes_writes(west).await;
     regions.power_on(east);
+    regions.until("it asks a person", 200, || east.message("Ready").contains("says that it has every commit")).await;
+    regions.force(east, "follow", (WEST, 1), false);
     regions.follows(east).await;
     regions.force(west, "replayed", (WEST, 1), false);
     assert!(regions.answer(west, "replayed").await.1.contains("the group is in era 2"));
@@ -176,19 +197,7 @@ async fn a_region_that_is_rebuilt_from_the_repository_creates_no_database_and_be
     regions.takes_writes(east).await;
     writer.stop().await;
     east.pass(seconds(3)).await;
-    let api = &east.plane.api;
-    api.remove("person", "availabilitygroups", "shop", EAST, None);
-    regions.until("its pods are gone", 200, || api.all("pods", "shop").is_empty()).await;
-    east.replicas().iter().for_each(|pod| east.host.destroy(pod));
-    for object in ["secrets", "configmaps"]
-        .into_iter()
-        .flat_map(|kind| api.all(kind, "shop").into_iter().map(move |it| (kind, it)))
-    {
-        let name = object.1["metadata"]["name"].as_str().unwrap();
-        if name.starts_with(EAST) {
-            api.remove("person", object.0, "shop", name, None);
-        }
-    }
+    burn(&regions).await;
     east.apply();
     regions
         .until("it asks first", 200, || !east.primary().is_empty() && has(east, "TwinFollows", "False", "TwinUnread"))
@@ -204,4 +213,60 @@ async fn a_region_that_is_rebuilt_from_the_repository_creates_no_database_and_be
     regions.force(west, "disaster", (WEST, 1), false);
     regions.follows(east).await;
     regions.nothing_is_lost([]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_database_that_had_not_arrived_is_missing_after_a_forced_change_and_does_not_begin_empty() {
+    let regions = Regions::linked(Setup::new(1_346), "Asynchronous").await;
+    let Regions { east, west, .. } = &regions;
+    regions.cut();
+    for stage in [east, west] {
+        stage.change(|spec| spec["databases"].as_array_mut().unwrap().push(json!({ "name": "billing" })));
+    }
+    east.pass(seconds(30)).await;
+    regions.force(west, "lead", (WEST, 1), false);
+    regions.succeeds(west, "lead").await;
+    west.pass(seconds(90)).await;
+    regions.check(has(west, "Ready", "False", "DatabaseMissing"), "billing is missing");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_keeps_the_last_copy_of_a_database_until_a_person_lets_it_go() {
+    let regions = Regions::linked(Setup::new(1_347), "Asynchronous").await;
+    let (Regions { east, west, .. }, writers) = (&regions, regions.writers());
+    regions.takes_writes(east).await;
+    regions.nothing_is_lost(writers).await;
+    let twin = east.spec()["twin"].clone();
+    east.change(|spec| drop(spec.as_object_mut().unwrap().remove("twin")));
+    regions.until("the east is alone", 60, || east.group()["status"]["twin"].is_null()).await;
+    east.change(|spec| spec["databases"] = json!([{ "name": "billing" }]));
+    east.pass(seconds(10)).await;
+    let person = east.connection("person-orders-east", &direct(&east.primary())).in_master();
+    person.run("ALTER AVAILABILITY GROUP [orders-east] REMOVE DATABASE [orders];").await.unwrap();
+    east.change(|spec| spec["twin"] = twin);
+    regions.until("it is told", 120, || has(west, "TwinFollows", "False", "FollowerAhead")).await;
+    west.pass(seconds(60)).await;
+    assert!(!regions.rows_on(west, &west.primary()).await.is_empty());
+    regions.force(west, "discard", (EAST, 1), true);
+    regions.succeeds(west, "discard").await;
+    regions.follows(west).await;
+    regions.until("the consent has ended", 120, || record(west)["change"]["discards"] == false).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_first_leader_that_was_rebuilt_without_the_card_takes_no_writes_once_it_reads_that_its_twin_leads() {
+    let regions = Regions::linked(Setup::new(1_348), "Asynchronous").await;
+    let Regions { east, west, .. } = &regions;
+    regions.hand_over(east, "west");
+    regions.follows(east).await;
+    burn(&regions).await;
+    east.plane.api.remove("fire", "secrets", "shop", "orders-west-card", None);
+    east.apply();
+    regions.until("it works alone", 200, || east.is_ready()).await;
+    regions.introduce().await;
+    regions.until("it is told", 120, || east.message("Ready").contains("orders-east-rw is closed")).await;
+    let writer = regions.writer(east, None);
+    east.pass(seconds(20)).await;
+    writer.stop().await;
+    assert!(regions.acknowledged(|_| true).is_empty() && west.is_ready());
 }

@@ -2,7 +2,7 @@
 
 use super::regions::*;
 use crate::{
-    stage::{Setup, in_a_world_of_its_own, is_long, seconds},
+    stage::{Setup, Stage, in_a_world_of_its_own, is_long, seconds},
     world::effects::EDGES,
 };
 
@@ -10,6 +10,13 @@ use crate::{
 async fn the_lead_goes_to_the_twin_and_back_within_seconds_and_nothing_is_lost() {
     let regions = Regions::linked(Setup::new(1_320), "Asynchronous").await;
     let Regions { east, west, .. } = &regions;
+    for stage in [east, west] {
+        stage.change(|spec| spec["twin"]["leaderAnnotations"] = serde_json::json!({ "dns": "leader" }));
+    }
+    let is_published = |stage: &Stage| {
+        let service = stage.plane.api.find("services", "shop", &format!("{}-rw", stage.name())).unwrap();
+        service["metadata"]["annotations"]["dns"] == "leader"
+    };
     let writers = regions.writers().into_iter().chain([regions.writer(east, Some(&east.primary()))]);
     request(west, "taken", serde_json::json!({ "mode": "Planned", "leader": WEST }));
     assert_eq!(
@@ -24,6 +31,7 @@ async fn the_lead_goes_to_the_twin_and_back_within_seconds_and_nothing_is_lost()
             .check(said == Ok(format!("{} leads in era {era}, and nothing was lost", to.name())), &format!("{said:?}"));
         regions.takes_writes(to).await;
         regions.follows(from).await;
+        regions.until("only the leader is published", 5, || is_published(to) && !is_published(from)).await;
         let last = regions.acknowledged(|row| row.era < era).into_values().map(|row| row.at).max().unwrap();
         let first = regions.acknowledged(|row| row.era == era).into_values().map(|row| row.at).min().unwrap();
         println!("no writes for {:?}", first - last);

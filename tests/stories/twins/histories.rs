@@ -44,10 +44,10 @@ async fn recover(regions: &Regions) {
         requests.iter().any(|it| stage.answer(it["metadata"]["name"].as_str().unwrap()).is_none())
     };
     let is_well = || !is_open(east) && !is_open(west) && (regions.is_following(east) || regions.is_following(west));
-    let waits = || [east, west].into_iter().find(|it| it.message("Ready").contains("resumeDatabases true"));
+    let waits = || [east, west].into_iter().find(|it| it.message("Ready").contains("a Failover here of mode"));
     regions.until("it is well, or waits for a person", 700, || is_well() || waits().is_some()).await;
     if let Some(stage) = waits() {
-        regions.force(stage, "follow", (&regions.other(stage).name(), record(stage)["led"].as_i64().unwrap()), true);
+        regions.force(stage, "follow", (&regions.other(stage).name(), record(stage)["era"].as_i64().unwrap()), true);
     }
     regions.until("it is well", 700, is_well).await;
 }

@@ -109,6 +109,8 @@ async fn a_cut_costs_no_new_copy_until_the_log_fills_its_volume() {
     let regions = Regions::linked(Setup::new(1_303), "Asynchronous").await;
     let (Regions { east, west, .. }, writers) = (&regions, regions.writers());
     regions.takes_writes(east).await;
+    let readers = west.connection("reader-orders-west", "orders-west-ro.shop.svc");
+    regions.check(readers.run("SELECT 1 AS one").await.is_ok(), "the follower can be read");
     regions.cut_reading(east);
     regions.until("it is told", 30, || has(east, "TwinFollows", "True", "TwinUnread")).await;
     for is_full in [false, true] {

@@ -1,5 +1,6 @@
 //! Twins in two clusters: two API servers and two operators, which share a network path and a repository.
 
+mod backups;
 mod disasters;
 mod hand_overs;
 mod histories;

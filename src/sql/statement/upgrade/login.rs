@@ -41,15 +41,7 @@ pub(in crate::sql::statement) fn carry(
     }
     let (quoted, text, sid) = (login.quoted(), login.literal(), &facts.sid);
     let mut lines = vec![
-        // SQL Server ignores trailing blanks and the width of letters when it compares names. A name that passed the
-        // checks above may therefore still match a login with rights on the server.
-        refuse_if(
-            &format!(
-                "EXISTS (SELECT 1 FROM sys.server_role_members AS m WHERE m.member_principal_id = SUSER_ID({text}))"
-            ),
-            guard::TAKEN,
-            &format!("login {login} has a role on the server here"),
-        ),
+        refuse_if(&is_mighty(&text), guard::TAKEN, &format!("login {login} has a role on the server here")),
         refuse_if(
             &format!(
                 "EXISTS (SELECT 1 FROM sys.server_principals AS p \
@@ -85,6 +77,16 @@ END;"
         format!("IF DB_ID({text}) IS NOT NULL\n    ALTER LOGIN {quoted} WITH DEFAULT_DATABASE = {name};")
     }));
     Ok(Batch::new(Login::Admin, in_turn(&lines)).within(10))
+}
+
+/// SQL Server ignores trailing blanks and the width of letters when it compares names. A name that is not kept back may
+/// therefore still match a login of the operator, or another one with rights on the server.
+fn is_mighty(name: &str) -> String {
+    format!(
+        "EXISTS (SELECT 1 FROM sys.server_role_members AS m WHERE m.member_principal_id = SUSER_ID({name})) \
+         OR EXISTS (SELECT 1 FROM sys.server_permissions AS g WHERE g.grantee_principal_id = SUSER_ID({name}) AND g.permission_name = N'CONTROL SERVER') \
+         OR EXISTS (SELECT 1 FROM sys.server_principals AS p WHERE p.name = {name} AND p.name LIKE N'quorate[_]%')"
+    )
 }
 
 /// Every instance has its own version of SQL Server's logins and of the operator's.
