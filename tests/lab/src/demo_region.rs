@@ -3,9 +3,7 @@
 //!
 //! The lab has one cluster, so a region is one of its nodes, and both share the operator.
 
-use std::time::Instant;
-
-use crate::demo::{check, installed, rows, watched, write};
+use crate::demo::{check, installed, outage, rows, watched, write};
 use crate::error::{Error, Result};
 use crate::layout::{Layout, Node};
 use crate::product::SHOP;
@@ -19,9 +17,10 @@ pub(crate) fn run(layout: &Layout, progress: Progress) -> Result<()> {
     installed(layout, progress, |layout, progress| {
         product::apply_in_shop(layout, &manifest()?)?;
         progress.say("applied deploy/examples/twins.yaml with commit Synchronous; node n3 is the east, n2 the west");
-        let seconds = watched(layout, progress, story)?;
-        println!("\nThe east lost its power. The west led {seconds:.1} s after the Failover was applied.");
-        println!("{}", rows(&check(layout, WEST)?));
+        watched(layout, progress, story)?;
+        let summary = check(layout, WEST)?;
+        println!("\nThe east lost its power. The west took orders {:.1} s after the last one there.", outage(&summary));
+        println!("{}", rows(&summary));
         println!("\nThe cluster is yours. Try:");
         println!("  cargo lab kubectl get ag,failovers -n {SHOP} -o wide");
         println!("  cargo lab kubectl describe ag {EAST} -n {SHOP}    # how it came to follow");
@@ -42,8 +41,7 @@ fn manifest() -> Result<String> {
     Ok(manifest)
 }
 
-/// Returns the seconds that the forced change took.
-fn story(layout: &Layout, progress: Progress) -> Result<f64> {
+fn story(layout: &Layout, progress: Progress) -> Result<()> {
     let east: Node = "n3".parse().map_err(Error::Refused)?;
     wait(layout, &format!("ag/{WEST}"), "condition=Ready")?;
     wait(layout, &format!("ag/{EAST}"), "condition=TwinFollows")?;
@@ -53,27 +51,25 @@ fn story(layout: &Layout, progress: Progress) -> Result<f64> {
     let changed = change(layout, progress);
     node::power_on(layout, east)?;
     node::start_kubelet(layout, east)?;
-    let seconds = changed?;
+    changed?;
     progress.say("the east has power again");
     wait(layout, &format!("ag/{EAST}"), "jsonpath={.status.conditions[?(@.type==\"Ready\")].reason}=Following")?;
     progress.say("the east follows the west");
-    Ok(seconds)
+    Ok(())
 }
 
-fn change(layout: &Layout, progress: Progress) -> Result<f64> {
+fn change(layout: &Layout, progress: Progress) -> Result<()> {
     wait(layout, &format!("ag/{WEST}"), "jsonpath={.status.twin.evidence[0]}")?;
     let lines = "-o=jsonpath={range .status.twin.evidence[*]}{@}{\"\\n\"}{end}";
     progress.say(format!("status.twin.evidence of {WEST} says what a forced change would lose:"));
     let evidence = kubectl::output(layout, &["get", "ag", WEST, "-n", SHOP, lines])?;
     evidence.lines().for_each(|line| progress.say(format!("    {line}")));
-    let began = Instant::now();
     kubectl::apply(layout, &format!("{}---\n{}", failover(WEST), failover(EAST)))?;
     progress.say("applied a forced Failover for each region:");
     failover(WEST).lines().for_each(|line| progress.say(format!("    {line}")));
     wait(layout, &format!("failover/{WEST}"), "condition=Succeeded")?;
-    let seconds = began.elapsed().as_secs_f64();
     progress.say("the west leads; a client orders there");
-    write(layout, WEST, progress, |_| Ok(())).map(|()| seconds)
+    write(layout, WEST, progress, |_| Ok(()))
 }
 
 /// Makes the west the leader. The east may discard a commit that only it has: no client was told of that one.
