@@ -173,7 +173,8 @@ fn unconnected(pair: &Pair<'_>) -> (Reason, String) {
         return (Reason::LogHeldBack, message);
     }
     let since = seen.twin.unlinked_since.unwrap_or(seen.at / 1_000);
-    if pair.attended().is_some() && (pair.link().is_none() || seen.since(since) < CONNECTS) {
+    let is_meeting = pair.link().is_none() && !pair.has_lasted(CONNECTS) && pair::reading(seen).is_some();
+    if is_meeting || pair.attended().is_some() && (pair.link().is_none() || seen.since(since) < CONNECTS) {
         return (Reason::Linking, format!("waiting for the link to {twin}"));
     }
     let why = match unread(seen) {
@@ -228,7 +229,7 @@ fn superseded(pair: &Pair<'_>) -> String {
     let (own, Record { twin, era, led, .. }) = (&pair.seen.group.name, pair.record);
     let what = format!("era {era} belongs to {twin}, and {own} takes no writes");
     let Some(names) = lag::only_here(pair).filter(|_| pair.attended().is_some()) else {
-        return format!("{what}; it follows when it sees {twin} lead; to lead here instead: {}", force(pair.record));
+        return format!("{what}; it waits until it sees {twin} lead; to lead here instead: {}", force(pair.record));
     };
     let discards = pair.record.discards();
     if names.is_empty() && pair.record.change.is_none() {
