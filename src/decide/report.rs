@@ -125,7 +125,10 @@ fn conditions(view: &View<'_>, plan: &Plan, routed: bool, synchronized: u32, wan
     let stalled = plan.reason.severity() == Severity::Stalled;
     // Something that the spec asks for is not in force if its step fails again and again.
     let failing = super::warnings::failing(&view.seen.failing).filter(|_| view.seen.record.is_some());
-    let fails = failing.clone().filter(|_| plan.reason == Reason::Healthy).map(|fails| (Reason::StepFails, fails));
+    let fails = failing
+        .clone()
+        .filter(|_| matches!(plan.reason, Reason::Healthy | Reason::Following))
+        .map(|fails| (Reason::StepFails, fails));
     let not_routed = routing::not_routed(view).map(|told| (Reason::NotRouted, told));
     let (reason, told) = match not_routed.or(fails) {
         Some(fails) => fails,
