@@ -15,10 +15,11 @@ const WITHOUT_REQUEST: [&str; 3] = [
 ];
 
 /// Rights that no test on the cluster uses, but that stories do, each with the feature that needs it.
-const IN_STORIES: [(&str, &str); 5] = [
+const IN_STORIES: [(&str, &str); 6] = [
     ("create networking.k8s.io/networkpolicies", "`spec.services.allowFrom`"),
     ("patch networking.k8s.io/networkpolicies", "the same"),
     ("delete networking.k8s.io/networkpolicies", "the same, taken out of the spec"),
+    ("delete /services", "`spec.twin`, taken out of the spec"),
     ("delete /pods", "an instance that has to start again"),
     ("patch /persistentvolumeclaims", "volumes that grow"),
 ];

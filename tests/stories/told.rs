@@ -67,6 +67,9 @@ pub const OF_BACKUPS: [&str; 4] = [
     "patch quorate.dev/backups/status",
 ];
 
+/// The right that only twins need.
+pub const OF_TWINS: &str = "delete /services";
+
 /// Each right of the operator's role as `verb group/resource`.
 fn rights() -> Vec<String> {
     let text = include_str!("../../deploy/base/role.yaml").split("\n---\n").next().unwrap();
@@ -214,7 +217,8 @@ fn cases(rights: &[String]) -> Vec<(usize, &str, Failure)> {
 #[test]
 fn every_call_to_the_api_server_that_fails_for_long_is_told() {
     let apart: Vec<_> = APART.iter().map(|(right, _)| *right).chain(OF_UPGRADES).chain(OF_BACKUPS).collect();
-    let rights: Vec<_> = rights().into_iter().filter(|right| !apart.contains(&right.as_str())).collect();
+    let is_tried = |right: &String| !apart.contains(&right.as_str()) && right != OF_TWINS;
+    let rights: Vec<_> = rights().into_iter().filter(is_tried).collect();
     let mut wrong = Vec::new();
     for (case, lost, failure) in cases(&rights) {
         in_a_world_of_its_own(async {

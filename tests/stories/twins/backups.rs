@@ -52,3 +52,16 @@ async fn the_leader_takes_the_backups_and_what_a_forced_change_lost_can_be_resto
     let is_new = |key: &String| key.contains(EAST) && key.contains("-full-e200000");
     regions.check(bucket.keys().iter().any(is_new), "era 3 begins with a full backup");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_first_leader_that_waits_for_its_twin_does_not_forget_to_restore() {
+    let regions = Regions::empty(setup(1_361).spec(|spec| spec["restoreFrom"] = json!({})), "Asynchronous");
+    let Regions { east, west, .. } = &regions;
+    let bucket = open_bucket(east);
+    give_secret(west, Bucket::KEY, bucket.ca_pem());
+    regions.start();
+    regions.introduce().await;
+    // The bucket is empty. A group that has forgotten its restore would be Ready, with an empty database.
+    regions.until("it looks for backups", 200, || has(east, "Ready", "False", "BackupMissing")).await;
+    assert!(record(east)["state"] == "Leading" && east.group()["status"]["restored"].is_null());
+}

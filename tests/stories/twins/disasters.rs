@@ -270,3 +270,18 @@ async fn a_first_leader_that_was_rebuilt_without_the_card_takes_no_writes_once_i
     writer.stop().await;
     assert!(regions.acknowledged(|_| true).is_empty() && west.is_ready());
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_witness_that_ran_on_does_not_hide_that_every_replica_with_data_has_restarted() {
+    let setup = Setup::new(1_349).spec(|spec| {
+        (spec["synchronous"]["replicas"], spec["configurationOnly"]) = (2.into(), json!({ "replicas": 1 }));
+    });
+    let regions = Regions::linked(setup, "Asynchronous").await;
+    let east = &regions.east;
+    regions.cut();
+    east.pass(seconds(20)).await;
+    east.replicas().iter().for_each(|pod| assert!(east.kill(pod)));
+    regions.until("it waits", 120, || has(east, "FailoverBlocked", "True", "TwinSilent")).await;
+    east.heal_all();
+    regions.follows(&regions.west).await;
+}

@@ -1,7 +1,10 @@
 //! Twins on ordinary days: they meet, fail over at home, lose their path, and part.
 
 use super::regions::*;
-use crate::stage::{Setup, Stage, clients::direct, seconds};
+use crate::{
+    stage::{Setup, Stage, clients::direct, seconds},
+    told::{FAILURES, OF_TWINS, is_read, take_away},
+};
 use serde_json::{Value, json};
 
 fn secret(stage: &Stage, name: &str, values: Value) {
@@ -81,7 +84,9 @@ async fn logins_follow_with_their_passwords_and_work_after_the_leader_has_change
         regions.check(answer.is_ok(), &format!("{pod}: {answer:?}"));
     }
     let observed = west.health_port(&operator(west)).metrics.text().unwrap() + &west.group().to_string();
-    assert!(!observed.contains("0200"), "a password hash is shown");
+    // A hash has 140 digits. Its prefix alone also occurs in ordinary numbers.
+    let hash = observed.split(|it: char| !it.is_ascii_hexdigit()).find(|digits| digits.len() >= 128);
+    assert_eq!(hash, None, "a password hash is shown");
 }
 
 #[tokio::test(start_paused = true)]
@@ -212,4 +217,34 @@ async fn a_wrong_address_is_told_and_needs_no_new_card_when_it_is_taken_back() {
     west.change(|spec| spec["twin"]["address"] = "orders-west.example".into());
     regions.follows(west).await;
     regions.nothing_is_lost(writers).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_login_that_the_follower_cannot_get_is_told_and_administrators_do_not_cross() {
+    let regions = Regions::linked(Setup::new(1_309), "Asynchronous").await;
+    let Regions { east, west, .. } = &regions;
+    let run = async |stage: &Stage, text: &str| {
+        let person = stage.connection(&format!("person-{}", stage.name()), &direct(&stage.primary())).in_master();
+        person.run(text).await.unwrap();
+    };
+    for stage in [west, east] {
+        let sid = if stage.name() == EAST { "E1" } else { "F2" }.repeat(16);
+        run(stage, &format!("CREATE LOGIN clerk WITH PASSWORD = N'Some-word-1', SID = 0x{sid};")).await;
+    }
+    run(east, "CREATE LOGIN boss WITH PASSWORD = N'Some-word-1'; ALTER SERVER ROLE sysadmin ADD MEMBER boss;").await;
+    regions.until("it is told", 120, || west.message("Ready").contains("login clerk has another SID here")).await;
+    assert!(has(west, "Ready", "False", "StepFails"));
+    run(west, "DROP LOGIN clerk;").await;
+    regions.follows(west).await;
+    assert_eq!(count(west, "SELECT COUNT(*) FROM sys.server_principals WHERE name = N'clerk'").await, Some(1));
+    assert_eq!(count(west, "SELECT COUNT(*) FROM sys.server_principals WHERE name = N'boss'").await, Some(0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_service_for_the_twin_that_cannot_be_deleted_is_told() {
+    let twin = json!({ "card": "orders-west-card", "firstLeader": "orders" });
+    let stage = Stage::ready(Setup::new(1_310).spec(|spec| spec["twin"] = twin)).await;
+    take_away(&stage, OF_TWINS, FAILURES[0]);
+    stage.change(|spec| drop(spec.as_object_mut().unwrap().remove("twin")));
+    stage.until("it is told", seconds(90), |stage| is_read(stage, FAILURES[0].says)).await;
 }
