@@ -29,22 +29,25 @@ pub async fn force(
 ) -> Result<String, String> {
     let group: AvailabilityGroup = find(client.clone(), &namespace, &name).await?;
     let known = known(&group, &target, Timestamp::now())?;
-    let sentence = acceptance(&name);
-    if accept(&known, &sentence)? != sentence {
-        return Err("that is not the sentence, so nothing was changed".into());
-    }
-    let election = group.status.and_then(|status| status.election);
-    let spec = FailoverSpec {
-        mode: FailoverRequestMode::Forced,
-        target: Some(target),
-        expected_epoch: election.map(|election| election.epoch),
-        accept_data_loss: Some(sentence),
-        ..planned(name)
-    };
+    let expected_epoch = group.status.and_then(|status| status.election).map(|election| election.epoch);
+    let spec = FailoverSpec { target: Some(target), expected_epoch, ..forced(name, &known, accept)? };
     let said = ask(client, namespace, spec, tell).await?;
     Ok(format!(
         "{said}. The copies on the other replicas are suspended and keep what only they have. \"Forced failover\" in docs/failover.md says how to go on with them"
     ))
+}
+
+/// A request of mode Forced, if the person has typed the sentence that accepts the loss.
+pub(super) fn forced(
+    name: String,
+    known: &str,
+    accept: impl FnOnce(&str, &str) -> Result<String, String>,
+) -> Result<FailoverSpec, String> {
+    let sentence = acceptance(&name);
+    if accept(known, &sentence)? != sentence {
+        return Err("that is not the sentence, so nothing was changed".into());
+    }
+    Ok(FailoverSpec { mode: FailoverRequestMode::Forced, accept_data_loss: Some(sentence), ..planned(name) })
 }
 
 /// What is known about the replicas and the loss. It is an error if a forced failover makes no sense.

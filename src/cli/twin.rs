@@ -3,13 +3,11 @@
 use super::{
     cluster::{find, in_words},
     failover::{ask, planned},
+    force::forced,
     screen::wrapped,
 };
 use crate::{
-    api::{
-        self, AvailabilityGroup,
-        v1alpha1::failover::{FailoverRequestMode, FailoverSpec, acceptance},
-    },
+    api::{self, AvailabilityGroup, v1alpha1::failover::FailoverSpec},
     model::twin::CARD,
     resources::card_name,
 };
@@ -61,17 +59,7 @@ pub async fn lead(
         "",
         &format!("If {name} is made the leader, every commit is lost that only its twin has or still takes."),
     );
-    let sentence = acceptance(&name);
-    if accept(&known, &sentence)? != sentence {
-        return Err("that is not the sentence, so nothing was changed".into());
-    }
-    let spec = FailoverSpec {
-        mode: FailoverRequestMode::Forced,
-        leader: Some(name.clone()),
-        expected_era: twin.era,
-        accept_data_loss: Some(sentence),
-        ..planned(name)
-    };
+    let spec = FailoverSpec { leader: Some(name.clone()), expected_era: twin.era, ..forced(name, &known, accept)? };
     ask(client, namespace, spec, tell).await
 }
 
