@@ -299,14 +299,13 @@ pub fn incomplete_in_words(view: &View<'_>, name: &ReplicaName) -> String {
     let failed: Vec<_> = failed.collect();
     let there = |database: &DatabaseName| view.seen.facts(name)?.databases.get(database);
     let outside = own().find(|(database, _)| there(database).is_some_and(|it| !it.in_group && it.state == "ONLINE"));
-    let remedy = match outside
-        .map(|(database, _)| format!("{database} on {name} is outside the group: drop it if nobody needs it"))
-    {
-        Some(remedy) if failed.is_empty() => return format!("{name} has not every database yet; to go on: {remedy}"),
-        None if failed.is_empty() => return format!("{name} has not every database yet"),
-        Some(remedy) => remedy,
-        None => format!("see the error log of {name}, and whether its volume is full"),
-    };
+    let remedy =
+        outside.map(|(database, _)| format!("{database} on {name} is outside the group: drop it if nobody needs it"));
+    if failed.is_empty() {
+        let remedy = remedy.map(|remedy| format!("; to go on: {remedy}")).unwrap_or_default();
+        return format!("{name} has not every database yet{remedy}");
+    }
+    let remedy = remedy.unwrap_or_else(|| format!("see the error log of {name}, and whether its volume is full"));
     let failed = failed.join(", ");
     format!("{name} has not every database yet: {failed}; it is tried again; to go on, if this lasts: {remedy}")
 }
