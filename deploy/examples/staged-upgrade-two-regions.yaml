@@ -1,9 +1,9 @@
-# The same as staged-upgrade.yaml with copies of production and of the stage in another region, whose nodes carry another
-# topology.kubernetes.io/region. Production's copy may have been there before: a distributed availability group between `orders` and
-# `orders-dr` is used as it is. Otherwise it is made, and stays whatever becomes of the upgrade.
+# staged-upgrade.yaml for the twins of twins.yaml. The stage has a twin, too, and both clusters get a RollingUpgrade of the same
+# name with the same script. This is the east's file. For the west's, exchange "east" and "west" everywhere but in firstLeader.
+# Then exchange the cards of the two stages (docs/regions.md).
 apiVersion: quorate.dev/v1alpha1
 kind: AvailabilityGroup
-metadata: {name: orders-v2, namespace: shop}
+metadata: {name: orders-v2-east, namespace: shop}
 spec:
   acceptEula: true
   image: mcr.microsoft.com/mssql/server:2022-CU22-ubuntu-22.04
@@ -11,33 +11,8 @@ spec:
   synchronous: {replicas: 3}
   storage: {size: 20Gi}
   resources: {requests: {cpu: "2", memory: 4Gi}, limits: {cpu: "2", memory: 4Gi}}
-  pod: {nodeSelector: {topology.kubernetes.io/region: east}}
----
-apiVersion: quorate.dev/v1alpha1
-kind: AvailabilityGroup
-metadata: {name: orders-dr, namespace: shop-west}
-spec:
-  acceptEula: true
-  image: mcr.microsoft.com/mssql/server:2022-CU22-ubuntu-22.04
-  edition: Developer
-  synchronous: {replicas: 2}
-  upgradesFrom: [shop]
-  storage: {size: 20Gi}
-  resources: {requests: {cpu: "2", memory: 4Gi}, limits: {cpu: "2", memory: 4Gi}}
-  pod: {nodeSelector: {topology.kubernetes.io/region: west}}
----
-apiVersion: quorate.dev/v1alpha1
-kind: AvailabilityGroup
-metadata: {name: orders-v2-dr, namespace: shop-west}
-spec:
-  acceptEula: true
-  image: mcr.microsoft.com/mssql/server:2022-CU22-ubuntu-22.04
-  edition: Developer
-  synchronous: {replicas: 2}
-  upgradesFrom: [shop]
-  storage: {size: 20Gi}
-  resources: {requests: {cpu: "2", memory: 4Gi}, limits: {cpu: "2", memory: 4Gi}}
-  pod: {nodeSelector: {topology.kubernetes.io/region: west}}
+  twin: {card: orders-v2-west-card, firstLeader: orders-v2-east}   # the first leader is the stage beside the production that leads now
+  services: {twin: {type: LoadBalancer}}
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -51,12 +26,8 @@ apiVersion: quorate.dev/v1alpha1
 kind: RollingUpgrade
 metadata: {name: shop-v2, namespace: shop}
 spec:
-  production: {availabilityGroup: orders, endpoint: shop-v1}
-  stage: {availabilityGroup: orders-v2, endpoint: shop-v2}
-  geo:
-    production: {availabilityGroup: orders-dr, namespace: shop-west, endpoint: shop-dr}
-    stage: {availabilityGroup: orders-v2-dr, namespace: shop-west, endpoint: shop-v2-dr}
-    requireDrBeforeSwitch: true
+  production: {availabilityGroup: orders-east, endpoint: shop-v1}
+  stage: {availabilityGroup: orders-v2-east, endpoint: shop-v2}
   traffic: {service: shop}
   script: {configMap: {name: shop-v2-sql}}
   verify:

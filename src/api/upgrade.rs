@@ -16,6 +16,7 @@ pub fn upgrade_to_status(upgrade: &ActiveUpgrade) -> Upgrade {
         uid: upgrade.uid.clone(),
         slot: upgrade.slot,
         switched: upgrade.switched,
+        emptying: upgrade.emptying,
         lent: upgrade.lent.as_ref().map(ToString::to_string),
         fence: upgrade.fence.as_ref().map(|fence| FenceStatus {
             state: fence.state,
@@ -34,7 +35,7 @@ pub fn upgrade_to_merge(upgrade: Option<&ActiveUpgrade>) -> Value {
         status.fence.map(|it| json!({ "state": it.state, "until": it.until, "allowedLogins": it.allowed_logins }));
     json!({
         "name": status.name, "namespace": status.namespace, "uid": status.uid, "slot": status.slot, "fence": fence,
-        "switched": status.switched.then_some(true), "lent": status.lent,
+        "switched": status.switched.then_some(true), "lent": status.lent, "emptying": status.emptying.then_some(true),
     })
 }
 
@@ -46,6 +47,7 @@ pub fn upgrade_from_status(upgrade: &Upgrade) -> ActiveUpgrade {
         uid: upgrade.uid.clone(),
         slot: upgrade.slot,
         switched: upgrade.switched,
+        emptying: upgrade.emptying,
         lent: upgrade.lent.as_ref().and_then(|name| ReplicaName::new(name).ok()),
         fence: upgrade.fence.as_ref().map(|fence| Fence {
             state: fence.state,
@@ -103,10 +105,11 @@ mod tests {
     #[test]
     fn what_is_written_is_read_back() {
         for (state, until) in [(FenceState::Prepared, 0), (FenceState::On, 1_800_000_000), (FenceState::Kept, 0)] {
-            for slot in [Slot::Production, Slot::Stage, Slot::ProductionDr, Slot::StageDr] {
+            for slot in [Slot::Production, Slot::Stage] {
                 let allowed = [LoginName::new("monitoring").unwrap()].into();
                 let upgrade = ActiveUpgrade {
                     switched: true,
+                    emptying: true,
                     lent: ReplicaName::new("orders-v2-2").ok(),
                     name: "shop-v2".into(),
                     namespace: "shop".into(),

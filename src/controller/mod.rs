@@ -12,6 +12,7 @@ mod failures;
 mod figures;
 mod image;
 mod instances;
+mod mailbox;
 mod memory;
 mod missing;
 mod nodes;
@@ -112,6 +113,9 @@ pub struct Shared {
     cluster_chooses_user: bool,
     places: Places,
     turns: Turns,
+    /// What upgrades tell the cluster of their production's twin, and what they hear from there.
+    outbox: mailbox::Mailbox,
+    inbox: mailbox::Mailbox,
     health: Arc<Health>,
     wall: Arc<dyn Fn() -> Timestamp + Send + Sync>,
     random: Arc<objects::Random>,
@@ -238,6 +242,8 @@ async fn lead(options: Options, mut permits: Permits) {
     let (upgrades, mut upgrades_appeared) = wakeups.of_another_kind();
     let (stores, watches) = watch::start(&options.client, options.namespace.as_deref(), &wakeups, &upgrades);
     let shared = Arc::new(Shared {
+        outbox: mailbox::Mailbox::default(),
+        inbox: mailbox::Mailbox::default(),
         kube,
         permits,
         stores,

@@ -57,6 +57,7 @@ pub fn keep(view: &View<'_>) -> Plan {
     steps.extend(housekeeping::gates(view));
     if twin::is_involved(view.seen) {
         steps.extend(twin::steps(view, is_stored(view)));
+        steps.extend(twin::reopened(view).into_iter().filter(|_| !fence::is_closed(view.seen)));
     }
     let fence = fence::work(view);
     steps.extend(fence.beside);

@@ -17,12 +17,15 @@ pub struct ActiveUpgrade {
     pub slot: Slot,
     /// The fence that makes the group read-only. `None`: the group has no fence.
     pub fence: Option<Fence>,
-    /// Whether users were led to this stage. Only a stage with backups is told.
+    /// Whether users were led to this stage. Only a stage with backups, or one that follows a twin, is told.
     #[serde(default)]
     pub switched: bool,
     /// The secondary of this stage whose copies are outside the group, because the script is rehearsed on them.
     #[serde(default)]
     pub lent: Option<ReplicaName>,
+    /// Whether the databases of this stage are dropped for another attempt. It has no link to its twin meanwhile.
+    #[serde(default)]
+    pub emptying: bool,
 }
 
 /// The part that a group plays in an upgrade.
@@ -32,10 +35,6 @@ pub enum Slot {
     Production,
     // The group that holds a copy of production's databases. The script runs there.
     Stage,
-    // The copy of production in another region.
-    ProductionDr,
-    // The copy of the stage in another region.
-    StageDr,
 }
 
 /// A logon trigger on every replica that holds data. On the primary it refuses every login that is not listed.
@@ -129,9 +128,6 @@ pub struct DesiredUpgrade {
     pub uid: String,
     /// The group and the Service of each version of the application: first production, then the stage.
     pub slots: [(GroupName, String); 2],
-    /// The groups in another region. `None`: there is only one region.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub geo: Option<Geo>,
     /// The name of the Service that users reach.
     pub front: String,
     pub script: Script,
@@ -163,39 +159,17 @@ pub struct DesiredUpgrade {
     pub discards: bool,
 }
 
-/// The groups in another region.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Geo {
-    /// The copy of production.
-    pub production: Place,
-    /// The copy of the stage.
-    pub stage: Place,
-    /// Whether the switch waits until the copy of the stage has everything that the script did.
-    pub required: bool,
-}
-
-/// A group, and the Service of the application that uses it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Place {
-    /// The name of the group.
-    pub group: GroupName,
-    /// The namespace of the group and of the Service.
-    pub namespace: String,
-    /// The name of the Service.
-    pub endpoint: String,
-}
-
 impl DesiredUpgrade {
-    /// All groups that take part, each with its Service. Production comes first.
-    pub fn places(&self) -> Vec<(Slot, Place)> {
-        let here = [Slot::Production, Slot::Stage].into_iter().zip(&self.slots).map(|(slot, (group, endpoint))| {
-            (slot, Place { group: group.clone(), namespace: self.namespace.clone(), endpoint: endpoint.clone() })
-        });
-        let there = self
-            .geo
-            .iter()
-            .flat_map(|geo| [(Slot::ProductionDr, geo.production.clone()), (Slot::StageDr, geo.stage.clone())]);
-        here.chain(there).collect()
+    /// The group and the Service of one version.
+    pub fn slot(&self, slot: Slot) -> &(GroupName, String) {
+        let [production, stage] = &self.slots;
+        if slot == Slot::Production { production } else { stage }
+    }
+
+    /// What a group is told that takes part in this upgrade.
+    pub fn claim(&self, slot: Slot, fence: Option<Fence>) -> ActiveUpgrade {
+        let Self { name, namespace, uid, .. } = self.clone();
+        ActiveUpgrade { name, namespace, uid, slot, fence, switched: false, lent: None, emptying: false }
     }
 
     /// What counts for an attempt that began with this spec, now that the object has another one. With `may_correct`, that

@@ -13,9 +13,6 @@ use std::collections::BTreeMap;
 
 /// Label with the upgrade's name, on all of its objects.
 pub const UPGRADE: &str = "quorate.dev/upgrade";
-/// Annotation of the front Service with the endpoint to use when this region is lost, `namespace/name`. The same write
-/// sets the selector, so that no client is ever routed to old data.
-pub const STANDBY: &str = "quorate.dev/standby";
 /// Folders in the pod of a script.
 const SCRIPT: &str = "/script";
 const CREDENTIALS: &str = "/credentials";
@@ -109,14 +106,13 @@ fn complete(object: &mut Value, metadata: &str, field: &str, wanted: &BTreeMap<S
 
 /// The Service that users reach. It has the ports and the selector of the endpoint that is online. It stays when the
 /// upgrade is deleted, because users still connect through it.
-pub fn front_service(desired: &DesiredUpgrade, selector: &Value, ports: &[Value], standby: Option<&str>) -> Value {
+pub fn front_service(desired: &DesiredUpgrade, selector: &Value, ports: &[Value]) -> Value {
     let mut service = object(desired, "v1", "Service", &desired.front);
     if let Some(metadata) = service.get_mut("metadata").and_then(Value::as_object_mut) {
         metadata.remove("ownerReferences");
         if let Some(labels) = metadata.get_mut("labels").and_then(Value::as_object_mut) {
             labels.remove(INSTANCE);
         }
-        metadata.extend(standby.map(|standby| ("annotations".into(), json!({ STANDBY: standby }))));
     }
     with(service, "spec", json!({ "type": "ClusterIP", "selector": selector, "ports": ports }))
 }

@@ -113,6 +113,8 @@ const LAST_ERA: i64 = 1_000_000;
 /// Each replica and each login of the twin becomes a batch for every instance, so their numbers have limits.
 const MOST_REPLICAS: usize = 27;
 const MOST_LOGINS: usize = 1_000;
+/// Bytes of news. A part of them gets into the status of an upgrade. A database needs some 300.
+const MOST_NEWS: usize = 500_000;
 
 /// Reads an answer to [`READ`] from the group of this name. The error is a sentence about the twin.
 pub fn read(twin: &GroupName, answer: &[Vec<tiberius::Row>]) -> Result<Told, String> {
@@ -132,7 +134,8 @@ pub fn read(twin: &GroupName, answer: &[Vec<tiberius::Row>]) -> Result<Told, Str
     if logins.len() > MOST_LOGINS {
         return Err(format!("it has more than {MOST_LOGINS} logins"));
     }
-    let news = cells.text("news")?.and_then(|news| serde_json::from_str(&news).ok());
+    let news =
+        cells.text("news")?.filter(|news| news.len() <= MOST_NEWS).and_then(|news| serde_json::from_str(&news).ok());
     // News from the future are no fresh ones: the clock was set back since.
     let age = cells.number("age")?.map(|age| Duration::from_secs(age.unsigned_abs().min(u32::MAX.into())));
     let mut carried = Vec::new();

@@ -192,6 +192,7 @@ fn any_fence(tape: &mut Tape, seen: &mut Observation) {
         fence,
         switched: false,
         lent: None,
+        emptying: false,
     });
     seen.upgrade_gone = seen.upgrade.is_some() && tape.pick(&[false, true]);
     seen.routed.writers =

@@ -282,28 +282,15 @@ fn passes_through(record: &quorate::decide::Election) {
 }
 
 #[test]
-fn groups_of_an_upgrade_have_names_of_their_own_and_stay_as_they_are() {
-    let (_, example) =
-        super::deploy::examples_of("RollingUpgrade").into_iter().find(|(name, _)| name.contains("regions")).unwrap();
-    let changed = |change: &dyn Fn(&mut serde_json::Value)| {
+fn the_groups_and_services_of_an_upgrade_stay_as_they_are() {
+    let (_, example) = super::deploy::examples_of("RollingUpgrade").into_iter().next().unwrap();
+    for field in ["/production/availabilityGroup", "/stage/endpoint", "/traffic/service"] {
         let mut object = example.clone();
-        change(&mut object["spec"]);
-        (refusals("rollingupgrades", &object, None), refusals("rollingupgrades", &object, Some(&example)))
-    };
-    for name in ["orders", "orders-v2", "orders-v2-dr"] {
-        let (new, _) = changed(&|spec| spec["geo"]["production"]["availabilityGroup"] = name.into());
-        assert!(new.iter().any(|why| why.contains("spec.geo must name two more groups")), "{name}: {new:?}");
+        *object["spec"].pointer_mut(field).unwrap() = "other".into();
+        assert_eq!(refusals("rollingupgrades", &object, None), [""; 0]);
+        let refused = refusals("rollingupgrades", &object, Some(&example));
+        assert!(refused.iter().any(|why| why.contains("spec.traffic cannot be changed")), "{field}: {refused:?}");
     }
-    let fixed = |(new, old): (Vec<String>, Vec<String>)| {
-        assert!(
-            new.is_empty() && old.iter().any(|why| why.contains("the slots of spec.geo cannot be changed")),
-            "{old:?}"
-        );
-    };
-    fixed(changed(&|spec| spec["geo"]["stage"]["endpoint"] = "other".into()));
-    fixed(changed(&|spec| drop(spec.as_object_mut().unwrap().remove("geo"))));
-    let (new, old) = changed(&|spec| spec["geo"]["requireDrBeforeSwitch"] = false.into());
-    assert_eq!((new, old), (vec![], vec![]));
 }
 
 /// A group with backups, and these changes.

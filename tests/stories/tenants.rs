@@ -1,11 +1,6 @@
 //! A tenant who has a database, or only a login, must not gain rights through anything that the operator does there.
 
-use crate::stage::{
-    Setup, Stage,
-    clients::direct,
-    is_long, seconds,
-    upgrade::{FAR, SCRIPT},
-};
+use crate::stage::{Setup, Stage, clients::direct, is_long, seconds, upgrade::SCRIPT};
 use kube::api::{Api, Patch, PatchParams};
 use quorate::api::v1alpha1::RollingUpgrade;
 use serde_json::json;
@@ -124,39 +119,6 @@ async fn a_member_with_a_high_number_gets_no_hundred_pods() {
         stage.check(set["spec"]["replicas"] == 3, &format!("{} pods", set["spec"]["replicas"]));
     }
     stage.ends_well(seconds(60), vec![]).await;
-}
-
-/// The operator checks in every pass whether a group in another namespace admits the upgrade. As soon as the group does
-/// not, the operator changes nothing there.
-#[tokio::test(start_paused = true)]
-async fn a_group_of_another_namespace_is_left_alone_as_soon_as_it_admits_no_upgrade() {
-    let (stage, user) = Stage::staged(Setup::new(707), SCRIPT).await;
-    let namespace = json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": "far" } });
-    stage.plane.api.make("person", namespace);
-    FAR.iter().for_each(|(_, service)| stage.application_in("far", service, 1));
-    let far = |admitted: &[&str]| FAR.iter().for_each(|(group, _)| stage.copy_in("far", group, 2, admitted));
-    far(&["shop"]);
-    let slot = |at: usize| json!({ "availabilityGroup": FAR[at].0, "namespace": "far", "endpoint": FAR[at].1 });
-    stage.upgrade(|spec| {
-        spec["geo"] = json!({ "production": slot(0), "stage": slot(1) });
-        spec["approvals"] = json!({ "start": "Manual" });
-    });
-    let told =
-        || stage.plane.history.text().lines().filter(|line| line.contains("-dr-0 ") && line.contains("-> ")).count();
-    stage.until("it waits for a person", seconds(200), |stage| stage.step() == "ReadyForUpgrade").await;
-    stage.check(told() > 0, "nobody worked there");
-    far(&[]);
-    stage.pass(seconds(5)).await;
-    let before = told();
-    stage.upgrade(|spec| {
-        spec["geo"] = json!({ "production": slot(0), "stage": slot(1) });
-        spec["approved"] = json!(["Start"]);
-    });
-    stage.pass(seconds(60)).await;
-    let status = stage.rolling_upgrade()["status"].to_string();
-    stage.check(told() == before, &format!("somebody worked there: {status}"));
-    stage.check(status.contains("spec.upgradesFrom"), &status);
-    user.stop().await;
 }
 
 /// A list that contains such an object cannot be read as a whole.

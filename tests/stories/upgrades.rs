@@ -3,7 +3,6 @@
 
 mod discard;
 mod faults;
-mod geo;
 mod refused;
 mod rehearsal;
 

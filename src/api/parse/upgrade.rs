@@ -8,7 +8,7 @@ use crate::{
     },
     model::{
         GroupName,
-        upgrade::{Approval, DesiredUpgrade, Geo, Place, Script, Verification},
+        upgrade::{Approval, DesiredUpgrade, Script, Verification},
     },
 };
 use std::{collections::BTreeSet, time::Duration};
@@ -24,7 +24,6 @@ pub fn parse_upgrade(object: &RollingUpgrade) -> Result<DesiredUpgrade, FieldErr
     let production = slot(&mut validator, "spec.production", availability_group, endpoint);
     let UpgradeSlot { availability_group, endpoint } = &spec.stage;
     let stage = slot(&mut validator, "spec.stage", availability_group, endpoint);
-    let geo = spec.geo.as_ref().and_then(|wanted| geo(&mut validator, object, wanted));
     differ(&mut validator, spec);
     names::object(&mut validator, "spec.traffic.service", &spec.traffic.service);
     let desired = DesiredUpgrade {
@@ -35,7 +34,6 @@ pub fn parse_upgrade(object: &RollingUpgrade) -> Result<DesiredUpgrade, FieldErr
             (Some(production), Some(stage)) => [production, stage],
             _ => return Err(FieldErrors(validator.0)),
         },
-        geo,
         front: spec.traffic.service.clone(),
         script: match script(&mut validator, &spec.script) {
             Some(script) => script,
@@ -77,32 +75,6 @@ fn slot(validator: &mut Validator, field: &str, group: &str, endpoint: &str) -> 
             None
         }
     }
-}
-
-/// `None`: it was refused, and the validator has the reason.
-fn geo(validator: &mut Validator, object: &RollingUpgrade, wanted: &spec::Geo) -> Option<Geo> {
-    let own = object.metadata.namespace.as_deref().unwrap_or_default();
-    let mut place = |field: &str, wanted: &spec::GeoSlot| {
-        let (group, endpoint) = slot(validator, field, &wanted.availability_group, &wanted.endpoint)?;
-        let namespace = wanted.namespace.as_deref().unwrap_or(own).to_string();
-        names::object(validator, &format!("{field}.namespace"), &namespace);
-        Some(Place { group, namespace, endpoint })
-    };
-    let (production, stage) =
-        (place("spec.geo.production", &wanted.production), place("spec.geo.stage", &wanted.stage));
-    let all = [
-        &object.spec.production.availability_group,
-        &object.spec.stage.availability_group,
-        &wanted.production.availability_group,
-        &wanted.stage.availability_group,
-    ];
-    validator.require(
-        all.iter().collect::<BTreeSet<_>>().len() == all.len(),
-        "spec.geo",
-        "must name two more groups, each with a name of its own, whatever namespace they are in",
-        "name the groups of the other region",
-    );
-    Some(Geo { production: production?, stage: stage?, required: wanted.require_dr_before_switch.unwrap_or(true) })
 }
 
 fn differ(validator: &mut Validator, spec: &spec::RollingUpgradeSpec) {

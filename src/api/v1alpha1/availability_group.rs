@@ -162,11 +162,6 @@ pub struct AvailabilityGroupSpec {
     /// Settings of the Services for clients, such as type and annotations.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub services: Option<Services>,
-    /// Other namespaces whose `RollingUpgrade`s may use this group as the copy in another region, such as `shop`. Name
-    /// only those that you trust fully: they can copy the databases of this group. Default: none.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[schemars(length(max = 20), inner(length(min = 1, max = 63)))]
-    pub upgrades_from: Vec<String>,
     /// If true, the operator stops all its work on this group, including failover. Default: false.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub paused: Option<bool>,

@@ -65,7 +65,8 @@ pub struct FailoverSpec {
     pub accept_data_loss: Option<String>,
     /// If true, the databases of the other replicas are resumed afterwards, which discards everything that the new
     /// primary does not have. Otherwise they stay suspended until an administrator resumes them. With the twin as
-    /// `leader`, this group discards what the twin does not have, and follows it. Only for mode Forced. Default: false.
+    /// `leader`, this group discards what the twin does not have, and follows it. With itself as
+    /// `leader`, it may lead although an upgrade has switched its users to a new version. Only for mode Forced. Default: false.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resume_databases: Option<bool>,
     /// Seconds after which a request that could not begin is given up: 1 to 86400. Default: 300.

@@ -106,6 +106,9 @@ pub struct Upgrade {
     /// The replica of this stage on which the script is rehearsed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lent: Option<String>,
+    /// Whether the databases of this stage are dropped for another attempt. It has no link to its twin meanwhile.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub emptying: bool,
 }
 
 /// What keeps writers out of a group: a logon trigger on every replica with data.

@@ -59,10 +59,9 @@ pub struct RollingUpgradeStatus {
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct EndpointStatus {
-    /// Name of its Service. If that is in another namespace, `namespace/name`.
+    /// Name of its Service.
     pub name: String,
-    /// Online: users reach it. Standby: the front Service names it as the endpoint to use when this region is lost.
-    /// Otherwise Offline.
+    /// Online: users reach it. Otherwise Offline.
     pub traffic: String,
     /// Number of ready pods, and of all its pods: `2/2`.
     #[serde(default, skip_serializing_if = "Option::is_none")]

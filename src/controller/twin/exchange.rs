@@ -119,8 +119,8 @@ impl Exchange {
             return;
         };
         let Some((record, told)) = twin::record(seen).zip(twin::news(&View { seen, record: election })) else { return };
-        let offers =
-            record.state.leads() && self.offered.is_none_or(|at| at.elapsed() >= LOGINS || record.state.is_changing());
+        let is_urgent = record.state.is_changing() || seen.upgrade.is_some() && !twin::is_changing(seen);
+        let offers = record.state.leads() && self.offered.is_none_or(|at| at.elapsed() >= LOGINS || is_urgent);
         if offers {
             self.offered = Some(Instant::now());
         }

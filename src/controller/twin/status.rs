@@ -12,7 +12,7 @@ use crate::{
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
-const FOLLOWS: &str = "TwinFollows";
+pub const FOLLOWS: &str = "TwinFollows";
 
 pub fn follows(report: &Report) -> Condition {
     let word = report.follows.map_or("Unknown", |holds| if holds { "True" } else { "False" });

@@ -22,7 +22,7 @@ use crate::{
     leader::Permits,
     model::{
         self, ActiveUpgrade, LoginName, ReplicaName,
-        upgrade::{Place, Script, ScriptOrder},
+        upgrade::{Script, ScriptOrder},
     },
     resources::{self, PASSWORD, upgrade::ScriptRun},
     sql::{
@@ -207,12 +207,12 @@ impl Actor<'_> {
         match step {
             Step::Record(record) => self.record(record).await,
             Step::Claim(slot, upgrade) => self.claim(*slot, upgrade.as_deref()).await,
-            Step::Lead { endpoint, selector, standby } => {
-                let desired = &self.seen.desired;
-                let endpoint = self.seen.around.services.get(&(desired.namespace.clone(), endpoint.clone()));
+            Step::Lead { endpoint, selector } => {
+                self.memory.around = None;
+                let (desired, endpoint) = (&self.seen.desired, self.seen.around.services.get(endpoint));
                 let ports = endpoint.map(|service| service.ports.clone()).unwrap_or_default();
                 let selector = serde_json::to_value(selector).unwrap_or_default();
-                let service = resources::upgrade::front_service(desired, &selector, &ports, standby.as_deref());
+                let service = resources::upgrade::front_service(desired, &selector, &ports);
                 self.shared.kube.apply(&self.labelled(service)).await.map(drop)
             }
             Step::RunScript(order) => self.run_script(order).await,
@@ -239,9 +239,8 @@ impl Actor<'_> {
     /// Writes into a group in which upgrade it takes part. A group that takes part in another upgrade is refused.
     async fn claim(&self, slot: model::Slot, upgrade: Option<&ActiveUpgrade>) -> Result<(), k8s::Error> {
         let desired = &self.seen.desired;
-        let place = desired.places().into_iter().find(|(which, _)| *which == slot).map(|(_, place)| place);
-        let Some(Place { group: name, namespace, .. }) = place else { return Ok(()) };
-        let Some(group) = self.shared.kube.group(&namespace, name.as_str()).await? else {
+        let (name, _) = desired.slot(slot);
+        let Some(group) = self.shared.kube.group(&desired.namespace, name.as_str()).await? else {
             return Err(k8s::Error::Retry(format!("AvailabilityGroup {name} does not exist")));
         };
         let now = upgrade_of(&group);

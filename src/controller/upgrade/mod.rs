@@ -105,6 +105,8 @@ pub async fn pass(shared: &Shared, key: &Key, memory: &mut Memory) -> Next {
         }
     };
     let plan = upgrade::decide(&seen);
+    let told = upgrade::tells(&seen, &plan).map(|progress| (key.1.clone(), progress));
+    shared.outbox.put(&(key.0.clone(), seen.production.group.clone()), told.into_iter().collect());
     let mut actor = act::Actor { shared, object, seen: &seen, memory, hashes: None };
     let done = act::act(&plan, &mut actor).await;
     let object = actor.object;
@@ -152,8 +154,8 @@ fn read(object: &RollingUpgrade) -> Result<(Option<Record>, DesiredUpgrade, Opti
     if record.as_ref().is_some_and(|record| !is_of(object, &record.inputs.desired)) {
         return Err("status.record is about other groups than the spec; nothing is done; to open production delete this RollingUpgrade".into());
     }
-    // After an attempt that was rolled back, the present spec belongs to the next attempt.
-    let attempt = record.as_ref().filter(|record| record.step != UpgradeStep::RolledBack);
+    // After an attempt that was rolled back, the present spec belongs to the next attempt. An object that follows makes none.
+    let attempt = record.as_ref().filter(|record| record.step != UpgradeStep::RolledBack && record.leader.is_none());
     let Some(frozen) = attempt.map(|record| record.inputs.desired.clone()) else {
         let desired = api::parse_upgrade(object).map_err(|errors| errors.to_string())?;
         return Ok((record, desired, None));
@@ -181,19 +183,12 @@ fn read(object: &RollingUpgrade) -> Result<(Option<Record>, DesiredUpgrade, Opti
 /// there, but these names cannot change in the spec.
 fn is_of(object: &RollingUpgrade, desired: &DesiredUpgrade) -> bool {
     let (meta, spec) = (&object.metadata, &object.spec);
-    let own = meta.namespace.clone().unwrap_or_default();
-    let here = [&spec.production, &spec.stage]
-        .map(|slot| (slot.availability_group.clone(), own.clone(), slot.endpoint.trim().to_string()));
-    let there = spec.geo.iter().flat_map(|geo| [&geo.production, &geo.stage]).map(|slot| {
-        let namespace = slot.namespace.clone().unwrap_or_else(|| own.clone());
-        (slot.availability_group.clone(), namespace, slot.endpoint.trim().to_string())
-    });
-    let said =
-        desired.places().into_iter().map(|(_, place)| (place.group.to_string(), place.namespace, place.endpoint));
+    let named = [&spec.production, &spec.stage].map(|slot| (slot.availability_group.as_str(), slot.endpoint.trim()));
+    let said = desired.slots.each_ref().map(|(group, endpoint)| (group.as_str(), endpoint.as_str()));
     let identity = (Some(&desired.name), Some(&desired.namespace), Some(&desired.uid));
     identity == (meta.name.as_ref(), meta.namespace.as_ref(), meta.uid.as_ref())
         && desired.front == spec.traffic.service
-        && said.eq(here.into_iter().chain(there))
+        && said == named
 }
 
 /// Sends an event when a reason begins that no step announces. `object` has the status from before this pass.

@@ -6,7 +6,7 @@ use crate::{
     controller::{Shared, objects::text, trouble},
     decide::upgrade::{
         self, Observation, Record, UpgradeStep,
-        observation::{self, Answer, Endpoint, Front, Geo, Job, Script},
+        observation::{self, Answer, Endpoint, Front, Job, Script},
         rehearsal::{Phase, Rehearsal},
         sql_step::{self, runner},
     },
@@ -17,11 +17,11 @@ use crate::{
     model::{
         DatabaseName, ReplicaName, Slot,
         name::hash,
-        upgrade::{self as model, DesiredUpgrade, Place, Verification},
+        upgrade::{self as model, DesiredUpgrade, Verification},
     },
     resources::{
         PASSWORD,
-        upgrade::{STANDBY, job_name, script_name},
+        upgrade::{job_name, script_name},
     },
     sql::{self, Secret, script},
 };
@@ -40,8 +40,8 @@ const VERIFY: Duration = Duration::from_secs(30);
 /// What an upgrade needs besides its groups: Services and the script.
 #[derive(Clone)]
 pub struct Around {
-    /// The front Service and the endpoints, by namespace and name.
-    pub services: BTreeMap<(String, String), ServiceView>,
+    /// The front Service and the endpoints, by name.
+    pub services: BTreeMap<String, ServiceView>,
     /// The script as it is now.
     script: Script,
 }
@@ -50,7 +50,7 @@ pub struct Around {
 pub struct Seen {
     /// The observation from which the policy decides.
     pub observation: Observation,
-    /// The groups that exist and admit this upgrade.
+    /// The groups that exist.
     pub slots: BTreeMap<Slot, slot::Slot>,
     /// Services and the script.
     pub around: Around,
@@ -72,30 +72,24 @@ pub async fn observe(
     memory: &mut Memory,
 ) -> Result<Seen, Error> {
     let databases = record.as_ref().map(|record| record.inputs.databases.clone()).unwrap_or_default();
-    let places = desired.places();
-    let slots = slots(shared, &desired.namespace, &places, &databases, memory).await;
+    let slots = slots(shared, &desired, &databases, memory).await;
     let step = UpgradeStep::of(record.as_ref());
-    let admitted: Vec<_> = places.iter().filter(|(slot, _)| slots.contains_key(slot)).map(|(_, place)| place).collect();
-    let around = around(shared, &desired, &admitted, step, memory).await?;
-    let job = match &record {
+    let around = around(shared, &desired, step, memory).await?;
+    let job = match record.as_ref().filter(|record| record.leader.is_none()) {
         Some(record) if step == UpgradeStep::RunningScript => job(shared, &desired, record.attempt, false).await,
         Some(record) if rehearsal(record).is_some() => job(shared, &desired, record.attempt, true).await,
         _ => Job::Absent,
     };
-    let mut all = places.iter().map(|(slot, place)| observation::Slot {
-        namespace: place.namespace.clone(),
-        group: place.group.to_string(),
-        found: slots.get(slot).map(|slot| slot.group.clone()),
-        endpoint: endpoint(&around, place),
+    let [production, stage] = [Slot::Production, Slot::Stage].map(|slot| {
+        let (group, service) = desired.slot(slot);
+        let found = slots.get(&slot).map(|slot| slot.group.clone());
+        observation::Slot { group: group.to_string(), found, endpoint: endpoint(&around, service) }
     });
-    let [production, stage] = [(); 2].map(|()| all.next().unwrap_or_default());
-    let geo = all.next().zip(all.next()).map(|(production, stage)| Geo { production, stage });
-    drop(all);
     let mut observation = Observation {
         at: shared.wall().as_millisecond(),
+        heard: shared.inbox.get(&(desired.namespace.clone(), production.group.clone())).remove(&desired.name),
         production,
         stage,
-        geo,
         front: front(&around, &desired),
         script: around.script.clone(),
         job,
@@ -120,20 +114,19 @@ fn rehearsal(record: &Record) -> Option<&Rehearsal> {
     record.rehearsal.as_ref().filter(|rehearsal| record.step == UpgradeStep::Rehearsing && !rehearsal.is_over())
 }
 
-/// Observes all groups at the same time.
+/// Observes both groups at the same time.
 async fn slots(
     shared: &Shared,
-    ours: &str,
-    places: &[(Slot, Place)],
+    desired: &DesiredUpgrade,
     databases: &BTreeSet<DatabaseName>,
     memory: &mut Memory,
 ) -> BTreeMap<Slot, slot::Slot> {
-    let looks = places.iter().map(|(slot, place)| {
-        let mut memory = memory.slots.remove(slot).unwrap_or_default();
-        async move { (*slot, slot::observe(shared, ours, place, databases, &mut memory).await, memory) }
+    let looks = [Slot::Production, Slot::Stage].map(|slot| {
+        let (mut memory, (group, _)) = (memory.slots.remove(&slot).unwrap_or_default(), desired.slot(slot));
+        async move { (slot, slot::observe(shared, (&desired.namespace, group), databases, &mut memory).await, memory) }
     });
     let mut found = BTreeMap::new();
-    for (slot, group, remembered) in join_all(looks.collect::<Vec<_>>()).await {
+    for (slot, group, remembered) in join_all(looks).await {
         memory.slots.insert(slot, remembered);
         found.extend(group.map(|group| (slot, group)));
     }
@@ -141,11 +134,10 @@ async fn slots(
 }
 
 /// Reads the Services and the script. It does so in every pass of a step that depends on them, and every few seconds in
-/// others. `admitted` are the places whose groups take part.
+/// others.
 async fn around(
     shared: &Shared,
     desired: &DesiredUpgrade,
-    admitted: &[&Place],
     step: UpgradeStep,
     memory: &mut Memory,
 ) -> Result<Around, Error> {
@@ -160,16 +152,9 @@ async fn around(
     if let Some((_, around)) = memory.around.as_ref().filter(|(at, _)| !about && at.elapsed() < AROUND) {
         return Ok(around.clone());
     }
-    let mut names = BTreeMap::from([(desired.namespace.clone(), vec![desired.front.clone()])]);
-    let own = |place: &Place| place.namespace == desired.namespace;
-    for (_, place) in desired.places().into_iter().filter(|(_, place)| own(place) || admitted.contains(&place)) {
-        names.entry(place.namespace).or_default().push(place.endpoint);
-    }
-    let mut services = BTreeMap::new();
-    for (namespace, names) in names {
-        let found = shared.kube.services_with_pods(&namespace, &names).await?;
-        services.extend(found.into_iter().map(|(name, service)| ((namespace.clone(), name), service)));
-    }
+    let endpoints = desired.slots.iter().map(|(_, endpoint)| endpoint);
+    let names: Vec<_> = [&desired.front].into_iter().chain(endpoints).cloned().collect();
+    let services = shared.kube.services_with_pods(&desired.namespace, &names).await?;
     let around = Around { services, script: script(shared, desired).await };
     memory.around = Some((Instant::now(), around.clone()));
     Ok(around)
@@ -209,14 +194,14 @@ fn flaw(template: &serde_json::Value) -> Option<&'static str> {
     }
 }
 
-fn endpoint(around: &Around, place: &Place) -> Endpoint {
-    let service = around.services.get(&(place.namespace.clone(), place.endpoint.clone()));
+fn endpoint(around: &Around, name: &str) -> Endpoint {
+    let service = around.services.get(name);
     let pods = |ready: bool| {
         let pods = service.into_iter().flat_map(|service| service.pods.values());
         u32::try_from(pods.filter(|is| **is || !ready).count()).unwrap_or(u32::MAX)
     };
     Endpoint {
-        name: place.endpoint.clone(),
+        name: name.into(),
         selector: service.map(|service| service.selector.clone()),
         ready: pods(true),
         pods: pods(false),
@@ -224,7 +209,7 @@ fn endpoint(around: &Around, place: &Place) -> Endpoint {
 }
 
 fn front(around: &Around, desired: &DesiredUpgrade) -> Option<Front> {
-    let here = |name: &String| around.services.get(&(desired.namespace.clone(), name.clone()));
+    let here = |name: &String| around.services.get(name);
     let service = here(&desired.front)?;
     let mut leads_to = BTreeMap::new();
     for pod in service.pods.iter().filter(|(_, ready)| **ready).map(|(pod, _)| pod) {
@@ -236,8 +221,7 @@ fn front(around: &Around, desired: &DesiredUpgrade) -> Option<Front> {
     let label = |name: &str| service.labels.get(name).map(String::as_str);
     let ours =
         label("app.kubernetes.io/managed-by") == Some("quorate") && label(crate::resources::upgrade::UPGRADE).is_some();
-    let standby = service.annotations.get(STANDBY).cloned();
-    Some(Front { selector: service.selector.clone(), standby, ours, leads_to })
+    Some(Front { selector: service.selector.clone(), ours, leads_to })
 }
 
 async fn job(shared: &Shared, desired: &DesiredUpgrade, attempt: u32, rehearses: bool) -> Job {
@@ -256,7 +240,7 @@ async fn job(shared: &Shared, desired: &DesiredUpgrade, attempt: u32, rehearses:
 /// The answers to the queries, while the stage or a rehearsal is verified. The operator repeats the queries until it has an
 /// answer to each of them.
 async fn answers(shared: &Shared, seen: &Observation, stage: Option<&slot::Slot>, memory: &mut Memory) -> Vec<Answer> {
-    let Some(record) = &seen.record else { return Vec::new() };
+    let Some(record) = seen.own_record() else { return Vec::new() };
     let (since, replica) = match rehearsal(record) {
         Some(Rehearsal { phase: Phase::Verifying { since, .. }, lent, .. }) => (*since, Some(lent)),
         _ if record.step == UpgradeStep::Verifying => (record.since, stage.and_then(|it| Some(it.group.primary()?.0))),

@@ -10,13 +10,17 @@ use crate::{
         observe::{Snapshot, upgrade_of},
         probes::{PROBE_LIMIT, WAIT},
         spec,
+        twin::status::FOLLOWS,
         watch::Guarded,
     },
     decide::{
         self,
-        upgrade::{Facts, observation::Group},
+        upgrade::{
+            Facts,
+            observation::{Group, Twin},
+        },
     },
-    model::{self, DatabaseName, ReplicaName, upgrade::Place},
+    model::{self, DatabaseName, GroupName, ReplicaName, twin::State},
     resources::READABLE,
     sql::{Error, Login, statement::PROGRAM, upgrade::ProbeQuery},
 };
@@ -52,20 +56,15 @@ pub struct Slot {
     pub instances: Instances,
 }
 
-/// Observes a group. Returns `None` if the group does not exist, if its spec cannot be read, or if it does not admit
-/// upgrades from the namespace `ours`. Nothing else is read from such a group.
+/// Observes a group. Returns `None` if the group does not exist, or if its spec cannot be read.
 pub async fn observe(
     shared: &Shared,
-    ours: &str,
-    place: &Place,
+    (namespace, name): (&str, &GroupName),
     databases: &BTreeSet<DatabaseName>,
     memory: &mut Memory,
 ) -> Option<Slot> {
-    let guarded = shared.stores.group(&(place.namespace.clone(), place.group.to_string()))?;
+    let guarded = shared.stores.group(&(namespace.into(), name.to_string()))?;
     let Guarded { 0: Ok(object) } = &*guarded else { return None };
-    if place.namespace != ours && !object.spec.upgrades_from.iter().any(|namespace| namespace == ours) {
-        return None;
-    }
     if memory.group.uid != object.metadata.uid {
         *memory = Memory { group: memory::Memory::new(object.metadata.uid.clone()), ..Memory::default() };
     }
@@ -80,8 +79,8 @@ pub async fn observe(
     let selector = snapshot.read_write.as_ref().and_then(|service| service.spec.as_ref()?.selector.clone());
     let (ready, message) = readiness(object);
     let group = Group {
-        name: place.group.clone(),
-        namespace: place.namespace.clone(),
+        name: name.clone(),
+        namespace: namespace.into(),
         uid: object.metadata.uid.clone().unwrap_or_default(),
         ready,
         message,
@@ -92,7 +91,7 @@ pub async fn observe(
         replicas: desired.replicas.clone(),
         facts,
         silence: memory.silent.clone(),
-        has_twin: object.spec.twin.is_some() || object.status.as_ref().is_some_and(|status| status.twin.is_some()),
+        twin: twin(object),
         readers: selector.unwrap_or_default().contains_key(READABLE),
     };
     Some(Slot { group, desired, instances })
@@ -107,6 +106,23 @@ fn readiness(object: &AvailabilityGroup) -> (bool, String) {
     let ours = [decide::Reason::ReadOnly, decide::Reason::ReplicasDiffer, decide::Reason::PodsOutdated];
     let waits = ours.iter().any(|reason| reason.as_str() == ready.reason);
     (ready.status == "True" || waits, format!("{}: {}", ready.reason, ready.message))
+}
+
+fn twin(object: &AvailabilityGroup) -> Option<Twin> {
+    let (status, name) = (object.status.as_ref(), object.metadata.name.as_deref().unwrap_or_default());
+    let record =
+        status.and_then(|status| status.election.as_ref()?.twin.as_ref()).filter(|it| it.state != State::Alone);
+    let is_first = |spec: &_| status.and_then(|it| it.election.as_ref()?.twin.as_ref()).is_some() || *spec == name;
+    let leads =
+        record.map(|it| it.state.leads()).or_else(|| Some(is_first(&object.spec.twin.as_ref()?.first_leader)))?;
+    let follows = status.iter().flat_map(|status| &status.conditions).find(|condition| condition.type_ == FOLLOWS);
+    let problem = match follows {
+        Some(it) if it.reason == decide::twin::Reason::Synchronizing.as_str() => None,
+        Some(it) => Some(format!("{name} says {}: {}", it.reason, it.message)),
+        None => Some(format!("{name} has not looked for its twin yet; wait")),
+    };
+    let is_silent = status.and_then(|status| status.twin.as_ref()).is_some_and(|twin| !twin.evidence.is_empty());
+    Some(Twin { name: record.map(|record| record.twin.to_string()).unwrap_or_default(), leads, problem, is_silent })
 }
 
 fn recoverable(object: &AvailabilityGroup) -> Result<(), String> {

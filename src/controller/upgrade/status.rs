@@ -14,7 +14,6 @@ use crate::{
         facts::CopyFacts,
         link_name,
         observation::Slot,
-        protected,
         rehearsal::{Outcome, Phase},
     },
     model::{
@@ -40,7 +39,7 @@ pub fn status(
 ) -> RollingUpgradeStatus {
     let before = object.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default();
     let generation = object.metadata.generation.unwrap_or_default();
-    let step = UpgradeStep::of(record);
+    let (step, own) = (UpgradeStep::of(record), record.filter(|record| record.leader.is_none()));
     let sentences = [&[plan.message.as_str()], besides].concat().into_iter();
     let message = sentences.map(|sentence| sentence.trim_end_matches('.')).collect::<Vec<_>>().join("; ");
     RollingUpgradeStatus {
@@ -52,8 +51,8 @@ pub fn status(
         endpoints: endpoints(seen),
         read_only: record.and_then(|record| read_only(record, seen.at)),
         rehearsal: record.and_then(|record| rehearsal(record, seen.at)),
-        restore_point: record.and_then(|record| restore_point(object, seen, record)),
-        databases: record.map(|record| databases(seen, record)).unwrap_or_default(),
+        restore_point: own.and_then(|record| restore_point(object, seen, record)),
+        databases: own.map(|record| databases(seen, record)).unwrap_or_default(),
         approvals: record.map(approvals).unwrap_or_default(),
         steps: record.map(steps).unwrap_or_default(),
         record: None,
@@ -100,6 +99,12 @@ fn conditions(
         condition(kind, word(truth), &format!("{step:?}"), if truth { yes } else { no })
     };
     let Some(record) = record else { return all };
+    let retire = ["the old version is not needed any more", "users may still be led back to the old version"];
+    let ends = [fact("SafeToRetire", matches!(step, UpgradeStep::Retiring | UpgradeStep::Succeeded), retire)];
+    let ends = ends.into_iter().chain(step.is_last().then(|| made("Succeeded", step == UpgradeStep::Succeeded)));
+    if record.leader.is_some() {
+        return all.into_iter().chain(ends).collect();
+    }
     let claim = seen.production.found.as_ref().and_then(|group| group.claim(&seen.desired.uid));
     let kept = claim.and_then(|claim| claim.fence.as_ref()).is_some_and(|fence| fence.state == FenceState::Kept);
     let fenced = kept || record.read_only_since.is_some() && (switched || record.read_only_until.is_none());
@@ -110,13 +115,7 @@ fn conditions(
     let back =
         ["spec.abort gives production its writers back, and nothing is lost", "users were switched, or it is over"];
     all.push(fact("RollbackPossible", !record.switching && !step.is_last(), back));
-    let protected = protected(seen, record);
-    all.extend(
-        protected.map(|(is, why)| condition("DrProtected", word(is), if is { "Follows" } else { "Behind" }, &why)),
-    );
-    let retire = ["the old version is not needed any more", "users may still be led back to the old version"];
-    all.push(fact("SafeToRetire", matches!(step, UpgradeStep::Retiring | UpgradeStep::Succeeded), retire));
-    all.extend(step.is_last().then(|| made("Succeeded", step == UpgradeStep::Succeeded)));
+    all.extend(ends);
     all
 }
 
@@ -124,25 +123,16 @@ fn conditions(
 fn online(seen: &Observation) -> Option<String> {
     let front = seen.front.as_ref().filter(|front| front.ours)?;
     let leads = |slot: &&Slot| slot.endpoint.selector.as_ref() == Some(&front.selector);
-    // Endpoints in other namespaces are left out. Their Services select no pods here, whatever labels they name.
     let slots = [&seen.production, &seen.stage];
     slots.into_iter().find(leads).map(|slot| slot.endpoint.name.clone())
 }
 
 fn endpoints(seen: &Observation) -> Vec<EndpointStatus> {
-    let (online, standby) = (online(seen), seen.front.as_ref().and_then(|front| front.standby.clone()));
-    let line = |slot: &Slot| {
-        let (endpoint, elsewhere) = (&slot.endpoint, slot.namespace != seen.desired.namespace);
-        let traffic = match &online {
-            Some(name) if *name == endpoint.name && !elsewhere => "Online",
-            _ if standby == Some(slot.address()) => "Standby",
-            _ => "Offline",
-        };
-        EndpointStatus {
-            name: if elsewhere { slot.address() } else { endpoint.name.clone() },
-            traffic: traffic.into(),
-            ready: endpoint.selector.as_ref().map(|_| format!("{}/{}", endpoint.ready, endpoint.pods)),
-        }
+    let online = online(seen);
+    let line = |Slot { endpoint, .. }: &Slot| EndpointStatus {
+        name: endpoint.name.clone(),
+        traffic: if online.as_ref() == Some(&endpoint.name) { "Online" } else { "Offline" }.into(),
+        ready: endpoint.selector.as_ref().map(|_| format!("{}/{}", endpoint.ready, endpoint.pods)),
     };
     seen.slots().map(|(_, slot)| line(slot)).collect()
 }

@@ -45,7 +45,7 @@ pub fn paused(seen: &Observation) -> Option<String> {
     // script (error 3023).
     let waits = match &upgrade.fence {
         Some(fence) => fence.is_closed(seen.at / 1_000) && !fence.allowed.iter().any(|login| login.as_str() == LOGIN),
-        None => matches!(upgrade.slot, Slot::Stage | Slot::StageDr) && !upgrade.switched,
+        None => upgrade.slot == Slot::Stage && !upgrade.switched,
     };
     waits.then(|| format!("backups wait until RollingUpgrade {} has switched users or gone back", upgrade.name))
 }

@@ -131,7 +131,7 @@ fn leading(pair: &Pair<'_>) -> Option<Record> {
     }
     let (_, link) = pair.link()?;
     let twin = pair.agrees(|state| state == State::Following);
-    if twin.is_some_and(|news| news.diverged && news.link == Some(record.link)) {
+    if pair.is_emptied() || twin.is_some_and(|news| news.diverged && news.link == Some(record.link)) {
         return Some(record.with_new_link());
     }
     let receives = |name| pair.is_connected() && link.databases.get(name).is_some_and(|copy| !copy.suspended);
@@ -246,11 +246,11 @@ fn other_link(pair: &Pair<'_>) -> Option<Record> {
 }
 
 /// A database of a follower that a new link would replace by an older copy. That happens when the leader is restored from a
-/// snapshot of its volumes, or forced to a replica that was behind.
+/// snapshot of its volumes, or forced to a replica that was behind. The copies of a stage may go: production has their data.
 pub fn keeps_copy<'a>(pair: &Pair<'a>) -> Option<&'a DatabaseName> {
     let ((theirs, news), record) = (pair.attended()?, pair.record);
     let is_replaced = record.state == State::Following && theirs.state.leads() && theirs.link != record.link;
-    let commits = &pair.own().filter(|_| is_replaced && !record.discards())?.commits;
+    let commits = &pair.own().filter(|_| is_replaced && !record.discards() && !pair.is_stage())?.commits;
     let is_ahead = |(name, here): &(&DatabaseName, &Commit)| news.commits.get(*name).is_none_or(|it| it.lsn < here.lsn);
     commits.iter().find(is_ahead).map(|(name, _)| name)
 }

@@ -1,7 +1,7 @@
 //! What a pass knows about the twin of a group, and what the two tell each other.
 
 use crate::{
-    decide::upgrade,
+    decide::upgrade::{self, progress::Told},
     model::{
         DatabaseName, GroupName, ReplicaName,
         twin::{Card, Commits, Record},
@@ -30,6 +30,9 @@ pub struct Facts {
     pub unlinked_since: Option<i64>,
     /// The `Failover` with `spec.leader` that is served now.
     pub request: Option<Request>,
+    /// What the upgrades that have this group as production tell those of the twin.
+    #[serde(default)]
+    pub upgrades: Told,
 }
 
 /// The card that a user has given.
@@ -120,6 +123,7 @@ pub struct News {
     pub diverged: bool,
     /// The serial of the other group's record that it has read last.
     pub heard: i64,
+    pub upgrades: Told,
 }
 
 /// What was read at the twin.

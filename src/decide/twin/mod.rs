@@ -24,9 +24,9 @@ pub use pair::{card, is_involved, reading, record, takes_writes};
 pub use reason::Reason;
 pub use report::{Report, available, report};
 pub use step::Step;
-pub use steps::{news, steps};
+pub use steps::{news, reopened, steps};
 
-use super::{Election, Observation, Plan, diagnose::View, timing::POLL};
+use super::{Election, Observation, Plan, diagnose::View, timing::POLL, upgrade::progress::Told};
 use crate::decide;
 use crate::model::{
     Database, Fence, FenceState, LoginName, Management, Role, backup,
@@ -83,14 +83,21 @@ pub fn holds_update(view: &View<'_>, version: [u32; 3]) -> Option<String> {
     })
 }
 
-/// Whether the leader is changing on either side. The twin is read more often then.
+/// Whether the leader is changing on either side, or an upgrade waits for the twin. The twin is read more often then.
 pub fn is_changing(seen: &Observation) -> bool {
     let pair = seen.record.as_ref().and_then(|record| Pair::of(&View { seen, record }));
     pair.is_some_and(|pair| {
         let is_given = pair.record.state == State::Following && !pair.has_lasted(eras::HAND_OVER);
         let theirs = pair.attended().is_some_and(|(it, _)| it.state.is_changing() || is_given && !it.state.leads());
-        pair.record.state.is_changing() || theirs
+        let heard = pair.attended().into_iter().flat_map(|(_, news)| news.upgrades.values());
+        pair.record.state.is_changing() || theirs || seen.twin.upgrades.values().chain(heard).any(|it| it.hurries())
     })
+}
+
+/// What the upgrades in the cluster of the twin tell now.
+pub fn upgrades(seen: &Observation) -> Option<&Told> {
+    let pair = Pair::of(&View { seen, record: seen.record.as_ref()? })?;
+    Some(&pair.attended()?.1.upgrades)
 }
 
 /// Whether the link is connected. `None`: there is no primary that could tell.

@@ -5,10 +5,10 @@ use crate::{
     decide::{
         Observation,
         diagnose::View,
-        upgrade::facts::{LinkFacts, Session},
+        upgrade::facts::{LinkFacts, Mark, Session},
     },
     model::{
-        DatabaseName, GroupName, Mode, Role, backup,
+        DatabaseName, GroupName, Mode, Role, Slot, backup,
         name::hash,
         twin::{Card, LOGIN, Record, State, link_number},
     },
@@ -110,6 +110,14 @@ pub fn refused(seen: &Observation) -> Option<String> {
             false => (format!("{own} would follow {name}"), "take spec.twin out, or"),
         };
         format!("{why}, and {own} has databases of its own; to go on: {other} delete this group with its volumes and apply it again")
+    })
+}
+
+/// The databases of a primary that an upgrade has marked as superseded, each with the name of that upgrade.
+pub fn superseded(own: &Instance) -> impl Iterator<Item = (&DatabaseName, String)> {
+    own.facts.databases.keys().filter_map(|name| {
+        let mark = own.facts.marks(name)?.of(Mark::Superseded)?;
+        Some((name, mark.chars().take_while(char::is_ascii_graphic).take(40).collect()))
     })
 }
 
@@ -216,6 +224,16 @@ impl<'a> Pair<'a> {
     pub fn is_quiet(&self) -> bool {
         let is_closed = self.is_fenced() || self.fresh().is_some() && self.databases().next().is_none();
         is_closed && self.writers().values().all(|session| session.rolling_back)
+    }
+
+    /// Whether an upgrade drops the databases of this stage for another attempt.
+    pub fn is_emptied(&self) -> bool {
+        self.seen.upgrade.as_ref().is_some_and(|upgrade| upgrade.emptying)
+    }
+
+    /// Whether this group is a stage on which no user has written.
+    pub fn is_stage(&self) -> bool {
+        self.seen.upgrade.as_ref().is_some_and(|upgrade| upgrade.slot == Slot::Stage && !upgrade.switched)
     }
 
     /// Whether the present state has lasted this long.

@@ -310,5 +310,6 @@ pub fn available(view: &View<'_>) -> Option<(bool, decide::Reason, String)> {
     if pair.is_some_and(|pair| pair.record.state == State::Following && pair.databases().next().is_some()) {
         return Some((true, decide::Reason::Following, format!("the copies of {own} can be read")));
     }
-    readiness(view).map(|(reason, message)| (false, reason, message))
+    // A follower lacks nothing while its leader has no database either.
+    readiness(view).map(|(reason, message)| (reason == decide::Reason::Following, reason, message))
 }

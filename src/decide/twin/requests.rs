@@ -99,6 +99,9 @@ fn planned(pair: &Pair<'_>, request: &Request, is_own: bool) -> Verdict {
         State::Following if !is_own && pair.twin_runs() => return Verdict::Done(format!("{twin} leads already")),
         _ => return illegal(format!("{own} does not lead; apply this Failover to the group that does")),
     }
+    if let Some(upgrade) = &pair.seen.upgrade {
+        return illegal(format!("{own} takes part in RollingUpgrade {}; finish or delete that first", upgrade.name));
+    }
     let Some(primary) = pair.fresh() else { return Verdict::Wait(format!("waiting for the primary of {own}")) };
     let Some(news) = pair.agrees(|state| state == State::Following).filter(|_| pair.is_connected()) else {
         return not_now(request, format!("{twin} does not follow now, or cannot be read; see condition TwinFollows"));
@@ -149,8 +152,12 @@ fn take(pair: &Pair<'_>, request: &Request) -> Verdict {
         let change = Some(Change { note: format!("it has all of its own era {}", record.led), ..change });
         return Verdict::Begin(Record { resumes, change, ..next });
     }
-    if pair.fresh().is_none() {
-        return Verdict::Wait(format!("waiting for the primary of {own}"));
+    let Some(primary) = pair.fresh() else { return Verdict::Wait(format!("waiting for the primary of {own}")) };
+    if let Some((_, upgrade)) = pair::superseded(primary).next().filter(|_| !request.discards) {
+        return illegal(format!(
+            "{own} has the data of an old version, since RollingUpgrade {upgrade} has switched users; force the stage of that upgrade. To \
+             go back to the old version all the same, and lose what was written since, set resumeDatabases"
+        ));
     }
     // The leader may have named a new link, while the copies still belong to the old one.
     let link = pair.links().find(|(.., link)| link.role != Role::Resolving).map(|(number, ..)| number);

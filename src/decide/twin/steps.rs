@@ -89,6 +89,7 @@ pub fn news(view: &View<'_>) -> Option<News> {
         link: pair.link().map(|_| pair.record.link),
         diverged: suspended(own, "SUSPEND_FROM_REVALIDATION").next().is_some(),
         heard: pair.theirs().map_or(0, |theirs| theirs.serial),
+        upgrades: view.seen.twin.upgrades.clone(),
     })
 }
 
@@ -185,6 +186,19 @@ fn shut_out(pair: &Pair<'_>) -> Vec<decide::Step> {
     pair.databases().filter(lacks).map(mark).collect()
 }
 
+/// Takes back the mark that an upgrade has superseded the databases. The caller has seen that they take writes again.
+pub fn reopened(view: &View<'_>) -> Vec<decide::Step> {
+    let Some(own) = Pair::of(view).filter(|pair| pair.record.state.takes_writes()).and_then(|pair| pair.fresh()) else {
+        return vec![];
+    };
+    let primary = view.record.primary();
+    let clear = |(database, _): (&DatabaseName, _)| {
+        let (at, database, value) = (at(view.seen, primary), database.clone(), String::new());
+        on(primary, Step::Shared(SqlStep::WriteMark { at, database, mark: Mark::Superseded, value }))
+    };
+    pair::superseded(own).map(clear).collect()
+}
+
 /// The next steps for the link and the copies on one instance.
 fn linking(pair: &Pair<'_>, name: &ReplicaName, instance: &Instance) -> Vec<decide::Step> {
     let record = pair.record;
@@ -193,16 +207,18 @@ fn linking(pair: &Pair<'_>, name: &ReplicaName, instance: &Instance) -> Vec<deci
     }
     let change = |change| Step::Change { serial: record.serial, change };
     let outdated: Vec<_> = outdated(pair, name, instance).into_iter().map(|it| on(name, change(it))).collect();
-    if !outdated.is_empty() || name != pair.view.record.primary() {
+    if !outdated.is_empty() {
         return outdated;
     }
     let step = match pair.link() {
+        _ if name != pair.view.record.primary() => None,
         None => define(pair).map(change),
         Some((link, _)) => {
             role(pair, link).or_else(|| settings(pair, link, instance)).map(change).or_else(|| mode(pair))
         }
     };
-    // A local failover of the leader may suspend the copies here. They hold nothing of their own.
+    // A local failover of the leader may suspend the copies here, and so does its promotion as the stage of an upgrade. They
+    // hold nothing of their own.
     let resumed = suspended(instance, "SUSPEND_FROM_PARTNER").filter(|_| record.state == State::Following);
     let resume = |database: &DatabaseName| SqlStep::Resume { at: at(pair.seen, name), database: database.clone() };
     step.into_iter().chain(resumed.map(resume).map(Step::Shared)).map(|step| on(name, step)).collect()
@@ -259,6 +275,7 @@ fn define(pair: &Pair<'_>) -> Option<Change> {
     let mut instances = pair.seen.twin.instances.iter();
     if instances.any(|(name, instance)| !trust(pair.seen, name, instance, Some(row)).is_empty())
         || versions_differ(pair)
+        || pair.is_emptied()
     {
         return None;
     }

@@ -31,21 +31,20 @@ checks! {
     FrontTaken: "The front Service is not there yet, or was made by an upgrade.";
     ScriptWrong: "The script can be read and cut into batches, or the template of the Job can be run.";
     Edition: "Every instance has an edition with distributed availability groups.";
-    VersionDiffers: "A group that gets production's databases runs production's version of SQL Server: automatic seeding needs that.";
-    SecondariesUnreadable: "Production's secondaries, and copies in another region, let everybody read (`secondaryConnections: All`).";
+    VersionDiffers: "The stage runs production's version of SQL Server: automatic seeding needs that.";
+    SecondariesUnreadable: "Production's secondaries let everybody read (`secondaryConnections: All`).";
     NoSecondary: "Production has a secondary to read from.";
     NothingToLend: "With `spec.rehearsal`, the stage has a secondary with data.";
     ReadOnlyForGood: "Production is not left read-only by an earlier upgrade.";
-    HasTwin: "No group has a twin.";
     NoDatabases: "Production's group has a database.";
     DatabaseUnknown: "The databases of `spec.script` and `spec.verify` are in production's group, and spelled as there.";
     DatabaseUnfit: "Every database of production is writable, with FULL recovery and a log chain.";
     DatabaseOutside: "Production's primary has no database outside the group: its writers would be kept out, too.";
-    DatabasesInSpec: "A group that gets production's databases has none in its spec.";
-    DatabaseInTheWay: "A group that gets production's databases has none on its instances.";
-    LoginDiffers: "A login that a copy has, too, has production's SID there: users of the databases are bound to it.";
-    NotAdmitted: "A group of another namespace names this one in its `spec.upgradesFrom`.";
-    CopyLeads: "No copy in another region was made production.";
+    DatabasesInSpec: "The stage has no databases in its spec.";
+    DatabaseInTheWay: "The stage has no databases on its instances.";
+    LoginDiffers: "A login that the stage has, too, has production's SID there: users of the databases are bound to it.";
+    TwinMissing: "Production and stage both have a twin, or neither has.";
+    TwinNotReady: "Both twins follow, and their cluster has a `RollingUpgrade` of the same name, with the same script and no problem of its own.";
 }
 
 impl Check {

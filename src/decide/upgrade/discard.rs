@@ -2,8 +2,8 @@
 //! then. The stage stops accepting writes before production accepts them again, so that no two versions are written at once.
 
 use super::{
-    MARGIN, Observation, Plan, Reason, Record, SOON, Step, UpgradeStep, View, at, freeze, preflight::databases,
-    rollback, unfenced,
+    MARGIN, Observation, Plan, Reason, Record, SOON, Step, UpgradeStep, View, at, freeze, observation::Group,
+    preflight::databases, rollback, unfenced,
 };
 use crate::model::{FenceState, Slot};
 
@@ -12,7 +12,13 @@ pub const KEPT: &str = "the stage keeps what was written there since, read-only"
 
 /// Whether an administrator orders it: users were switched, and the spec sets both `abort` and `discardStageWrites`.
 pub fn is_wanted(seen: &Observation, record: &Record) -> bool {
-    record.is_switched() && seen.desired.abort && seen.desired.discards && seen.production.found.is_some()
+    let may = seen.production.found.is_some() && is_led_here(seen);
+    record.is_switched() && seen.desired.abort && seen.desired.discards && may
+}
+
+/// Whether both versions take their writes in this cluster. Writers in another one could not be kept out from here.
+fn is_led_here(seen: &Observation) -> bool {
+    seen.slots().all(|(_, slot)| slot.found.as_ref().is_none_or(Group::leads))
 }
 
 /// What to tell an administrator who sets `spec.abort` after the switch.
@@ -22,6 +28,9 @@ pub fn hint(seen: &Observation) -> String {
                              stage since, set spec.discardStageWrites, too"
             .into(),
         (true, true, None) => format!("; AvailabilityGroup {} is gone: there is no way back", seen.production.group),
+        (true, true, _) if !is_led_here(seen) => {
+            "; to go back, first make both groups of this cluster the leaders".into()
+        }
         _ => String::new(),
     }
 }

@@ -185,11 +185,47 @@ pub struct Marks {
     pub stage: Option<String>,
     /// `quorate_script_done`: the script ended successfully on this database's stage.
     pub completion: Option<String>,
+    /// `quorate_superseded`: the users of this database were led to a new version, or are about to be.
+    #[serde(default)]
+    pub superseded: Option<String>,
     /// Used part of the log in percent, rounded up.
     pub log_used_percent: Option<i64>,
     /// Bytes of log since the last log backup.
     #[serde(default)]
     pub log_bytes: Option<i64>,
+}
+
+/// An extended property of a database.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Mark {
+    /// `quorate_barrier`, on production.
+    Barrier,
+    /// `quorate_stage`, on a stage that was promoted.
+    Stage,
+    /// `quorate_script_done`, on a stage.
+    Completion,
+    /// `quorate_superseded`, on a production with a twin: users are led to the new version. Empty: they are not.
+    Superseded,
+}
+
+impl Mark {
+    pub const fn property(self) -> &'static str {
+        match self {
+            Self::Barrier => "quorate_barrier",
+            Self::Stage => "quorate_stage",
+            Self::Completion => "quorate_script_done",
+            Self::Superseded => "quorate_superseded",
+        }
+    }
+
+    /// Its value for the attempt with this token, in the upgrade of this name.
+    pub fn value(self, upgrade: &str, token: &str) -> String {
+        match self {
+            Self::Barrier | Self::Stage => token.into(),
+            Self::Completion => format!("{token}/done"),
+            Self::Superseded => format!("{upgrade} {token}"),
+        }
+    }
 }
 
 /// A session of a client other than the operator.
@@ -268,12 +304,37 @@ impl Facts {
         has_all && there.state == SYNCHRONIZED && !there.suspended
     }
 
+    /// The last commit of its own copy of a database.
+    pub fn last_commit(&self, database: &DatabaseName) -> Option<Lsn> {
+        self.databases.get(database)?.own.as_ref()?.committed
+    }
+
     /// The marks inside a database. `None`: they could not be read.
     pub fn marks(&self, database: &DatabaseName) -> Option<&Marks> {
         match &self.databases.get(database)?.inside {
             Some(Inside::Read(marks)) => Some(marks),
             Some(Inside::Unreadable { .. }) | None => None,
         }
+    }
+}
+
+impl CopyFacts {
+    /// Whether it receives and applies log.
+    pub fn follows(&self) -> bool {
+        (self.state == "SYNCHRONIZING" || self.state == SYNCHRONIZED) && !self.suspended
+    }
+}
+
+impl Marks {
+    /// The value of a mark, unless it is empty.
+    pub fn of(&self, mark: Mark) -> Option<&String> {
+        let value = match mark {
+            Mark::Barrier => &self.barrier,
+            Mark::Stage => &self.stage,
+            Mark::Completion => &self.completion,
+            Mark::Superseded => &self.superseded,
+        };
+        value.as_ref().filter(|value| !value.is_empty())
     }
 }
 

@@ -3,11 +3,11 @@
 use super::{
     DropAs, Facts, Instance, Mark, Observation, Plan, Reason, Record, SqlStep, Step, UpgradeStep, View, at,
     facts::{LinkFacts, Session},
-    geo,
     observation::Group,
     rollback::give_up,
+    twins,
 };
-use crate::model::{DatabaseName, FenceState, GroupName, Mode, ReplicaName, Role, name::is_same};
+use crate::model::{DatabaseName, FenceState, GroupName, Mode, ReplicaName, Role, name::is_same, twin::LOGIN};
 use std::collections::BTreeMap;
 
 /// Number of passes in a row that have to observe the same (docs/design/upgrades.md, steps 6 and 7).
@@ -42,7 +42,8 @@ fn view(seen: &Observation) -> Option<View<'_>> {
 
 /// Sessions on a group's primary that belong neither to the operator nor to a login that the fence admits.
 pub fn foreign<'a>(view: &View<'_>, group: &'a Group) -> BTreeMap<i64, &'a Session> {
-    let allowed = |login: &str| view.seen.desired.allowed.iter().any(|name| is_same(name.as_str(), login));
+    let allowed =
+        |login: &str| login == LOGIN || view.seen.desired.allowed.iter().any(|name| is_same(name.as_str(), login));
     let sessions = group.primary().into_iter().flat_map(|(_, facts)| &facts.sessions);
     sessions.filter(|(_, session)| !allowed(&session.login)).map(|(id, session)| (*id, session)).collect()
 }
@@ -138,10 +139,10 @@ pub fn synchronize(view: &View<'_>) -> Plan {
             .collect();
         return view.wait(Reason::Synchronizing, format!("databases still incomplete on the stage: {}", list(&behind)));
     }
-    if let Some(waits) = geo::lacks_barrier(view) {
+    if let Some(waits) = twins::lacks(view, Mark::Barrier) {
         return view.wait(Reason::Synchronizing, waits);
     }
-    let last = |name: &DatabaseName| Some((name.clone(), own.databases.get(name)?.own.as_ref()?.committed?));
+    let last = |name: &DatabaseName| Some((name.clone(), own.last_commit(name)?));
     let last_commits: BTreeMap<_, _> = view.record.inputs.databases.iter().filter_map(last).collect();
     if last_commits.len() < view.record.inputs.databases.len() {
         return view.wait(Reason::Synchronizing, "waiting for production's last commits to be told");

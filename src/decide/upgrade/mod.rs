@@ -9,18 +9,19 @@
 //! | `release.rs` | RunningScript to Succeeded: the stage becomes production |
 //! | `rollback.rs` | RollingBack: production gets its writers back |
 //! | `discard.rs` | the way back to production after the switch |
-//! | `geo.rs` | what copies in another region add to each step |
+//! | `twins.rs`, `follower.rs`, `progress.rs` | with twins: what they add to each step; the object in the other cluster; what the two tell each other |
 //! | `retry.rs` | RolledBack, and the spec or script was corrected: the stage is emptied for another attempt |
 
 mod check;
 mod discard;
 pub mod facts;
+mod follower;
 mod freeze;
-mod geo;
 pub mod observation;
 mod plan;
 mod preflight;
 mod prepare;
+pub mod progress;
 mod reason;
 mod record;
 pub mod rehearsal;
@@ -30,23 +31,24 @@ mod retry;
 mod rollback;
 pub mod sql_step;
 mod title;
+mod twins;
 
 pub use check::Check;
-pub use facts::Facts;
+pub use facts::{Facts, Mark};
 pub use freeze::{is_level, is_quiet};
-pub use geo::{chain_name, protected};
 pub use observation::Observation;
 pub use plan::{Plan, Step};
 pub use reason::Reason;
 pub use record::{Failure, Inputs, Record, Said, UpgradeStep};
-pub use sql_step::{DropAs, Instance, Mark, Side, SqlStep};
+pub use sql_step::{DropAs, Instance, Side, SqlStep};
 
 use crate::model::{
-    ActiveUpgrade, DatabaseName, Fence, FenceState, GroupName, LoginName, ReplicaName, Slot, backup::LOGIN,
+    ActiveUpgrade, DatabaseName, Fence, FenceState, GroupName, LoginName, ReplicaName, Slot, backup, twin,
     upgrade::NEVER,
 };
 use facts::trust_of;
 use observation::{Front, Group};
+use progress::Progress;
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
@@ -72,8 +74,23 @@ pub fn decide(seen: &Observation) -> Plan {
     plan
 }
 
+/// What the object in the other cluster is told after a plan. `None`: production has no twin.
+pub fn tells(seen: &Observation, plan: &Plan) -> Option<Progress> {
+    seen.production.found.as_ref()?.twin.as_ref()?;
+    if follower::applies(seen) {
+        return follower::tells(seen).map(Progress::Follows);
+    }
+    Some(Progress::Leads(seen.own_record().map(Record::leading).unwrap_or_default(), plan.reason))
+}
+
 fn plan(seen: &Observation) -> Plan {
-    let Some(record) = &seen.record else { return preflight::preflight(seen, 1) };
+    if follower::applies(seen) {
+        return follower::plan(seen);
+    }
+    let Some(record) = seen.own_record() else { return preflight::preflight(seen, 1) };
+    if let Some(plan) = twins::moved(seen, record) {
+        return plan;
+    }
     if record.step.is_last() && !discard::is_wanted(seen, record) {
         return over(seen, record);
     }
@@ -94,7 +111,7 @@ fn plan(seen: &Observation) -> Plan {
         return groups_missing(seen);
     };
     let view = View { seen, record, production, stage };
-    if let Some(plan) = latch(&view).or_else(|| rollback::must(&view)) {
+    if let Some(plan) = latch(&view).or_else(|| twins::lost(&view)).or_else(|| rollback::must(&view)) {
         return plan;
     }
     let plan = step(&view);
@@ -102,12 +119,9 @@ fn plan(seen: &Observation) -> Plan {
     if record.terminating && record.step != UpgradeStep::RollingBack { plan.wave(resumes(&view)) } else { plan }
 }
 
-/// Resumes copies that a promotion left suspended, in the stage and in the stage's copy in another region. A secondary
-/// that was away during the promotion is resumed when it answers again.
+/// Resumes copies that the promotion left suspended. A secondary that was away then is resumed when it answers again.
 fn resumes(view: &View<'_>) -> Vec<Step> {
-    let copies = geo::copy_of_stage(view).into_iter().chain([view.stage]);
-    let led = copies.filter_map(|group| Some((group, group.primary()?.1)));
-    led.flat_map(|(group, facts)| freeze::resumes(group, facts)).collect()
+    view.stage.primary().map(|(_, facts)| freeze::resumes(view.stage, facts)).unwrap_or_default()
 }
 
 fn step(view: &View<'_>) -> Plan {
@@ -143,14 +157,13 @@ impl View<'_> {
         link_name(&self.seen.desired.uid)
     }
 
-    /// The token of this attempt. It is the barrier in production's databases, and the mark of a stage in the promoted ones.
     fn token(&self) -> String {
-        format!("{}/{}", self.seen.desired.uid, self.record.attempt)
+        self.record.token()
     }
 
-    /// The token that marks the script as completed on the stage.
-    fn completion(&self) -> String {
-        format!("{}/done", self.token())
+    /// The value of a mark in this attempt.
+    fn value(&self, mark: Mark) -> String {
+        mark.value(&self.seen.desired.name, &self.token())
     }
 
     /// Goes on to another step by writing it into the record.
@@ -176,16 +189,7 @@ impl View<'_> {
     }
 
     fn active(&self, slot: Slot, fence: Option<Fence>) -> ActiveUpgrade {
-        let desired = &self.seen.desired;
-        ActiveUpgrade {
-            name: desired.name.clone(),
-            namespace: desired.namespace.clone(),
-            uid: desired.uid.clone(),
-            slot,
-            fence,
-            switched: false,
-            lent: None,
-        }
+        self.seen.desired.claim(slot, fence)
     }
 
     fn fence(&self, state: FenceState) -> Fence {
@@ -199,10 +203,13 @@ impl View<'_> {
         self.fence_of(self.production, state, until)
     }
 
-    /// A fence that stays for good lets the backup pod in again, which saves what was committed last.
+    /// The operator of a twin always gets in. A fence that stays for good lets the backup pod in again, which saves what
+    /// was committed last.
     fn fence_of(&self, group: &Group, state: FenceState, until: i64) -> Fence {
-        let mut allowed = self.seen.desired.allowed.clone();
-        allowed.extend(LoginName::new(LOGIN).ok().filter(|_| state == FenceState::Kept && group.recoverable.is_some()));
+        let backs_up = state == FenceState::Kept && group.recoverable.is_some();
+        let own = [twin::LOGIN].into_iter().chain(backs_up.then_some(backup::LOGIN));
+        let allowed =
+            own.filter_map(|name| LoginName::new(name).ok()).chain(self.seen.desired.allowed.clone()).collect();
         Fence { state, until, allowed }
     }
 
@@ -217,23 +224,21 @@ impl View<'_> {
         unfenced(self.production, &self.fence(state), &self.record.inputs.databases)
     }
 
-    /// Releases the groups in these slots from this upgrade, as far as they still take part in it.
-    fn releases(&self, slots: &[Slot]) -> Vec<Step> {
-        let here = [(Slot::Production, self.production), (Slot::Stage, self.stage)];
-        let ours = geo::groups(self).chain(here).filter(|(_, group)| group.claim(&self.seen.desired.uid).is_some());
-        ours.filter(|(slot, _)| slots.contains(slot)).map(|(slot, _)| Step::Claim(slot, None)).collect()
+    /// Releases a group from this upgrade, if it still takes part in it.
+    fn release(&self, slot: Slot) -> Option<Step> {
+        let group = if slot == Slot::Production { self.production } else { self.stage };
+        group.claim(&self.seen.desired.uid).map(|_| Step::Claim(slot, None))
     }
 
     /// Routes users to the endpoint of production or of the stage, by giving the front Service this selector.
     fn lead(&self, slot: Slot, selector: BTreeMap<String, String>) -> Step {
         let to = if slot == Slot::Production { &self.seen.production } else { &self.seen.stage };
-        Step::Lead { endpoint: to.endpoint.name.clone(), selector, standby: geo::standby(self.seen, slot) }
+        Step::Lead { endpoint: to.endpoint.name.clone(), selector }
     }
 
-    /// The front Service, if it already has this selector and names the standby endpoint that belongs to it.
-    fn led(&self, slot: Slot, selector: &BTreeMap<String, String>) -> Option<&Front> {
-        let standby = geo::standby(self.seen, slot);
-        self.seen.front.as_ref().filter(|front| front.selector == *selector && front.standby == standby)
+    /// The front Service, if it already has this selector.
+    fn led(&self, selector: &BTreeMap<String, String>) -> Option<&Front> {
+        self.seen.front.as_ref().filter(|front| front.selector == *selector)
     }
 }
 
@@ -256,13 +261,9 @@ fn side(group: &Group) -> Side {
 
 /// The name of an upgrade's link. It contains the upgrade's UID, so that no two upgrades share a link.
 pub fn link_name(uid: &str) -> GroupName {
-    named_after(uid, "")
-}
-
-fn named_after(uid: &str, what: &str) -> GroupName {
     // A real UID is short and consists of plain characters, but a status can contain any text in its place.
     let uid: String = uid.chars().filter(char::is_ascii_graphic).take(64).collect();
-    GroupName::new(format!("quorate-{uid}{what}")).unwrap_or_else(|_| unreachable!("a name of plain letters"))
+    GroupName::new(format!("quorate-{uid}")).unwrap_or_else(|_| unreachable!("a name of plain letters"))
 }
 
 /// Records what the spec approves or aborts, so that it still counts after it is removed from the spec. Other changes that
@@ -304,7 +305,9 @@ fn over(seen: &Observation, record: &Record) -> Plan {
     let message = match &record.failure {
         Some(failure) => {
             let next = match &seen.script {
-                _ if failure.reason == Reason::RegionLost => "see docs/upgrades.md, \"A region is lost\"".into(),
+                _ if failure.reason == Reason::RegionLost => {
+                    "delete the stages and this RollingUpgrade in both clusters".into()
+                }
                 _ if failure.reason == Reason::Discarded => discard::KEPT.into(),
                 _ if seen.desired.abort => "while spec.abort is true no other attempt begins".into(),
                 observation::Script::Wrong(why) => format!("no other attempt begins: spec.script: {why}"),

@@ -1,6 +1,6 @@
 //! Everything that one pass over an upgrade observed.
 
-use super::{facts::Facts, record::Record};
+use super::{facts::Facts, progress::Progress, record::Record};
 use crate::model::{self, ActiveUpgrade, GroupName, Mode, ReplicaName, SecondaryConnections, upgrade::DesiredUpgrade};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -19,8 +19,9 @@ pub struct Observation {
     pub production: Slot,
     /// The new version of the application, with its group.
     pub stage: Slot,
-    /// The slots of another region. `None`: there is only one region.
-    pub geo: Option<Geo>,
+    /// What the upgrade of this name in the cluster of production's twin tells. `None`: nothing was heard in the last seconds.
+    #[serde(default)]
+    pub heard: Option<Progress>,
     /// The front Service. `None`: it does not exist.
     pub front: Option<Front>,
     /// The script as it is now, which may differ from the one that the attempt began with.
@@ -39,23 +40,12 @@ pub struct Observation {
     pub level: u32,
 }
 
-/// The slots of another region.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Geo {
-    /// Follows production.
-    pub production: Slot,
-    /// Follows the stage.
-    pub stage: Slot,
-}
-
 /// One deployment of the application with its group.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Slot {
-    /// Namespace of the group and of the endpoint.
-    pub namespace: String,
     /// Name of the group.
     pub group: String,
-    /// The group. `None`: it does not exist, or does not admit upgrades of this namespace.
+    /// The group. `None`: it does not exist.
     pub found: Option<Group>,
     /// The Service of the application.
     pub endpoint: Endpoint,
@@ -88,9 +78,21 @@ pub struct Group {
     pub silence: BTreeMap<ReplicaName, String>,
     /// Its `-rw` Service selects readable secondaries instead of the primary.
     pub readers: bool,
-    /// Whether it leads or follows a twin.
     #[serde(default)]
-    pub has_twin: bool,
+    pub twin: Option<Twin>,
+}
+
+/// The twin of a group, as the status of that group shows it.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Twin {
+    /// The name of the other group. Empty: the two have not met.
+    pub name: String,
+    /// Whether this group leads, or will when the two meet.
+    pub leads: bool,
+    /// Why the follower does not follow, or one cannot read the other.
+    pub problem: Option<String>,
+    /// Whether this group follows a leader that is gone.
+    pub is_silent: bool,
 }
 
 /// The Service of one version of the application.
@@ -109,8 +111,6 @@ pub struct Endpoint {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Front {
     pub selector: BTreeMap<String, String>,
-    /// The endpoint in another region that is to be used when this region is lost: `namespace/name`.
-    pub standby: Option<String>,
     /// Quorate created it for an upgrade.
     pub ours: bool,
     /// Number of ready pods that it selects, by the endpoint to which they belong.
@@ -167,11 +167,12 @@ pub enum Answer {
 impl Observation {
     /// All slots, production first.
     pub fn slots(&self) -> impl Iterator<Item = (model::Slot, &Slot)> {
-        let here = [(model::Slot::Production, &self.production), (model::Slot::Stage, &self.stage)];
-        let geo = self.geo.iter();
-        let there =
-            geo.flat_map(|geo| [(model::Slot::ProductionDr, &geo.production), (model::Slot::StageDr, &geo.stage)]);
-        here.into_iter().chain(there)
+        [(model::Slot::Production, &self.production), (model::Slot::Stage, &self.stage)].into_iter()
+    }
+
+    /// The record of an attempt that this object has made itself, and not only heard of.
+    pub fn own_record(&self) -> Option<&Record> {
+        self.record.as_ref().filter(|record| record.leader.is_none())
     }
 
     /// Why the old version is still needed: its last commits, or the new version, are in no backup yet.
@@ -198,26 +199,6 @@ impl Observation {
     }
 }
 
-impl Slot {
-    /// Says why an upgrade in this namespace does not find the slot's group, with the remedy. One sentence covers two
-    /// reasons, because a namespace that the group does not admit must not learn whether the group exists.
-    pub fn missing(&self, ours: &str) -> String {
-        let Self { namespace, group, .. } = self;
-        if namespace == ours {
-            return format!("AvailabilityGroup {group} does not exist in namespace {namespace}; apply it");
-        }
-        format!(
-            "no AvailabilityGroup {group} of namespace {namespace} takes part in upgrades of {ours}; apply it there with {ours} in its \
-             spec.upgradesFrom"
-        )
-    }
-
-    /// How the front Service names this slot's endpoint as the one to use when this region is lost.
-    pub fn address(&self) -> String {
-        format!("{}/{}", self.namespace, self.endpoint.name)
-    }
-}
-
 impl Group {
     /// A placeholder for a group that does not exist.
     pub fn absent(name: GroupName, namespace: String) -> Self {
@@ -235,8 +216,13 @@ impl Group {
             facts: BTreeMap::new(),
             silence: BTreeMap::new(),
             readers: false,
-            has_twin: false,
+            twin: None,
         }
+    }
+
+    /// Whether it has no twin, or leads it.
+    pub fn leads(&self) -> bool {
+        self.twin.as_ref().is_none_or(|twin| twin.leads)
     }
 
     /// The replica that reports to be the primary of its group. `None`: no replica does, or more than one.

@@ -28,12 +28,7 @@ pub enum Step {
     /// Send a statement to an instance.
     Sql(SqlStep),
     /// Give the front Service the selector of an endpoint. The Service is created if it does not exist.
-    Lead {
-        endpoint: String,
-        selector: BTreeMap<String, String>,
-        /// The endpoint to use when this region is lost, `namespace/name`. The same write sets it.
-        standby: Option<String>,
-    },
+    Lead { endpoint: String, selector: BTreeMap<String, String> },
     /// Create the Job that runs the script.
     RunScript(ScriptOrder),
     /// Delete the Job of this attempt.

@@ -1,8 +1,10 @@
 //! Preflight: runs queries only, and reports every problem at once, each with its remedy.
 
 use super::{
-    Check, Facts, Inputs, Observation, Plan, Reason, Record, Step, geo,
+    Check, Facts, Inputs, Observation, Plan, Reason, Record, Step,
     observation::{Group, Script, Slot},
+    progress::Progress,
+    twins,
 };
 use crate::model::{self, DatabaseName, FenceState, LoginName, ReplicaName, SecondaryConnections, version::major};
 use std::{collections::BTreeSet, time::Duration};
@@ -18,34 +20,36 @@ pub fn preflight(seen: &Observation, attempt: u32) -> Plan {
         return Plan::new(Reason::GroupBusy, busy);
     }
     if !problems.is_empty() {
-        let message = problems.join("; ");
-        let reason = if are_ready(seen) { Reason::PreflightFailed } else { Reason::AwaitingGroups };
-        return Plan::new(reason, message).recheck(Duration::from_secs(3));
+        return Plan::new(reason(seen), problems.join("; ")).recheck(Duration::from_secs(3));
     }
-    let (Some(production), Some(stage), Script::Ready(hash)) =
-        (&seen.production.found, &seen.stage.found, &seen.script)
-    else {
-        return Plan::new(Reason::Checking, "looking at both groups");
-    };
-    let databases = databases(production);
-    let inputs = Inputs {
-        production: production.uid.clone(),
-        stage: stage.uid.clone(),
-        databases,
-        script: hash.clone(),
-        desired: seen.desired.clone(),
-    };
     let stale = if attempt > 1 { seen.desired.approved.clone() } else { BTreeSet::new() };
-    let record = Record { stale, ..Record::first(attempt, inputs, seen.at) };
+    let record = Record { stale, ..Record::first(attempt, inputs(seen), seen.at) };
     Plan::new(Reason::Linking, "every check passed").wave([Step::Record(Box::new(record))]).recheck(Duration::ZERO)
 }
 
-/// Whether every group and every Service is there. While one is being set up, other checks may fail because of that.
-fn are_ready(seen: &Observation) -> bool {
-    seen.slots().all(|(_, slot)| {
-        let is_ready = slot.found.as_ref().is_some_and(|group| group.ready && group.silent().is_empty());
-        is_ready && slot.endpoint.selector.is_some()
-    })
+/// What an attempt would use that begins now.
+pub fn inputs(seen: &Observation) -> Inputs {
+    let uid = |slot: &Slot| slot.found.as_ref().map(|group| group.uid.clone()).unwrap_or_default();
+    Inputs {
+        production: uid(&seen.production),
+        stage: uid(&seen.stage),
+        databases: seen.production.found.as_ref().map(databases).unwrap_or_default(),
+        script: if let Script::Ready(hash) = &seen.script { hash.clone() } else { String::new() },
+        desired: seen.desired.clone(),
+    }
+}
+
+/// The reason for problems. While a group, a Service or the other region is being set up, checks may fail because of that.
+pub fn reason(seen: &Observation) -> Reason {
+    let is_heard = seen.heard.as_ref().is_some_and(|it| !matches!(it, Progress::Follows(it) if it.problem.is_some()));
+    let is_there = |slot: &Slot| {
+        let is_ready = |group: &Group| {
+            let is_linked = group.twin.as_ref().is_none_or(|twin| twin.problem.is_none() && is_heard);
+            group.ready && group.silent().is_empty() && is_linked
+        };
+        slot.found.as_ref().is_some_and(is_ready) && slot.endpoint.selector.is_some()
+    };
+    if seen.slots().all(|(_, slot)| is_there(slot)) { Reason::PreflightFailed } else { Reason::AwaitingGroups }
 }
 
 /// Databases of production's group.
@@ -56,7 +60,7 @@ pub fn databases(production: &Group) -> BTreeSet<DatabaseName> {
 }
 
 /// Says which group takes part in another upgrade, if one does.
-fn busy(seen: &Observation) -> Option<String> {
+pub fn busy(seen: &Observation) -> Option<String> {
     let groups = seen.slots().filter_map(|(_, slot)| slot.found.as_ref());
     let mut others = groups.filter_map(|group| {
         let upgrade = group.upgrade.as_ref().filter(|upgrade| upgrade.uid != seen.desired.uid)?;
@@ -70,23 +74,13 @@ fn busy(seen: &Observation) -> Option<String> {
 
 /// Every problem that keeps the upgrade from beginning, each with its remedy.
 fn problems(seen: &Observation) -> Vec<String> {
-    let mut problems = Vec::new();
-    for (which, slot) in seen.slots() {
-        let field = field(which);
-        problems.extend(slot_problems(slot, field, &seen.desired.namespace));
-        let (Some(production), Some(group)) = (&seen.production.found, &slot.found) else { continue };
-        problems.extend(edition_problems(group));
-        problems.extend(group.has_twin.then(|| {
-            let why = "has a twin, which an upgrade would leave behind; take spec.twin out of the leader for that time";
-            Check::HasTwin.says(format_args!("{field}: {} {why}", group.name))
-        }));
-        match which {
-            model::Slot::Production => problems.extend(production_problems(group)),
-            model::Slot::ProductionDr if geo::is_linked(production, group) => {}
-            _ => problems.extend(copy_problems(production, group, field)),
-        }
+    let mut problems = local_problems(seen);
+    if let Some(production) = &seen.production.found {
+        problems.extend(edition_problems(production).into_iter().chain(production_problems(production)));
+        let stage = seen.stage.found.iter();
+        problems.extend(stage.flat_map(|stage| [edition_problems(stage), stage_problems(production, stage)].concat()));
     }
-    problems.extend(geo::problems(seen));
+    problems.extend(twins::problem(seen));
     if let (Some(old), Some(new)) = (&seen.production.found, &seen.stage.found)
         && old.recoverable.is_some()
         && new.recoverable.is_none()
@@ -96,6 +90,13 @@ fn problems(seen: &Observation) -> Vec<String> {
         )));
     }
     problems.extend(script_problems(seen));
+    problems
+}
+
+/// The problems that a cluster can have whether its production leads or follows.
+pub fn local_problems(seen: &Observation) -> Vec<String> {
+    let slots = seen.slots().flat_map(|(which, slot)| slot_problems(slot, field(which), &seen.desired.namespace));
+    let mut problems: Vec<_> = slots.collect();
     if let (Some(old), Some(new)) = (&seen.production.endpoint.selector, &seen.stage.endpoint.selector)
         && !old.is_empty()
         && old == new
@@ -164,18 +165,16 @@ fn field(slot: model::Slot) -> &'static str {
     match slot {
         model::Slot::Production => "spec.production",
         model::Slot::Stage => "spec.stage",
-        model::Slot::ProductionDr => "spec.geo.production",
-        model::Slot::StageDr => "spec.geo.stage",
     }
 }
 
-fn slot_problems(slot: &Slot, field: &str, ours: &str) -> Vec<String> {
+fn slot_problems(slot: &Slot, field: &str, namespace: &str) -> Vec<String> {
     let mut problems = Vec::new();
     match &slot.found {
-        None => {
-            let check = if slot.namespace == ours { Check::GroupMissing } else { Check::NotAdmitted };
-            problems.push(check.says(format_args!("{field}.availabilityGroup: {}", slot.missing(ours))));
-        }
+        None => problems.push(Check::GroupMissing.says(format_args!(
+            "{field}.availabilityGroup: AvailabilityGroup {} does not exist in namespace {namespace}; apply it",
+            slot.group
+        ))),
         Some(group) if !group.ready => {
             problems.push(
                 Check::GroupNotReady.says(format_args!(
@@ -195,8 +194,8 @@ fn slot_problems(slot: &Slot, field: &str, ours: &str) -> Vec<String> {
     }
     match &slot.endpoint.selector {
         None => problems.push(Check::EndpointMissing.says(format_args!(
-            "{field}.endpoint: Service {} does not exist in namespace {}; apply it",
-            slot.endpoint.name, slot.namespace
+            "{field}.endpoint: Service {} does not exist in namespace {namespace}; apply it",
+            slot.endpoint.name
         ))),
         Some(selector) if selector.is_empty() => problems.push(Check::EndpointMissing.says(format_args!(
             "{field}.endpoint: Service {} selects nothing; give it a selector",
@@ -256,9 +255,9 @@ fn production_problems(group: &Group) -> Vec<String> {
     problems
 }
 
-/// Problems of a group that is to receive production's databases.
-fn copy_problems(production: &Group, copy: &Group, field: &str) -> Vec<String> {
-    let mut problems = Vec::new();
+/// Problems of the group that is to receive production's databases.
+fn stage_problems(production: &Group, copy: &Group) -> Vec<String> {
+    let (field, mut problems) = (field(model::Slot::Stage), Vec::new());
     if copy.databases > 0 {
         problems.push(Check::DatabasesInSpec.says(format_args!(
             "{field}.availabilityGroup: {} has databases in its spec, and gets production's; remove spec.databases there",

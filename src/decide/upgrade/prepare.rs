@@ -2,12 +2,12 @@
 
 use super::{
     Facts, Inputs, Plan, Reason, Record, SqlStep, Step, UpgradeStep, View, at,
-    facts::{Seeding, Session, trust_of},
-    freeze, geo,
-    observation::{Group, Script},
+    facts::{CopyFacts, Seeding, Session, trust_of},
+    freeze,
+    observation::{Endpoint, Group, Script},
     preflight::{databases, script_problems},
     rehearsal::Verdict,
-    side,
+    side, twins,
 };
 use crate::model::{DatabaseName, FenceState, GroupName, Mode, ReplicaName, Slot, upgrade::Approval};
 use std::time::Duration;
@@ -56,7 +56,7 @@ pub fn link(view: &View<'_>) -> Plan {
 }
 
 /// The next statement that is needed to create a link. The side that leads creates it, then the other side joins.
-pub fn make(from: &Group, to: &Group, link: &GroupName) -> Option<Step> {
+fn make(from: &Group, to: &Group, link: &GroupName) -> Option<Step> {
     let ((leader, own), (follower, its)) = (from.primary()?, to.primary()?);
     let (link, leading, following) = (link.clone(), side(from), side(to));
     let step = match (own.links.contains_key(&link), its.links.contains_key(&link)) {
@@ -67,23 +67,21 @@ pub fn make(from: &Group, to: &Group, link: &GroupName) -> Option<Step> {
     Some(Step::Sql(step))
 }
 
-/// Makes every group record that it takes part in this upgrade.
+/// Makes both groups record that they take part in this upgrade.
 fn claims(view: &View<'_>) -> Vec<Step> {
     let mut claims = Vec::new();
     if !view.asked_for(FenceState::Prepared) {
         claims.push(view.claim(FenceState::Prepared));
     }
-    for (slot, group) in [(Slot::Stage, view.stage)].into_iter().chain(geo::groups(view)) {
-        let active = view.active(slot, None);
-        if group.upgrade.as_ref() != Some(&active) {
-            claims.push(Step::Claim(slot, Some(Box::new(active))));
-        }
+    let active = view.active(Slot::Stage, None);
+    if view.stage.upgrade.as_ref() != Some(&active) {
+        claims.push(Step::Claim(Slot::Stage, Some(Box::new(active))));
     }
     claims
 }
 
 /// Imports the certificates of one group on the replicas of the other group that answer and lack them.
-pub fn trusts<'a>(here: &'a Group, there: &'a Group) -> impl Iterator<Item = Step> + 'a {
+fn trusts<'a>(here: &'a Group, there: &'a Group) -> impl Iterator<Item = Step> + 'a {
     let partners = there.facts.iter().filter_map(|(name, facts)| Some((name, facts.server.certificate.as_ref()?)));
     let partners: Vec<_> = partners.collect();
     here.facts.iter().flat_map(move |(name, facts)| {
@@ -104,7 +102,7 @@ pub fn trusts<'a>(here: &'a Group, there: &'a Group) -> impl Iterator<Item = Ste
 }
 
 /// Carries over the logins of production that a replica of the stage lacks, or has with different properties.
-pub fn logins(production: &Facts, stage: &Group) -> Vec<Step> {
+fn logins(production: &Facts, stage: &Group) -> Vec<Step> {
     let mut steps = Vec::new();
     for name in stage.with_data() {
         let Some(facts) = stage.facts.get(name) else { continue };
@@ -123,10 +121,8 @@ pub fn seed(view: &View<'_>) -> Plan {
     if let Some(plan) = held_back(view) {
         return plan;
     }
-    let behind = behind(view);
-    let steps = geo::preparations(view, behind.is_none());
-    match behind.or_else(|| geo::behind(view)) {
-        Some(what) => view.wait(Reason::Seeding, what).wave(steps),
+    match behind(view) {
+        Some(what) => view.wait(Reason::Seeding, what),
         None => {
             let next = if is_held_by_rehearsal(view) { UpgradeStep::Rehearsing } else { UpgradeStep::EndpointsOffline };
             view.next(next, Reason::Seeding, "every database follows on every replica of the stage")
@@ -161,7 +157,7 @@ pub fn behind(view: &View<'_>) -> Option<String> {
     };
     let Some(link) = own.links.get(&view.link()) else { return Some("the link is gone on production".into()) };
     for database in &view.record.inputs.databases {
-        if !link.databases.get(database).is_some_and(geo::follows) {
+        if !link.databases.get(database).is_some_and(CopyFacts::follows) {
             return Some(format!("{database} is on its way to {forwarder}{}", progress(own, database)));
         }
         if let Some(name) = late_secondary(forwarder, its, database) {
@@ -175,7 +171,7 @@ pub fn behind(view: &View<'_>) -> Option<String> {
 pub fn late_secondary<'a>(primary: &ReplicaName, its: &'a Facts, database: &DatabaseName) -> Option<&'a ReplicaName> {
     let members = its.group.iter().flat_map(|group| &group.members);
     let mut others = members.filter(|(name, member)| *name != primary && member.mode != Mode::ConfigurationOnly);
-    others.find(|(_, member)| !member.databases.get(database).is_some_and(geo::follows)).map(|(name, _)| name)
+    others.find(|(_, member)| !member.databases.get(database).is_some_and(CopyFacts::follows)).map(|(name, _)| name)
 }
 
 fn progress(sender: &Facts, database: &DatabaseName) -> String {
@@ -185,7 +181,7 @@ fn progress(sender: &Facts, database: &DatabaseName) -> String {
     }
 }
 
-/// Routes the front Service to production, and waits until the other endpoints have pods.
+/// Routes the front Service to production, and waits until the new version has pods.
 pub fn endpoints(view: &View<'_>) -> Plan {
     let (production, stage) = (&view.seen.production.endpoint, &view.seen.stage.endpoint);
     let Some(selector) = production.selector.clone().filter(|selector| !selector.is_empty()) else {
@@ -195,18 +191,21 @@ pub fn endpoints(view: &View<'_>) -> Plan {
         Some(front) if !front.ours => {
             return view.wait(Reason::NameTaken, "spec.traffic.service exists and is not this upgrade's; delete it");
         }
-        _ if view.led(Slot::Production, &selector).is_some() => {}
+        _ if view.led(&selector).is_some() => {}
         _ => {
             let lead = view.lead(Slot::Production, selector);
             return view.wait(Reason::EndpointsMissing, "the front Service is made").wave([lead]).recheck(super::SOON);
         }
     }
-    let there = view.seen.geo.iter().flat_map(|geo| [&geo.production.endpoint, &geo.stage.endpoint]);
-    if let Some(empty) = std::iter::once(stage).chain(there).find(|endpoint| endpoint.pods == 0) {
-        let message = format!("Service {} has no pods; deploy that version of the application", empty.name);
+    if let Some(message) = without_pods(stage) {
         return view.wait(Reason::EndpointsMissing, message);
     }
     view.next(UpgradeStep::ReadyForUpgrade, Reason::AwaitingApproval, "prepared; production was not touched")
+}
+
+pub fn without_pods(endpoint: &Endpoint) -> Option<String> {
+    (endpoint.pods == 0)
+        .then(|| format!("Service {} has no pods; deploy that version of the application", endpoint.name))
 }
 
 /// Waits for the approval `Start`, for days if necessary, and checks in each pass that everything is still prepared.
@@ -226,6 +225,9 @@ pub fn ready(view: &View<'_>) -> Plan {
     if !view.record.allows(Approval::Start) {
         let message = "ready; to make production read-only and start, add Start to spec.approved";
         return view.wait(Reason::AwaitingApproval, message);
+    }
+    if let Some(plan) = twins::start(view) {
+        return plan;
     }
     let record = Record { read_only_since: Some(view.seen.at), ..view.record.to(UpgradeStep::ReadOnly, view.seen.at) };
     view.write(record, Reason::Fencing, "production becomes read-only")
@@ -260,7 +262,7 @@ fn is_long(session: &Session) -> bool {
 
 /// Says what would prolong the read-only time, or make a step fail during it.
 fn late(view: &View<'_>) -> Option<String> {
-    for group in [view.production, view.stage].into_iter().chain(geo::groups(view).map(|(_, group)| group)) {
+    for group in [view.production, view.stage] {
         if !group.ready {
             return Some(format!("AvailabilityGroup {} is not ready: {}", group.name, group.message));
         }
@@ -271,7 +273,7 @@ fn late(view: &View<'_>) -> Option<String> {
     if !view.asked_for(FenceState::Prepared) {
         return Some("production does not take part any more; delete this RollingUpgrade and apply it again".into());
     }
-    if let Some(what) = behind(view).or_else(|| geo::behind(view)) {
+    if let Some(what) = behind(view).or_else(|| twins::late(view)) {
         return Some(what);
     }
     let (primary, own) = view.production.primary()?;

@@ -75,6 +75,10 @@ crate::decide::reason::reasons! {
         "The copy is not as close to production as the switch to read-only asks for, or a transaction has been open for long.",
         "Waits.",
         "Nothing, or end the session that is named.";
+    Starting: Note,
+        "Production has a twin, and is about to become read-only.",
+        "Waits until the other region looks four times a second, so that its pauses are no read-only time.",
+        "Nothing.";
     Fencing: Note,
         "Writers are kept out of production, and led to its readable secondaries.",
         "Waits for open transactions, then ends the sessions that are left.",
@@ -143,9 +147,17 @@ crate::decide::reason::reasons! {
         "A person went back to the old version after the switch (`spec.discardStageWrites`).",
         "Keeps writers out of the stage, opens production as it was at the switch, leads users there.",
         "What was written on the stage since the switch is there, read-only: save what you need.";
+    Following: Note,
+        "Production follows its twin, so the `RollingUpgrade` of this name in the other cluster does the work.",
+        "Tells that one what has arrived here, and leads the users of this cluster to the version that is online.",
+        "Nothing. Approve or abort in the other cluster.";
+    LeaderSilent: Warning,
+        "The region that does the work does not answer.",
+        "Waits. Nobody is promoted.",
+        "If that region is lost, force the group that the message names. See `docs/upgrades.md`, \"A region is lost\".";
     RegionLost: Warning,
-        "A person made a copy in another region the one that users write to.",
-        "Ends the upgrade; a production that was read-only stays so where it comes back.",
+        "A person made a twin the leader while the upgrade was under way.",
+        "Ends the upgrade in both clusters, with users on the version that was made the leader.",
         "See `docs/upgrades.md`, \"A region is lost\".";
     RollingBack: Note,
         "Production gets its writers back.",
@@ -168,7 +180,12 @@ crate::decide::reason::reasons! {
 impl Reason {
     /// Whether pass after pass may report this, and no step announces it. An event then tells when it begins.
     pub fn is_announced_once(self) -> bool {
-        use Reason::{NameTaken, PreflightFailed, RehearsalFailed, Rehearsed, ScriptWrong, WindowTooLong};
-        matches!(self, PreflightFailed | NameTaken | ScriptWrong | Rehearsed | RehearsalFailed | WindowTooLong)
+        use Reason::{
+            LeaderSilent, NameTaken, PreflightFailed, RehearsalFailed, Rehearsed, ScriptWrong, WindowTooLong,
+        };
+        matches!(
+            self,
+            PreflightFailed | NameTaken | ScriptWrong | Rehearsed | RehearsalFailed | WindowTooLong | LeaderSilent
+        )
     }
 }

@@ -9,9 +9,10 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The steps of an upgrade, as users see them in the status (docs/design/upgrades.md, "Steps").
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum UpgradeStep {
     /// Queries only.
+    #[default]
     Preflight,
     /// Certificates, logins and the link are set up.
     PreparingStage,
@@ -117,16 +118,39 @@ pub struct Record {
     /// When users could write again, in milliseconds since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub read_only_until: Option<i64>,
-    /// Production's last commit in each database at the moment when both sides were in sync. That commit is the barrier.
+    /// Production's last commit in each database at the moment when both sides were in sync. That commit is the barrier,
+    /// or later the mark that production is superseded.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub last_commits: BTreeMap<DatabaseName, Lsn>,
     /// The link may be dropped on production. From here on the stage can only be promoted, or copied again from scratch.
     #[serde(default)]
     pub terminating: bool,
+    /// Production has a twin, and was marked as superseded.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub superseded: bool,
     /// Users may be on the stage. From here on production no longer opens by itself.
     #[serde(default)]
     pub switching: bool,
     /// Why the attempt was given up, or why it is paused.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failure: Option<Failure>,
+    /// What the object in the other cluster has told last. `None`: this object does the work itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub leader: Option<Leading>,
+}
+
+/// Where an upgrade over twins stands, as the object that does the work tells it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Leading {
+    pub attempt: u32,
+    /// The token of that attempt.
+    pub token: String,
+    pub step: UpgradeStep,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub last_commits: BTreeMap<DatabaseName, Lsn>,
+    /// Whether users are on the new version.
+    pub switched: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<Failure>,
 }
@@ -184,9 +208,23 @@ impl Record {
             read_only_until: None,
             last_commits: BTreeMap::new(),
             terminating: false,
+            superseded: false,
             switching: false,
             failure: None,
+            leader: None,
         }
+    }
+
+    /// The token of this attempt. It is the barrier in production's databases, and the mark of a stage in the promoted ones.
+    pub fn token(&self) -> String {
+        let own = || format!("{}/{}", self.inputs.desired.uid, self.attempt);
+        self.leader.as_ref().map_or_else(own, |leader| leader.token.clone())
+    }
+
+    /// What the object in the other cluster is told of this record.
+    pub fn leading(&self) -> Leading {
+        let Self { attempt, step, last_commits, failure, .. } = self.clone();
+        Leading { attempt, token: self.token(), step, last_commits, switched: self.is_switched(), failure }
     }
 
     /// The same record in another step.

@@ -2,12 +2,13 @@
 //! sent to production (docs/design/upgrades.md, "Rehearsal").
 
 use super::{
-    Facts, Plan, Reason, Record, SqlStep, Step, UpgradeStep, View, at, chain_name,
+    Facts, Mark, Plan, Reason, Record, SqlStep, Step, UpgradeStep, View, at,
     observation::{Group, Job, Script},
     prepare,
     rehearsal::{self, Measured, Outcome, Phase, Rehearsal, Verdict, subject},
     release::{self, Unverified},
     retry::RESTORING,
+    twins,
 };
 use crate::model::{
     ActiveUpgrade, DatabaseName, ReplicaName, Slot,
@@ -164,8 +165,9 @@ impl Run<'_> {
                     return self.fail("production's group has no databases");
                 };
                 let (barrier, hash) = (self.token(), self.rehearsal.script.clone());
-                let (completion, links) =
-                    (format!("{barrier}/done"), vec![view.link(), chain_name(&view.seen.desired.uid)]);
+                let completion = Mark::Completion.value(&view.seen.desired.name, &barrier);
+                let links =
+                    view.stage.facts.get(lent).into_iter().flat_map(twins::links).chain([view.link()]).collect();
                 let order = ScriptOrder { database, barrier, completion, hash, links, lent: Some(lent.clone()) };
                 self.wait("the script is started").waves(release::starts(view, lent, order))
             }

@@ -1,10 +1,10 @@
 //! RunningScript to Succeeded: the stage becomes the new version, and one write routes users to it.
 
 use super::{
-    Facts, Failure, Mark, Plan, Reason, Record, SqlStep, Step, UpgradeStep, View, at, discard, freeze, geo,
+    Facts, Failure, Mark, Plan, Reason, Record, SqlStep, Step, UpgradeStep, View, at, discard, freeze,
     observation::{Answer, Job, REPORTED},
     rollback::give_up,
-    sql_step,
+    sql_step, twins,
 };
 use crate::{
     decide::diagnose::utc,
@@ -13,6 +13,7 @@ use crate::{
         upgrade::{Approval, Script, ScriptOrder},
     },
 };
+use std::time::Duration;
 
 /// Runs the script on the stage.
 pub fn run(view: &View<'_>) -> Plan {
@@ -25,13 +26,12 @@ pub fn run(view: &View<'_>) -> Plan {
     match &view.seen.job {
         Job::Unknown(why) => view.wait(Reason::Unreachable, format!("the Job of the script was not read: {why}")),
         Job::Absent => {
-            let links = view.seen.geo.iter().map(|_| geo::chain_name(&view.seen.desired.uid)).collect();
             let order = ScriptOrder {
                 database: database.clone(),
                 barrier: view.token(),
-                completion: view.completion(),
+                completion: view.value(Mark::Completion),
                 hash: view.record.inputs.script.clone(),
-                links,
+                links: twins::links(its).collect(),
                 lent: None,
             };
             view.wait(Reason::RunningScript, "the script is started").waves(starts(view, primary, order))
@@ -67,12 +67,12 @@ pub fn starts(view: &View<'_>, replica: &ReplicaName, order: ScriptOrder) -> Vec
 
 /// Marks the script as completed, then goes on to the next step.
 fn ended(view: &View<'_>, primary: &ReplicaName, its: &Facts, database: &DatabaseName, how: &str) -> Plan {
-    if its.marks(database).is_some_and(|marks| marks.completion.as_ref() == Some(&view.completion())) {
+    if its.marks(database).is_some_and(|marks| marks.completion.as_ref() == Some(&view.value(Mark::Completion))) {
         let record = Record { failure: None, ..view.record.to(UpgradeStep::Verifying, view.seen.at) };
         return view.write(record, Reason::Verifying, how);
     }
     // A Job from the user's own template does not write this mark, nor does an administrator who completes the script by hand.
-    let mark = freeze::mark(view.stage, primary, database, Mark::Completion, &view.completion());
+    let mark = freeze::mark(view.stage, primary, database, Mark::Completion, &view.value(Mark::Completion));
     view.wait(Reason::RunningScript, how).wave([mark])
 }
 
@@ -141,15 +141,15 @@ pub fn answered(view: &View<'_>, asking: Reason) -> Result<(), Unverified> {
     Ok(())
 }
 
-/// Checks the answers to `spec.verify`, the copy in another region, and the new version's pods.
+/// Checks the answers to `spec.verify`, the stage's twin, and the new version's pods.
 pub fn verify(view: &View<'_>) -> Plan {
     match answered(view, Reason::Verifying) {
         Ok(()) => {}
         Err(Unverified::Waits(plan)) => return plan,
         Err(Unverified::Wrong(message)) => return give_up(view, Reason::VerificationFailed, message),
     }
-    if let Some(waits) = geo::lacks_script(view) {
-        return view.wait(Reason::Verifying, waits);
+    if let Some(waits) = twins::lacks(view, Mark::Completion) {
+        return view.wait(Reason::Verifying, waits).wave(twins::marks(view, view.stage, Mark::Completion));
     }
     let endpoint = &view.seen.stage.endpoint;
     if endpoint.ready == 0 {
@@ -194,15 +194,8 @@ pub fn switch(view: &View<'_>) -> Plan {
         let message = format!("waiting until the logon trigger on {} has no time limit", names.join(", "));
         return view.wait(Reason::Switching, message);
     }
-    for (database, last) in &view.record.last_commits {
-        match own.databases.get(database).and_then(|facts| facts.own.as_ref()).and_then(|copy| copy.committed) {
-            None => return view.wait(Reason::Switching, format!("waiting for the last commit of {database}")),
-            Some(now) if now != *last => {
-                let message = format!("{database} on {primary} committed at {now}, after the barrier at {last}");
-                return give_up(view, Reason::LateCommit, message);
-            }
-            Some(_) => {}
-        }
+    if let Some(plan) = unchanged(view, primary, own) {
+        return plan;
     }
     let Some(selector) = view.seen.stage.endpoint.selector.clone().filter(|selector| !selector.is_empty()) else {
         return view.wait(Reason::Switching, "the stage's Service is gone; apply it again");
@@ -219,6 +212,36 @@ pub fn switch(view: &View<'_>) -> Plan {
         .wave([view.lead(Slot::Stage, selector)])
 }
 
+/// Checks that production has committed nothing since the barrier. If it has a twin, it is then marked as superseded, and
+/// that mark has to arrive there: nobody may make the old version the leader once users are on the new one. `None`: all is done.
+fn unchanged(view: &View<'_>, primary: &ReplicaName, own: &Facts) -> Option<Plan> {
+    let is_marking = view.production.twin.is_some() && !view.record.superseded;
+    let value = view.value(Mark::Superseded);
+    for (database, last) in &view.record.last_commits {
+        let may_be_marked =
+            is_marking && own.marks(database).is_none_or(|marks| marks.of(Mark::Superseded) == Some(&value));
+        match own.last_commit(database) {
+            None => return Some(view.wait(Reason::Switching, format!("waiting for the last commit of {database}"))),
+            Some(now) if now != *last && !may_be_marked => {
+                let message = format!("{database} on {primary} committed at {now}, after the barrier at {last}");
+                return Some(give_up(view, Reason::LateCommit, message));
+            }
+            Some(_) => {}
+        }
+    }
+    if !is_marking {
+        return twins::lacks(view, Mark::Superseded).map(|waits| view.wait(Reason::Switching, waits));
+    }
+    let message = "production is marked as superseded";
+    Some(match twins::after_marks(view, own) {
+        Some(record) => view.write(record, Reason::Switching, message),
+        None => view
+            .wait(Reason::Switching, message)
+            .wave(twins::marks(view, view.production, Mark::Superseded))
+            .recheck(Duration::from_millis(50)),
+    })
+}
+
 /// The switch is recorded: whatever happens now, production stays fenced and users go to the stage.
 fn lead(view: &View<'_>) -> Plan {
     let endpoint = &view.seen.stage.endpoint;
@@ -228,7 +251,7 @@ fn lead(view: &View<'_>) -> Plan {
     let Some(selector) = endpoint.selector.clone().filter(|selector| !selector.is_empty()) else {
         return view.wait(Reason::Switching, "the stage's Service is gone; apply it again");
     };
-    let Some(front) = view.led(Slot::Stage, &selector) else {
+    let Some(front) = view.led(&selector) else {
         return view.wait(Reason::Switching, "users are led to the stage").wave([view.lead(Slot::Stage, selector)]);
     };
     let others: u32 = front.leads_to.iter().filter(|(name, _)| **name != endpoint.name).map(|(_, pods)| pods).sum();
@@ -251,7 +274,13 @@ pub fn soak(view: &View<'_>) -> Plan {
         let switched = Step::Claim(Slot::Stage, Some(Box::new(ActiveUpgrade { switched: true, ..claim.clone() })));
         return view.wait(Reason::Switched, format!("users are on {front}; its backups begin")).wave([switched]);
     }
-    if let Some(why) = view.seen.unprotected().filter(|_| view.seen.production.found.is_some()) {
+    // The mark is missing if a person has gone on with the new version in the other region.
+    let marks = twins::marks(view, view.production, Mark::Superseded);
+    if !marks.is_empty() {
+        return view.wait(Reason::Switched, format!("users are on {front}")).wave(marks);
+    }
+    let needed = view.seen.unprotected().or_else(|| twins::lacks_switch(view));
+    if let Some(why) = needed.filter(|_| view.seen.production.found.is_some()) {
         let hint = discard::hint(view.seen);
         return view.wait(Reason::Switched, format!("users are on {front}; keep the old version, since {why}{hint}"));
     }
@@ -263,11 +292,10 @@ pub fn soak(view: &View<'_>) -> Plan {
     view.next(UpgradeStep::Retiring, Reason::Switched, "the old version may go")
 }
 
-/// Releases every group but production's from the upgrade. Nothing that a user applied is deleted.
+/// Releases the stage from the upgrade. Nothing that a user applied is deleted.
 pub fn retire(view: &View<'_>) -> Plan {
-    let releases = view.releases(&[Slot::Stage, Slot::ProductionDr, Slot::StageDr]);
-    if !releases.is_empty() {
-        return view.wait(Reason::Retired, "the stage's group is a group like any other").wave(releases);
+    if let Some(release) = view.release(Slot::Stage) {
+        return view.wait(Reason::Retired, "the stage's group is a group like any other").wave([release]);
     }
     let message = "manifests of the old version may be removed; its group stays fenced";
     view.next(UpgradeStep::Succeeded, Reason::Retired, message).wave([Step::Announce(Reason::Retired, message.into())])

@@ -1,10 +1,10 @@
 //! Another attempt after a rollback: what the last attempt left on the stage is dropped, then everything begins from scratch.
 
 use super::{
-    DropAs, Facts, Observation, Plan, Reason, Record, SqlStep, Step, UpgradeStep, at, chain_name, freeze, link_name,
+    DropAs, Facts, Observation, Plan, Reason, Record, SqlStep, Step, UpgradeStep, at, freeze, link_name,
     observation::{Group, Script},
     preflight::preflight,
-    rehearse,
+    rehearse, twins,
 };
 use crate::model::{ActiveUpgrade, DatabaseName, GroupName, Role, Slot};
 use std::collections::BTreeSet;
@@ -26,29 +26,26 @@ pub fn again(seen: &Observation, record: &Record) -> Option<Plan> {
         return Some(preflight(seen, record.attempt + 1));
     }
     let (production, stage) = (seen.production.found.as_ref()?, seen.stage.found.as_ref()?);
-    let copy = seen.geo.as_ref().and_then(|geo| geo.stage.found.as_ref());
     // The operator may only drop what this upgrade created itself.
-    let ours = |group: &&Group| group.claim(&seen.desired.uid).is_some();
-    let [link, chain] = [link_name(&seen.desired.uid), chain_name(&seen.desired.uid)];
-    let mut all = left(production, &link, &BTreeSet::new());
-    for group in [Some(stage), copy].into_iter().flatten().filter(ours) {
-        all.extend(left(group, &link, &record.inputs.databases));
-        all.extend(left(group, &chain, &BTreeSet::new()));
-    }
+    let Some(claim) = stage.claim(&seen.desired.uid).filter(|_| stage.leads() && production.leads()) else {
+        return Some(preflight(seen, record.attempt + 1));
+    };
+    let link = link_name(&seen.desired.uid);
+    let all = [left(production, &link, &BTreeSet::new()), left(stage, &link, &record.inputs.databases)].concat();
     // A stage with a lent replica is not Ready, which Preflight would wait for.
-    let answers = |claim: &&ActiveUpgrade| claim.lent.as_ref().is_some_and(|lent| stage.facts.contains_key(lent));
-    if let Some(claim) = stage.claim(&seen.desired.uid).filter(answers).filter(|_| all.is_empty()) {
-        let release = Step::Claim(Slot::Stage, Some(Box::new(ActiveUpgrade { lent: None, ..claim.clone() })));
-        return Some(Plan::new(Reason::Emptying, "the replica of the last rehearsal is lent no more").wave([release]));
+    let lent = claim.lent.clone().filter(|lent| !all.is_empty() || !stage.facts.contains_key(lent));
+    let wanted = ActiveUpgrade { lent, emptying: stage.twin.is_some() && !all.is_empty(), ..claim.clone() };
+    if wanted != *claim {
+        let message = if all.is_empty() { "the stage is empty" } else { "the stage drops the link to its twin" };
+        return Some(Plan::new(Reason::Emptying, message).wave([Step::Claim(Slot::Stage, Some(Box::new(wanted)))]));
     }
-    if !ours(&stage) || all.is_empty() {
+    if all.is_empty() {
         return Some(preflight(seen, record.attempt + 1));
     }
-    let mut steps = freeze::drops(production, &link);
-    steps.extend(freeze::drops(stage, &chain));
-    if let Some(copy) = copy.filter(|_| steps.is_empty()).filter(ours) {
-        steps.extend(empties(seen, copy, &chain, record));
+    if stage.facts.values().any(|facts| twins::links(facts).next().is_some()) {
+        return Some(Plan::new(Reason::Emptying, "waiting for the stage to drop the link to its twin"));
     }
+    let mut steps = freeze::drops(production, &link);
     if steps.is_empty() {
         steps.extend(rehearse::left_over(stage, record));
     }

@@ -1,14 +1,11 @@
 //! RollingBack: production gets its writers back before anything else. This needs no answer from the stage or the Job.
 
-use super::{Failure, Plan, Reason, Record, Step, UpgradeStep, View, discard, freeze, geo, rehearse, release};
+use super::{Failure, Plan, Reason, Record, Step, UpgradeStep, View, discard, freeze, rehearse, release};
 use crate::model::{FenceState, Slot};
 
 /// Rolls back or ends an upgrade, whatever its step is, when one of these conditions demands it.
 pub fn must(view: &View<'_>) -> Option<Plan> {
     let record = view.record;
-    if let Some(plan) = geo::lost(view) {
-        return Some(plan);
-    }
     if record.step == UpgradeStep::RollingBack {
         return None;
     }
@@ -32,22 +29,6 @@ pub fn give_up(view: &View<'_>, reason: Reason, message: String) -> Plan {
     let record = failed(view, UpgradeStep::RollingBack, reason, &message);
     let opens = opens(view);
     view.write(record, reason, message.clone()).wave([Step::Announce(reason, message)]).wave(opens)
-}
-
-/// Records that the upgrade is over because this copy is production now. If the old production has a fence, it keeps it.
-pub fn lose(view: &View<'_>, message: String, fenced: bool, copy: Slot) -> Plan {
-    let reason = Reason::RegionLost;
-    let until = view.record.read_only_since.map(|_| view.record.read_only_until.unwrap_or(view.seen.at));
-    let record = Record { read_only_until: until, ..failed(view, UpgradeStep::RolledBack, reason, &message) };
-    let mut claims = fenced.then(|| view.claim(FenceState::Kept)).into_iter().collect::<Vec<_>>();
-    claims.extend(view.releases(&[Slot::ProductionDr, copy]));
-    claims.extend(view.releases(if fenced { &[] } else { &[Slot::Production] }));
-    // The fence comes first, because nothing takes care of it any more once the upgrade is over.
-    Plan::new(reason, message.clone())
-        .wave(claims)
-        .wave([Step::Record(Box::new(record))])
-        .wave([Step::Announce(reason, message)])
-        .recheck(std::time::Duration::ZERO)
 }
 
 pub fn failed(view: &View<'_>, step: UpgradeStep, reason: Reason, message: &str) -> Record {
@@ -99,9 +80,8 @@ pub fn roll(view: &View<'_>) -> Plan {
     if !steps.is_empty() || view.production.facts.is_empty() {
         return view.wait(Reason::RollingBack, "the link is cut on production").wave(steps).recheck(super::SOON);
     }
-    let releases = view.releases(&[Slot::Production, Slot::ProductionDr]);
-    if !releases.is_empty() {
-        return view.wait(Reason::RollingBack, "production takes part no more").wave(releases).recheck(super::SOON);
+    if let Some(release) = view.release(Slot::Production) {
+        return view.wait(Reason::RollingBack, "production takes part no more").wave([release]).recheck(super::SOON);
     }
     let message = match view.record.failed_for(Reason::Discarded) {
         true => format!("users are on production as it was at the switch; {}", discard::KEPT),

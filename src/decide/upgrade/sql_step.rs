@@ -2,7 +2,7 @@
 //!
 //! Every step may be sent twice: the second one finds its work done and does nothing.
 
-use super::facts::LoginFacts;
+use super::facts::{LoginFacts, Mark};
 use crate::model::{DatabaseName, GroupName, LoginName, Mode, ReplicaName};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,27 +43,6 @@ pub enum DropAs {
     Leftover,
 }
 
-/// An extended property of a database.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Mark {
-    /// `quorate_barrier`, on production.
-    Barrier,
-    /// `quorate_stage`, on a stage that was promoted.
-    Stage,
-    /// `quorate_script_done`, on a stage.
-    Completion,
-}
-
-impl Mark {
-    pub const fn property(self) -> &'static str {
-        match self {
-            Self::Barrier => "quorate_barrier",
-            Self::Stage => "quorate_stage",
-            Self::Completion => "quorate_script_done",
-        }
-    }
-}
-
 /// One change on an instance.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum SqlStep {
@@ -87,7 +66,7 @@ pub enum SqlStep {
         /// The primary replica of the side that leads.
         at: Instance,
         link: GroupName,
-        /// The side that leads: production, or the stage if the other side is its copy in another region.
+        /// The side that leads.
         from: Side,
         /// The side that follows.
         to: Side,

@@ -34,7 +34,7 @@ pub struct Order {
     pub attempt: String,
     /// Value that [`super::DONE`] gets at the end.
     pub completion: String,
-    /// Distributed groups that may exist: the links that the stage leads itself, to its own copy in another region.
+    /// Distributed groups that may exist: the links that the stage leads itself, to its twin.
     /// In a rehearsal also the link to production, which the lent copies have left.
     pub links: Vec<GroupName>,
     /// Time for the whole run.

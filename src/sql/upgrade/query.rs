@@ -188,7 +188,7 @@ ORDER BY place;",
 /// Reads the marks inside a database. Every row names the database that it belongs to. When EXEC ends, the session has its former
 /// options and its former database again. If the database cannot be used or is locked, the error is caught and becomes a row.
 fn inside_batch(database: &DatabaseName) -> String {
-    let marks = [Mark::Barrier, Mark::Stage, Mark::Completion].map(|mark| literal(mark.property()));
+    let marks = [Mark::Barrier, Mark::Stage, Mark::Completion, Mark::Superseded].map(|mark| literal(mark.property()));
     let name = database.literal();
     let text = format!(
         "SET LOCK_TIMEOUT 500; USE {}; \

@@ -312,6 +312,7 @@ fn read_insides(facts: &mut Facts, sets: &[&[Row]]) -> Result<(), String> {
             (Mark::Barrier, &mut marks.barrier),
             (Mark::Stage, &mut marks.stage),
             (Mark::Completion, &mut marks.completion),
+            (Mark::Superseded, &mut marks.superseded),
         ];
         known.into_iter().filter(|(mark, _)| mark.property() == name).for_each(|(_, slot)| *slot = value.clone());
     }

@@ -11,10 +11,7 @@ use quorate::{
 
 /// An upgrade after the switch: users are on the new version and have written there.
 fn switched(step: UpgradeStep) -> World {
-    switched_in(World::new(), step)
-}
-
-fn switched_in(mut world: World, step: UpgradeStep) -> World {
+    let mut world = World::new();
     if step == UpgradeStep::Soaking {
         world.desired.manual = [Approval::Retire].into();
         reaches(&mut world, step);
@@ -51,9 +48,8 @@ fn is_back(world: &mut World) {
 
 #[test]
 fn with_both_words_users_go_back_and_the_stage_keeps_what_they_wrote() {
-    let worlds = [World::new, World::in_two_regions].into_iter();
-    for (world, step) in worlds.flat_map(|world| [(world(), UpgradeStep::Soaking), (world(), UpgradeStep::Succeeded)]) {
-        let mut world = switched_in(world, step);
+    for step in [UpgradeStep::Soaking, UpgradeStep::Succeeded] {
+        let mut world = switched(step);
         ask(&mut world);
         let took = until(&mut world, "production is open", 20, |world| world.is_open(PRODUCTION));
         world.check(took <= 5_000, &format!("open after {took} ms"));

@@ -24,8 +24,7 @@ impl Chance {
 
 /// Runs a random history. Returns the step in which the upgrade ended.
 fn history(seed: u64) -> UpgradeStep {
-    let mut world = if seed.is_multiple_of(2) { World::new() } else { World::in_two_regions() };
-    let sides = if world.desired.geo.is_some() { 4 } else { 2 };
+    let mut world = World::new();
     let mut chance = Chance(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) + 1);
     let faulty = 200 + chance.below(200) as i64;
     let mut corrected = chance.below(2) == 0;
@@ -36,9 +35,9 @@ fn history(seed: u64) -> UpgradeStep {
         if tick < faulty {
             match chance.below(60) {
                 0 => world.fail_over(0),
-                1 => world.fail_over(1 + chance.below(sides - 1) as usize),
+                1 => world.fail_over(1),
                 2 | 3 => {
-                    let (side, node, up) = (chance.below(sides), chance.below(3), chance.below(2) == 0);
+                    let (side, node, up) = (chance.below(2), chance.below(3), chance.below(2) == 0);
                     world.power(side as usize, node as usize, up);
                 }
                 4 if chance.below(8) == 0 => world.desired.abort = true,
@@ -51,7 +50,7 @@ fn history(seed: u64) -> UpgradeStep {
                 _ => {}
             }
         } else if tick == faulty {
-            (0..12).for_each(|node| world.power(node / 3, node % 3, true));
+            (0..6).for_each(|node| world.power(node / 3, node % 3, true));
             if world.step() == UpgradeStep::Rehearsing {
                 world.script = Script::Ready("corrected".into());
             }

@@ -1,10 +1,9 @@
 //! The effect of each SQL step of an upgrade on the instances of the model.
 
-use super::world::{PRODUCTION, PRODUCTION_DR, SIDES, STAGE, STAGE_DR, World};
+use super::world::{PRODUCTION, SIDES, STAGE, World};
 use quorate::decide::upgrade::{
-    DropAs, Instance, Mark, SqlStep, chain_name,
+    DropAs, Instance, Mark, SqlStep,
     facts::{Marks, trust_of},
-    link_name,
 };
 use std::collections::BTreeSet;
 
@@ -24,18 +23,14 @@ impl World {
         let leads = self.sides[side].primary == ordinal;
         match step {
             SqlStep::TrustPartner { partner, .. } => drop(self.trusts(side, ordinal).insert(key_of(partner))),
-            SqlStep::CreateLink { link, .. } | SqlStep::JoinLink { link, .. } => {
+            SqlStep::CreateLink { .. } | SqlStep::JoinLink { .. } => {
                 if !leads {
                     return false;
                 }
-                let (far, nodes) = (*link != link_name("u"), &mut self.sides[side].nodes);
-                nodes.iter_mut().for_each(|node| if far { node.far = true } else { node.link = true });
-                if !far && matches!(step, SqlStep::JoinLink { .. }) {
+                self.sides[side].nodes.iter_mut().for_each(|node| node.link = true);
+                if matches!(step, SqlStep::JoinLink { .. }) {
                     self.seeding = Some(5_000);
                 }
-            }
-            SqlStep::DropLink { link, as_what, .. } if *link == chain_name("u") => {
-                return self.drop_chain(side, ordinal, *as_what);
             }
             SqlStep::SetLinkMode { .. } => self.sides[side].synchronous = leads,
             SqlStep::DropLink { as_what: DropAs::Leading, .. } => {
@@ -55,10 +50,6 @@ impl World {
             }
             SqlStep::Discard { mark, .. } => return self.discard(side, ordinal, mark.as_ref()),
             SqlStep::Promote { .. } => return leads && side == STAGE && self.promote(),
-            SqlStep::Resume { .. } if side == STAGE_DR && leads && self.chain_waits => {
-                self.chain_waits = false;
-                self.sides[side].suspended = true;
-            }
             SqlStep::Resume { .. } => self.sides[side].suspended = false,
             SqlStep::WriteMark { mark, value, .. } => return leads && self.mark(side, *mark, value),
             SqlStep::KillSessions { .. } if side == STAGE => self.stage_session &= !leads,
@@ -83,7 +74,7 @@ impl World {
             return false;
         }
         (self.sides[STAGE].writable, self.sides[STAGE].suspended) = (true, true);
-        (self.promoted, self.chain_waits) = (true, true);
+        self.promoted = true;
         true
     }
 
@@ -96,26 +87,13 @@ impl World {
         self.runner
     }
 
-    fn drop_chain(&mut self, side: usize, ordinal: usize, as_what: DropAs) -> bool {
-        let leads = self.sides[side].primary == ordinal;
-        let stage = &self.sides[STAGE];
-        let connected = stage.nodes[stage.primary].far;
-        match as_what {
-            DropAs::Leading if side != STAGE || !leads => return false,
-            DropAs::Abandoned if side != STAGE_DR || !leads || connected => return false,
-            DropAs::Abandoned => self.sides[side].restoring = Some(true),
-            DropAs::Leading | DropAs::Leftover => {}
-        }
-        self.sides[side].nodes[ordinal].far = false;
-        true
-    }
-
     fn mark(&mut self, side: usize, mark: Mark, value: &str) -> bool {
         let marks = &mut self.sides[side].marks;
         let place = match mark {
             Mark::Barrier => &mut marks.barrier,
             Mark::Stage => &mut marks.stage,
             Mark::Completion => &mut marks.completion,
+            Mark::Superseded => &mut marks.superseded,
         };
         if self.sides[side].writable && place.as_deref() != Some(value) {
             *place = Some(value.into());
@@ -133,8 +111,7 @@ impl World {
             Some(_) => side == STAGE && leads && self.promoted && stage.marks.stage.as_ref() == mark,
             None => stage.restoring.is_some_and(|all| all || !leads),
         };
-        if [PRODUCTION, PRODUCTION_DR].contains(&side) || !may || stage.nodes[ordinal].link || stage.nodes[ordinal].far
-        {
+        if side == PRODUCTION || !may || stage.nodes[ordinal].link {
             return false;
         }
         stage.restoring = stage.restoring.or(Some(false));
@@ -143,9 +120,7 @@ impl World {
             stage.nodes.iter_mut().for_each(|node| node.discarded = false);
             (stage.restoring, stage.writable, stage.suspended, stage.synchronous) = (None, false, false, false);
             (stage.commits, stage.marks) = (BTreeSet::new(), Marks::default());
-            if side == STAGE {
-                (self.seeding, self.promoted) = (None, false);
-            }
+            (self.seeding, self.promoted) = (None, false);
         }
         true
     }

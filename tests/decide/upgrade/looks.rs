@@ -1,14 +1,14 @@
 //! What the operator observes of the groups in an upgrade.
 
-use super::world::{PRODUCTION, PRODUCTION_DR, SIDES, STAGE, STAGE_DR, World, database, namespace, replica};
+use super::world::{PRODUCTION, SIDES, STAGE, World, database, replica};
 use quorate::{
     decide::upgrade::{
-        Facts, Observation, UpgradeStep, chain_name,
+        Facts, Observation, UpgradeStep,
         facts::{
             CopyFacts, DatabaseFacts, GroupFacts, Inside, LinkFacts, LinkMember, Member, Server, Session, Trust,
             trust_of,
         },
-        observation::{Answer, Endpoint, Front, Geo, Group, Job, Slot},
+        observation::{Answer, Endpoint, Front, Group, Job, Slot},
     },
     model::{GroupName, Lsn, Mode, Role, SecondaryConnections},
 };
@@ -26,20 +26,9 @@ impl World {
             ready,
             pods: 2,
         };
-        let slot = |side: usize, endpoint| Slot {
-            namespace: namespace(side).into(),
-            group: SIDES[side].into(),
-            found: Some(self.group(side)),
-            endpoint,
-        };
-        let geo = self.desired.geo.as_ref().map(|_| Geo {
-            production: slot(PRODUCTION_DR, endpoint("shop-dr", "v1", 2)),
-            stage: slot(STAGE_DR, endpoint("shop-v2-dr", "v2", 2)),
-        });
-        let standby = |endpoint: &String| if endpoint == "shop-v1" { "west/shop-dr" } else { "west/shop-v2-dr" };
+        let slot = |side: usize, endpoint| Slot { group: SIDES[side].into(), found: Some(self.group(side)), endpoint };
         let front = self.front.as_ref().map(|endpoint| Front {
             selector: selector(if endpoint == "shop-v1" { "v1" } else { "v2" }),
-            standby: geo.as_ref().map(|_| standby(endpoint).into()),
             ours: true,
             leads_to: BTreeMap::from([(endpoint.clone(), 2)]),
         });
@@ -50,7 +39,7 @@ impl World {
             record: self.record.clone(),
             production: slot(PRODUCTION, endpoint("shop-v1", "v1", 2)),
             stage: slot(STAGE, endpoint("shop-v2", "v2", self.stage_ready)),
-            geo,
+            heard: None,
             front,
             script: self.script.clone(),
             job: match self.step() {
@@ -76,7 +65,7 @@ impl World {
         let up = nodes.filter(|(_, node)| node.up);
         Group {
             name: GroupName::new(SIDES[side]).unwrap(),
-            namespace: namespace(side).into(),
+            namespace: "shop".into(),
             uid: format!("uid of {}", SIDES[side]),
             ready: state.upgrade.as_ref().is_none_or(|upgrade| upgrade.lent.is_none()),
             message: String::new(),
@@ -87,7 +76,7 @@ impl World {
             facts: up.map(|(ordinal, _)| (replica(side, ordinal), self.facts(side, ordinal))).collect(),
             silence: BTreeMap::new(),
             recoverable: None,
-            has_twin: false,
+            twin: None,
             readers: side == PRODUCTION && self.readers,
         }
     }
@@ -97,11 +86,7 @@ impl World {
         let (node, leads) = (&state.nodes[ordinal], state.primary == ordinal);
         let there = self.has_databases(side) && !node.discarded && self.lent.lacks(side) != Some(ordinal);
         let restoring = state.restoring.is_some_and(|all| all || !leads);
-        let own = CopyFacts {
-            committed: state.commits.last().map(lsn),
-            suspended: leads && self.stands_still(side),
-            ..self.copy(side)
-        };
+        let own = CopyFacts { committed: state.commits.last().map(lsn), ..self.copy(side) };
         let database_facts = DatabaseFacts {
             state: if restoring { "RESTORING" } else { "ONLINE" }.into(),
             writable: leads && state.writable && !restoring,
@@ -124,7 +109,7 @@ impl World {
                 connected: !leads,
                 members: (0..3).map(|other| (replica(side, other), self.member(side, other))).collect(),
             }),
-            links: self.links(side, ordinal),
+            links: if node.link { self.link(side) } else { BTreeMap::new() },
             databases: if there {
                 BTreeMap::from([(database(), database_facts)])
             } else {
@@ -146,22 +131,18 @@ impl World {
     }
 
     fn has_databases(&self, side: usize) -> bool {
-        match side {
-            PRODUCTION => true,
-            STAGE => self.seeding == Some(0),
-            _ => self.sides[side].nodes.iter().any(|node| node.far) || self.sides[side].restoring.is_some(),
-        }
+        side == PRODUCTION || self.seeding == Some(0)
     }
 
     fn trust(&self, key: &str) -> Trust {
-        let names = (0..4).flat_map(|side| (0..3).map(move |ordinal| (side, ordinal)));
-        let mut found = names.filter(|(side, ordinal)| trust_of(namespace(*side), &replica(*side, *ordinal)) == key);
+        let names = (0..2).flat_map(|side| (0..3).map(move |ordinal| (side, ordinal)));
+        let mut found = names.filter(|(side, ordinal)| trust_of("shop", &replica(*side, *ordinal)) == key);
         let certificate = found.next().map(|(side, ordinal)| format!("{side}{ordinal}"));
         Trust { certificate, admitted: true }
     }
 
     fn copy(&self, side: usize) -> CopyFacts {
-        let synchronous = self.sides[..PRODUCTION_DR].iter().all(|side| side.synchronous);
+        let synchronous = self.sides.iter().all(|side| side.synchronous);
         let state = match (self.seeding, synchronous) {
             (Some(0), true) => "SYNCHRONIZED",
             (Some(0), false) => "SYNCHRONIZING",
@@ -170,15 +151,9 @@ impl World {
         CopyFacts { state: state.into(), hardened: self.sides[side].commits.last().map(lsn), ..CopyFacts::default() }
     }
 
-    /// Whether the forwarder of the stage's copy in the other region waits until the operator resumes it.
-    fn stands_still(&self, side: usize) -> bool {
-        side == STAGE_DR && self.chain_waits
-    }
-
     fn member(&self, side: usize, ordinal: usize) -> Member {
         let state = &self.sides[side];
-        let suspended =
-            state.suspended && ordinal != state.primary || ordinal == state.primary && self.stands_still(side);
+        let suspended = state.suspended && ordinal != state.primary;
         let copy = CopyFacts { state: "SYNCHRONIZED".into(), suspended, ..CopyFacts::default() };
         let there = self.has_databases(side) && self.lent.lacks(side) != Some(ordinal);
         Member {
@@ -186,30 +161,6 @@ impl World {
             connected: true,
             databases: if there { BTreeMap::from([(database(), copy)]) } else { BTreeMap::new() },
         }
-    }
-
-    fn links(&self, side: usize, ordinal: usize) -> BTreeMap<GroupName, LinkFacts> {
-        let node = &self.sides[side].nodes[ordinal];
-        let mut links = if node.link { self.link(side) } else { BTreeMap::new() };
-        if node.far {
-            links.extend([self.far_link(side)]);
-        }
-        links
-    }
-
-    fn far_link(&self, side: usize) -> (GroupName, LinkFacts) {
-        let (chain, leads) = (side == STAGE || side == STAGE_DR, side < PRODUCTION_DR);
-        let pair = if chain { [STAGE, STAGE_DR] } else { [PRODUCTION, PRODUCTION_DR] };
-        let member = LinkMember { mode: Mode::Asynchronous, connected: Some(true) };
-        let copy = CopyFacts { state: "SYNCHRONIZING".into(), ..CopyFacts::default() };
-        let facts = LinkFacts {
-            role: if leads || self.moved == Some(side) { Role::Primary } else { Role::Secondary },
-            connected: true,
-            members: pair.into_iter().map(|other| (GroupName::new(SIDES[other]).unwrap(), member.clone())).collect(),
-            databases: if leads { BTreeMap::from([(database(), copy)]) } else { BTreeMap::new() },
-        };
-        let name = if chain { chain_name("u") } else { GroupName::new("quorate-u-dr").unwrap() };
-        (name, facts)
     }
 
     fn link(&self, side: usize) -> BTreeMap<GroupName, LinkFacts> {

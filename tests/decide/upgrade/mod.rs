@@ -1,12 +1,12 @@
 //! The policy of a staged upgrade, pass by pass, with two small groups.
 
 mod discard;
-mod geo;
 mod histories;
 mod instances;
 mod lent;
 mod looks;
 mod rehearsal;
+mod twins;
 mod world;
 
 use quorate::{
@@ -361,5 +361,6 @@ fn another(name: &str) -> ActiveUpgrade {
         fence: None,
         switched: false,
         lent: None,
+        emptying: false,
     }
 }

@@ -14,7 +14,7 @@ use quorate::{
     },
     model::{
         ActiveUpgrade, DatabaseName, FenceState, GroupName, ReplicaName, Slot,
-        upgrade::{self, Approval, DesiredUpgrade, Geo, Place, Verification},
+        upgrade::{self, Approval, DesiredUpgrade, Verification},
     },
 };
 use std::{
@@ -24,19 +24,15 @@ use std::{
 
 /// The time between two passes, in milliseconds.
 pub const TICK: i64 = 250;
-pub const SIDES: [&str; 4] = ["orders", "orders-v2", "orders-dr", "orders-v2-dr"];
+pub const SIDES: [&str; 2] = ["orders", "orders-v2"];
 pub const PRODUCTION: usize = 0;
 pub const STAGE: usize = 1;
-pub const PRODUCTION_DR: usize = 2;
-pub const STAGE_DR: usize = 3;
 
 /// The state of one instance.
 #[derive(Clone, Default)]
 pub struct Node {
     pub up: bool,
     pub link: bool,
-    /// Whether the instance has the link to the other region, or from this one.
-    pub far: bool,
     pub trusts: BTreeSet<String>,
     pub trigger: Option<(FenceFacts, i64)>,
     /// Whether the instance has dropped its copy from an attempt that was given up.
@@ -68,15 +64,11 @@ pub struct World {
     pub answers: Vec<Answer>,
     /// Whether the script's login exists on the stage. The operator runs the verification queries with this login.
     pub runner: bool,
-    pub sides: [Side; 4],
+    pub sides: [Side; 2],
     /// How long seeding still takes, in milliseconds. `None`: the stage has not joined the link.
     pub seeding: Option<i64>,
     /// Whether the stage leads the link.
     pub promoted: bool,
-    /// Whether the stage's copy in the other region waits until the operator resumes it.
-    pub chain_waits: bool,
-    /// The copy in the other region that a user has made production.
-    pub moved: Option<usize>,
     pub front: Option<String>,
     pub sessions: BTreeMap<i64, Session>,
     /// Whether a client that writes is connected to the stage.
@@ -93,10 +85,6 @@ pub struct World {
 
 pub fn replica(side: usize, ordinal: usize) -> ReplicaName {
     ReplicaName::new(format!("{}-{ordinal}", SIDES[side])).unwrap()
-}
-
-pub fn namespace(side: usize) -> &'static str {
-    if side < PRODUCTION_DR { "shop" } else { "west" }
 }
 
 pub fn database() -> DatabaseName {
@@ -121,7 +109,6 @@ impl World {
             namespace: "shop".into(),
             uid: "u".into(),
             slots: [SIDES[PRODUCTION], SIDES[STAGE]].map(|name| (GroupName::new(name).unwrap(), String::new())),
-            geo: None,
             front: "shop".into(),
             script: upgrade::Script::Files { config_map: "shop-v2-sql".into(), database: None },
             script_time: Duration::from_secs(600),
@@ -145,11 +132,9 @@ impl World {
             script: Script::Ready("hash".into()),
             answers: Vec::new(),
             runner: false,
-            sides: [side(true), side(false), side(false), side(false)],
+            sides: [side(true), side(false)],
             seeding: None,
             promoted: false,
-            chain_waits: false,
-            moved: None,
             front: None,
             sessions: BTreeMap::new(),
             stage_session: false,
@@ -160,25 +145,6 @@ impl World {
             level: 0,
             stage_ready: 2,
             journal: Vec::new(),
-        }
-    }
-
-    /// A world with copies of production and stage in another region.
-    pub fn in_two_regions() -> Self {
-        let mut world = Self::new();
-        let place = |side: usize| Place {
-            group: GroupName::new(SIDES[side]).unwrap(),
-            namespace: namespace(side).into(),
-            endpoint: format!("endpoint of {}", SIDES[side]),
-        };
-        world.desired.geo = Some(Geo { production: place(PRODUCTION_DR), stage: place(STAGE_DR), required: true });
-        world
-    }
-
-    /// All instances in this region go down.
-    pub fn loses_this_region(&mut self) {
-        for side in [PRODUCTION, STAGE] {
-            self.sides[side].nodes.iter_mut().for_each(|node| node.up = false);
         }
     }
 
@@ -215,7 +181,7 @@ impl World {
         self.journal.push(format!("{}: {} is primary", self.at, replica(side, group.primary)));
         match side {
             PRODUCTION => self.sessions.clear(),
-            _ => self.stage_session &= side != STAGE,
+            _ => self.stage_session = false,
         }
     }
 
@@ -257,30 +223,14 @@ impl World {
         }
         if let Some(left) = &mut self.seeding {
             *left = (*left - TICK).max(0);
-            let linked = self.sides[..PRODUCTION_DR].iter().all(|side| side.nodes[side.primary].link);
+            let linked = self.sides.iter().all(|side| side.nodes[side.primary].link);
             if *left == 0 && linked && !self.promoted {
-                let [production, stage, ..] = &mut self.sides;
+                let [production, stage] = &mut self.sides;
                 stage.commits.clone_from(&production.commits);
                 stage.marks.barrier.clone_from(&production.marks.barrier);
             }
         }
-        self.sends_on();
         self.seeds_again();
-    }
-
-    /// Sends the commits to the other region.
-    fn sends_on(&mut self) {
-        for (from, to) in [(PRODUCTION, PRODUCTION_DR), (STAGE, STAGE_DR)] {
-            let linked = [from, to].iter().all(|side| {
-                let side = &self.sides[*side];
-                side.nodes[side.primary].far && side.nodes[side.primary].up
-            });
-            let waits = self.moved == Some(to) || from == STAGE && self.chain_waits;
-            if linked && !waits {
-                self.sides[to].commits = self.sides[from].commits.clone();
-                self.sides[to].marks = self.sides[from].marks.clone();
-            }
-        }
     }
 
     /// A login that may pass the fence writes to production.
@@ -364,8 +314,7 @@ impl World {
                 self.record = Some((**record).clone());
             }
             Step::Claim(slot, upgrade) => {
-                let side = [Slot::Production, Slot::Stage, Slot::ProductionDr, Slot::StageDr];
-                let side = side.iter().position(|one| one == slot).unwrap();
+                let side = usize::from(*slot == Slot::Stage);
                 self.sides[side].upgrade = upgrade.as_deref().cloned();
             }
             Step::Lead { endpoint, .. } => self.front = Some(endpoint.clone()),
@@ -405,7 +354,7 @@ impl World {
         self.check(!(switched && stage && self.is_open(PRODUCTION)), "two versions take writes");
         if self.fence() == Some(FenceState::Kept) {
             self.check(
-                self.record.as_ref().is_some_and(|record| record.switching) || self.moved.is_some(),
+                self.record.as_ref().is_some_and(|record| record.switching),
                 "kept for good before the decision",
             );
         }

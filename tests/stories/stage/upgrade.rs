@@ -13,8 +13,6 @@ use tokio::time::sleep;
 
 /// Production and stage, each with its group and with the Service of its application.
 pub const SLOTS: [(&str, &str); 2] = [("orders", "shop-v1"), ("orders-v2", "shop-v2")];
-/// Their copies in another region.
-pub const FAR: [(&str, &str); 2] = [("orders-dr", "shop-dr"), ("orders-v2-dr", "shop-v2-dr")];
 /// The Service that users reach.
 const FRONT: &str = "shop";
 /// The time between two writes of a user.
@@ -117,14 +115,9 @@ impl Stage {
 
     /// A version of the application: this many pods, and the Service that leads to them.
     pub fn application(&self, service: &str, replicas: u32) {
-        self.application_in("shop", service, replicas);
-    }
-
-    /// The same in any namespace.
-    pub fn application_in(&self, namespace: &str, service: &str, replicas: u32) {
         let labels = json!({ "app": service });
         let ports = json!([{ "name": "http", "port": 80 }]);
-        self.with(("v1", "Service"), (namespace, service), ("spec", json!({ "selector": labels, "ports": ports })));
+        self.with(("v1", "Service"), ("shop", service), ("spec", json!({ "selector": labels, "ports": ports })));
         let template = json!({
             "metadata": { "labels": labels },
             "spec": { "terminationGracePeriodSeconds": 0, "containers": [{ "name": "shop", "image": "shop:1" }] },
@@ -132,33 +125,15 @@ impl Stage {
         let spec = json!({
             "replicas": replicas, "serviceName": service, "selector": { "matchLabels": labels }, "template": template,
         });
-        self.with(("apps/v1", "StatefulSet"), (namespace, service), ("spec", spec));
+        self.with(("apps/v1", "StatefulSet"), ("shop", service), ("spec", spec));
     }
 
     /// A group without databases of its own.
     fn copy(&self, name: &str, replicas: u64) {
-        self.copy_in("shop", name, replicas, &[]);
-    }
-
-    /// The same in any namespace. `admitted` has the namespaces whose upgrades may use the group.
-    pub fn copy_in(&self, namespace: &str, name: &str, replicas: u64, admitted: &[&str]) {
         let mut group = super::desired(replicas);
-        group["metadata"] = json!({ "name": name, "namespace": namespace });
+        group["metadata"] = json!({ "name": name, "namespace": "shop" });
         group["spec"]["databases"] = json!([]);
-        group["spec"]["upgradesFrom"] = json!(admitted);
         self.plane.api.kubectl_apply(&group).unwrap();
-    }
-
-    /// The same as [`Self::staged`], with copies of both groups in another region.
-    pub async fn in_two_regions(setup: Setup, script: &str) -> (Self, Writer) {
-        let (stage, user) = Self::staged(setup, script).await;
-        for (group, service) in FAR {
-            stage.application(service, 2);
-            stage.copy(group, 2);
-        }
-        let whole = |stage: &Self| FAR.iter().all(|(group, _)| stage.is_whole(group));
-        stage.until("the other region's groups are ready", seconds(120), whole).await;
-        (stage, user)
     }
 
     /// A user who reads through the front Service. The result is the longest time in which the user could not read.

@@ -6,3 +6,5 @@ mod hand_overs;
 mod histories;
 mod living;
 mod regions;
+mod upgrades;
+mod versions;

@@ -66,9 +66,13 @@ impl Regions {
         let west = east.beside(of(WEST, EAST, setup.seed + 500));
         let apis = [(EAST, east.plane.api.clone()), (WEST, west.plane.api.clone())];
         // Each cluster has its own names and addresses. Only Service `-twin` can be reached from the other one.
-        east.net.set_resolvers(move |from, name| match name.strip_suffix(".example") {
-            Some(group) => resolve(&apis.iter().find(|(own, _)| *own == group)?.1, &format!("{group}-twin.shop.svc")),
-            None => resolve(&apis.iter().find(|(group, _)| from.contains(group))?.1, name),
+        east.net.set_resolvers(move |from, name| {
+            let api = |of: &str| apis.iter().find(|(region, _)| of.contains(region)).map(|(_, api)| api);
+            match name.strip_suffix(".example") {
+                Some(group) => resolve(api(group)?, &format!("{group}-twin.shop.svc")),
+                // The name of a script's pod does not say where it runs.
+                None => resolve(api(from).or_else(|| api(name))?, name),
+            }
         });
         Self { east, west, ledger: Arc::default(), merged: Mutex::default() }
     }
@@ -95,8 +99,13 @@ impl Regions {
 
     /// Carries each card to the other cluster.
     pub async fn introduce(&self) {
+        self.introduce_those_with("").await;
+    }
+
+    /// The same for the groups whose names end with this.
+    pub async fn introduce_those_with(&self, suffix: &str) {
         for stage in [&self.east, &self.west] {
-            let (api, name) = (&stage.plane.api, stage.name());
+            let (api, name) = (&stage.plane.api, format!("{}{suffix}", stage.name()));
             let is_there = || api.find("secrets", "shop", &format!("{name}-card")).is_some();
             self.until("it has a card", 120, is_there).await;
             let card = quorate::cli::twin::card(api.client("person"), "shop".into(), name).await.unwrap();
@@ -128,7 +137,8 @@ impl Regions {
             let shown = |stage: &Stage| {
                 let told = ["Ready", "Available", "TwinFollows"]
                     .map(|kind| format!("{kind} {:?}: {}", stage.condition(kind), stage.message(kind)));
-                format!("{}\n  {}\n  {}", stage.name(), told.join("\n  "), record(stage))
+                let upgrade = &stage.rolling_upgrade()["status"]["conditions"][0];
+                format!("{}\n  {}\n  {}\n  {upgrade}", stage.name(), told.join("\n  "), record(stage))
             };
             panic!("{}\n{}\n{}\nfailed: {what}", self.east.plane.history.text(), shown(&self.east), shown(&self.west));
         }
@@ -296,7 +306,9 @@ impl Regions {
 }
 
 pub fn request(stage: &Stage, name: &str, mut spec: Value) {
-    spec["availabilityGroup"] = stage.name().into();
+    if spec["availabilityGroup"].is_null() {
+        spec["availabilityGroup"] = stage.name().into();
+    }
     stage.plane.history.note("story", format!("Failover {name}: {spec}"));
     let metadata = json!({ "name": name, "namespace": "shop" });
     let request =

@@ -1,8 +1,8 @@
 //! Faults in each step of an upgrade, and an operator that dies at each of its effects.
 
-use super::{STEPS, failure, geo, staged};
+use super::{STEPS, failure, staged};
 use crate::{
-    stage::{Stage, in_a_world_of_its_own, is_long, seconds, upgrade::SCRIPT},
+    stage::{Stage, in_a_world_of_its_own, is_long, seconds},
     world::{
         apiserver::link::Reach,
         effects::{EDGES, Edge, at_effects},
@@ -112,14 +112,10 @@ fn an_operator_that_dies_in_any_step_is_followed_by_one_that_goes_on() {
 }
 
 /// An upgrade in which the operator dies at its `k`th effect. `false`: there is no such effect.
-async fn dies(k: u64, edge: Edge, far: bool) -> bool {
-    let (stage, user) = if far { geo::staged(400 + k, SCRIPT).await } else { staged(400 + k).await };
+async fn dies(k: u64, edge: Edge) -> bool {
+    let (stage, user) = staged(400 + k).await;
     stage.link("operator").effects.stop_at(k, edge);
-    if far {
-        geo::upgrade(&stage)
-    } else {
-        stage.upgrade(|_| {})
-    }
+    stage.upgrade(|_| {});
     let over = |stage: &Stage| stage.step() == "Succeeded";
     let died = stage.dies_at_its_effect("operator", seconds(120), over).await;
     if died {
@@ -131,28 +127,21 @@ async fn dies(k: u64, edge: Edge, far: bool) -> bool {
     died
 }
 
-fn crashes(edge: Edge, sample: u64, far: bool) {
-    at_effects(edge, sample, if far { 240 } else { 125 }, |k| in_a_world_of_its_own(dies(k, edge, far)));
+fn crashes(edge: Edge) {
+    at_effects(edge, 61, 125, |k| in_a_world_of_its_own(dies(k, edge)));
 }
 
 #[test]
 fn an_upgrade_survives_a_crash_before_each_effect() {
-    crashes(EDGES[0], 61, false);
+    crashes(EDGES[0]);
 }
 
 #[test]
 fn an_upgrade_survives_a_crash_before_each_answer() {
-    crashes(EDGES[1], 61, false);
+    crashes(EDGES[1]);
 }
 
 #[test]
 fn an_upgrade_survives_a_crash_after_each_answer() {
-    crashes(EDGES[2], 61, false);
-}
-
-/// One crash, after which the answer to the effect is lost. With `QUORATE_LONG`, a crash at every effect and edge.
-#[test]
-fn an_upgrade_over_two_regions_survives_a_crash() {
-    let edges = if is_long() { EDGES.as_slice() } else { &EDGES[1..2] };
-    edges.iter().for_each(|edge| crashes(*edge, 241, true));
+    crashes(EDGES[2]);
 }

@@ -1,6 +1,6 @@
 //! Rehearsals (docs/design/upgrades.md, "Rehearsal").
 
-use super::{geo, told};
+use super::told;
 use crate::{
     stage::{
         Setup, Stage,
@@ -8,7 +8,7 @@ use crate::{
         condition_of,
         health::argo_cd,
         in_a_world_of_its_own, plays, seconds,
-        upgrade::{FAR, SCRIPT},
+        upgrade::SCRIPT,
     },
     world::{
         containers::TOOL,
@@ -138,20 +138,16 @@ async fn neither_a_script_that_fails_nor_one_that_takes_too_long_makes_productio
     assert_eq!((&result(&stage)["at"], &stage.rolling_upgrade()["status"]["attempt"]), (&rehearsed, &json!(1)));
 }
 
-#[test]
-fn a_job_of_the_user_is_rehearsed_with_copies_in_another_region() {
-    in_a_world_of_its_own(async {
-        let (stage, user) = geo::staged(1_203, SCRIPT).await;
-        let slot = |(group, endpoint): (&str, &str)| json!({ "availabilityGroup": group, "endpoint": endpoint });
-        let pod = json!({ "serviceAccountName": "default", "containers": [{ "name": "tool", "image": TOOL }] });
-        stage.upgrade(|spec| {
-            spec["geo"] = json!({ "production": slot(FAR[0]), "stage": slot(FAR[1]) });
-            spec["script"] = json!({ "job": { "template": { "template": { "spec": pod } } } });
-            spec["rehearsal"] = "First".into();
-        });
-        succeeds(&stage, user).await;
-        assert!(result(&stage)["verified"] == true && result(&stage)["slowest"].is_null(), "{}", result(&stage));
+#[tokio::test(start_paused = true)]
+async fn a_job_of_the_user_is_rehearsed() {
+    let (stage, user) = Stage::staged(Setup::new(1_203), SCRIPT).await;
+    let pod = json!({ "serviceAccountName": "default", "containers": [{ "name": "tool", "image": TOOL }] });
+    stage.upgrade(|spec| {
+        spec["script"] = json!({ "job": { "template": { "template": { "spec": pod } } } });
+        spec["rehearsal"] = "First".into();
     });
+    succeeds(&stage, user).await;
+    assert!(result(&stage)["verified"] == true && result(&stage)["slowest"].is_null(), "{}", result(&stage));
 }
 
 #[tokio::test(start_paused = true)]

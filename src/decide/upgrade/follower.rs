@@ -1,0 +1,240 @@
+//! An upgrade over twins, in the cluster whose production follows (docs/design/upgrades.md, "Two regions"). It does none of
+//! the work. It tells what has arrived, keeps its own front Service right, and says what to do if the other region is lost.
+
+use super::{
+    Failure, Mark, Observation, Plan, Reason, Record, SOON, Step, UpgradeStep, freeze, link_name,
+    observation::{Group, Script},
+    preflight, prepare,
+    progress::{Following, Progress},
+    record::Leading,
+};
+use crate::model::{ActiveUpgrade, DatabaseName, Slot};
+use std::time::Duration;
+
+/// Whether this object follows, or has to take note that it does so no longer.
+pub fn applies(seen: &Observation) -> bool {
+    let follows = seen.production.found.as_ref().filter(|group| !group.leads());
+    match &seen.record {
+        None => follows.is_some(),
+        Some(record) if record.leader.is_some() => {
+            !(record.step == UpgradeStep::Preflight && leads(&seen.production.found))
+        }
+        // A former leader first drops the link of its own attempt.
+        Some(record) => {
+            let is_clear = |group| freeze::drops(group, &link_name(&seen.desired.uid)).is_empty();
+            record.step == UpgradeStep::RolledBack && follows.is_some_and(is_clear)
+        }
+    }
+}
+
+fn leads(group: &Option<Group>) -> bool {
+    group.as_ref().is_some_and(Group::leads)
+}
+
+pub fn plan(seen: &Observation) -> Plan {
+    let record = next(seen);
+    let (reason, message) = report(seen, &record);
+    let pause = match &seen.heard {
+        Some(heard) if heard.hurries() => SOON,
+        _ if record.step.is_last() => Duration::from_secs(10),
+        _ => Duration::from_secs(1),
+    };
+    let plan = Plan::new(reason, message).wave(front(seen, &record)).wave(claim(seen, &record));
+    match seen.record.as_ref() == Some(&record) {
+        true => plan.recheck(pause),
+        false => plan.wave([Step::Record(Box::new(record))]).recheck(Duration::ZERO),
+    }
+}
+
+/// The record that says where things stand.
+fn next(seen: &Observation) -> Record {
+    let mut record = seen.record.clone().unwrap_or_else(|| Record {
+        step: UpgradeStep::Preflight,
+        ..Record::first(1, preflight::inputs(seen), seen.at)
+    });
+    let inputs = preflight::inputs(seen);
+    if !inputs.databases.is_empty() {
+        record.inputs.databases = inputs.databases;
+    }
+    record.inputs.desired = inputs.desired;
+    record.leader.get_or_insert_with(Leading::default);
+    let to = |step| if record.step == step { record.clone() } else { record.to(step, seen.at) };
+    if record.step == UpgradeStep::Succeeded && (leads(&seen.production.found) || leads(&seen.stage.found)) {
+        return record;
+    }
+    if leads(&seen.production.found) {
+        let message = format!("{} was made the leader, and users are on the old version", seen.production.group);
+        let failure =
+            record.failure.clone().or(Some(Failure { step: record.step, reason: Reason::RegionLost, message }));
+        return Record { leader: None, switching: false, failure, ..to(UpgradeStep::RolledBack) };
+    }
+    let is_left = record.switching && seen.production.found.is_none();
+    if is_left || leads(&seen.stage.found) && (record.switching || new_version_is_whole(seen, &record)) {
+        return Record { switching: true, failure: None, ..to(UpgradeStep::Succeeded) };
+    }
+    let Some(Progress::Leads(leader, _)) = &seen.heard else { return record };
+    // An object that was applied again knows nothing of the switch. Production's mark goes when it takes writes again.
+    if record.switching && !leader.switched && superseded(seen) != Some(false) {
+        return record;
+    }
+    let Leading { attempt, step, switched, failure, .. } = leader.clone();
+    Record { attempt, switching: switched, failure, leader: Some(leader.clone()), ..to(step) }
+}
+
+/// Whether production's copies are marked as superseded. `None`: they cannot be read.
+fn superseded(seen: &Observation) -> Option<bool> {
+    let (_, facts) = seen.production.found.as_ref()?.primary()?;
+    let marks: Vec<_> = facts.databases.keys().filter_map(|name| facts.marks(name)).collect();
+    (!marks.is_empty()).then(|| marks.iter().any(|marks| marks.of(Mark::Superseded).is_some()))
+}
+
+/// Whether a mark of the leader's attempt has arrived in every database in which it belongs.
+fn has(seen: &Observation, record: &Record, mark: Mark) -> bool {
+    let value = mark.value(&seen.desired.name, &record.token());
+    let shows = |group: &Option<Group>| {
+        let facts = group.as_ref().and_then(Group::primary).map(|(_, facts)| facts);
+        let shows = |name| facts.and_then(|facts| facts.marks(name)?.of(mark)) == Some(&value);
+        !record.inputs.databases.is_empty() && record.inputs.databases.iter().all(shows)
+    };
+    match mark {
+        Mark::Barrier => shows(&seen.production.found) && shows(&seen.stage.found),
+        Mark::Stage | Mark::Completion => shows(&seen.stage.found),
+        Mark::Superseded => shows(&seen.production.found),
+    }
+}
+
+/// Whether the last commit of production's copies is the barrier. It is not if the leader went back and took writes.
+fn ends_with_barrier(seen: &Observation, record: &Record) -> bool {
+    let facts = seen.production.found.as_ref().and_then(Group::primary).map(|(_, facts)| facts);
+    let told = record.leader.as_ref().filter(|_| record.failure.is_none()).map(|leader| &leader.last_commits);
+    facts.zip(told).is_some_and(|(facts, told)| {
+        !told.is_empty() && told.iter().all(|(name, last)| facts.last_commit(name) == Some(*last))
+    })
+}
+
+/// Whether the stage has what the script did, and every write of a user that production's copies have.
+fn new_version_is_whole(seen: &Observation, record: &Record) -> bool {
+    has(seen, record, Mark::Completion) && (superseded(seen) == Some(true) || ends_with_barrier(seen, record))
+}
+
+/// Leads the users of this cluster to the version that is online. An upgrade that has not begun, or is over, leaves the
+/// Service to others.
+fn front(seen: &Observation, next: &Record) -> Option<Step> {
+    let goes_on = |record: &Record| record.step != UpgradeStep::Preflight && !record.step.is_last();
+    let was = seen.record.as_ref();
+    let changes = was.is_some_and(goes_on) || was.is_some_and(|was| was.switching) != next.switching;
+    let endpoint = if next.switching { &seen.stage.endpoint } else { &seen.production.endpoint };
+    let selector = endpoint.selector.clone().filter(|selector| !selector.is_empty() && (changes || goes_on(next)))?;
+    let is_due = seen.front.as_ref().is_none_or(|front| front.ours && front.selector != selector);
+    is_due.then(|| Step::Lead { endpoint: endpoint.name.clone(), selector })
+}
+
+/// Tells the stage that it is one. Until the switch, it gives up its copies when its leader begins another attempt.
+fn claim(seen: &Observation, next: &Record) -> Option<Step> {
+    let stage = seen.stage.found.as_ref()?;
+    let wanted = ActiveUpgrade { switched: next.switching, ..seen.desired.claim(Slot::Stage, None) };
+    match stage.claim(&seen.desired.uid) {
+        Some(_) if next.step == UpgradeStep::Succeeded => Some(Step::Claim(Slot::Stage, None)),
+        Some(claim) => (*claim != wanted).then(|| Step::Claim(Slot::Stage, Some(Box::new(wanted)))),
+        None => {
+            let is_free = stage.upgrade.is_none() && !stage.leads() && next.step != UpgradeStep::Succeeded;
+            let is_needed = next.step != UpgradeStep::Preflight && next.leader.is_some();
+            (is_free && is_needed).then(|| Step::Claim(Slot::Stage, Some(Box::new(wanted))))
+        }
+    }
+}
+
+/// Why the leader should not begin an attempt, or not make production read-only.
+fn problem(seen: &Observation, record: &Record) -> Option<String> {
+    let problems: Vec<_> = preflight::busy(seen).into_iter().chain(preflight::local_problems(seen)).collect();
+    if !problems.is_empty() {
+        return Some(problems.join("; "));
+    }
+    let stage = seen.stage.found.as_ref()?;
+    if stage.leads() {
+        return Some(format!("{} does not follow a twin; it has to follow the stage of the other region", stage.name));
+    }
+    if record.step == UpgradeStep::Preflight || !record.is_preparing() {
+        return None;
+    }
+    let (forwarder, facts) = stage.primary()?;
+    let is_late = |name: &&DatabaseName| {
+        let own = facts.databases.get(*name).and_then(|database| database.own.as_ref());
+        !own.is_some_and(|copy| copy.follows()) || prepare::late_secondary(forwarder, facts, name).is_some()
+    };
+    let late =
+        record.inputs.databases.iter().find(is_late).map(|name| format!("{name} is on its way to {}", stage.name));
+    late.or_else(|| prepare::without_pods(&seen.stage.endpoint))
+}
+
+/// What this object tells the one that does the work.
+pub fn tells(seen: &Observation) -> Option<Following> {
+    let record = seen.record.as_ref().filter(|record| record.leader.is_some())?;
+    let marks = [Mark::Barrier, Mark::Completion, Mark::Superseded];
+    let [_, (stage, _)] = &seen.desired.slots;
+    Some(Following {
+        script: if let Script::Ready(hash) = &seen.script { hash.clone() } else { String::new() },
+        stage: stage.clone(),
+        problem: problem(seen, record),
+        token: record.token(),
+        marks: marks.into_iter().filter(|mark| has(seen, record, *mark)).collect(),
+        hurries: seen.heard.as_ref().is_some_and(|heard| matches!(heard, Progress::Leads(..)) && heard.hurries()),
+        switched: record.switching,
+    })
+}
+
+fn report(seen: &Observation, record: &Record) -> (Reason, String) {
+    let (old, new) = (&seen.production.group, &seen.stage.group);
+    if record.step == UpgradeStep::Succeeded {
+        return (Reason::Retired, format!("users are on {}", seen.stage.endpoint.name));
+    }
+    if let Some(failure) = record.failure.as_ref().filter(|_| record.leader.is_none()) {
+        return (failure.reason, failure.message.clone());
+    }
+    if leads(&seen.stage.found) && record.step != UpgradeStep::Preflight {
+        let why = format!("{new} leads, but lacks what the script did or what users wrote; users stay on {old}");
+        return (Reason::StageLost, format!("{why}; if the other region is lost: kubectl quorate force {old} --lead"));
+    }
+    if let Some(advice) = advice(seen, record) {
+        return (Reason::LeaderSilent, advice);
+    }
+    let problem = problem(seen, record);
+    if let Some(problem) = problem.clone().filter(|_| record.step == UpgradeStep::Preflight) {
+        return (preflight::reason(seen), problem);
+    }
+    let besides = problem.filter(|_| record.is_preparing()).map(|it| format!("; here: {it}")).unwrap_or_default();
+    let failure = record.failure.as_ref().map(|it| format!(" ({}: {})", it.reason, it.message)).unwrap_or_default();
+    match &seen.heard {
+        Some(Progress::Leads(_, reason)) => {
+            let what = format!("the other region does the work, and says {reason} in step {:?}{failure}", record.step);
+            let is_final = matches!(reason, Reason::Rehearsed | Reason::RolledBack | Reason::Switched);
+            (if is_final { *reason } else { Reason::Following }, format!("{what}; approve or abort there{besides}"))
+        }
+        _ => (
+            Reason::Following,
+            format!(
+                "nothing is heard of RollingUpgrade {} in the other region{failure}; apply it there, and see condition TwinFollows of {old}",
+                seen.desired.name
+            ),
+        ),
+    }
+}
+
+/// Says which group to force, while the leader of the version that counts is silent.
+fn advice(seen: &Observation, record: &Record) -> Option<String> {
+    let is_switched = record.switching || superseded(seen) == Some(true);
+    let slot = if is_switched { &seen.stage } else { &seen.production };
+    let twin = slot.found.as_ref()?.twin.as_ref().filter(|twin| twin.is_silent)?;
+    let (old, new) = (&seen.production.group, &seen.stage.group);
+    let unless = "unless the other region went back and took writes after it fell silent";
+    let what = match () {
+        () if is_switched => format!("{old} has the old version's data only"),
+        () if new_version_is_whole(seen, record) => format!(
+            "nothing is lost, {unless}. To go on with the new version, force {new} instead: it has all of that and what the script did, \
+             which may not have been verified"
+        ),
+        () if ends_with_barrier(seen, record) => format!("nothing is lost, {unless}"),
+        () => "its status.twin.evidence says what would be missing".into(),
+    };
+    Some(format!("{} is silent; if its region is lost: kubectl quorate force {} --lead; {what}", twin.name, slot.group))
+}

@@ -1,0 +1,46 @@
+//! What the two objects of an upgrade over twins tell each other. It crosses with the news of production's twins.
+
+use super::{Mark, Reason, record::Leading};
+use crate::model::GroupName;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// What the upgrades of one production tell, by their names.
+pub type Told = BTreeMap<String, Progress>;
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum Progress {
+    /// From the object whose production leads. It does the work, and tells the reason of its condition Ready, too.
+    Leads(Leading, Reason),
+    Follows(Following),
+}
+
+/// What the object tells whose production follows.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Following {
+    /// The hash of its script. Empty: the script cannot be read.
+    pub script: String,
+    /// The name of its stage.
+    pub stage: GroupName,
+    /// Why the upgrade should not begin, or not make production read-only.
+    pub problem: Option<String>,
+    /// The token of the attempt that it has heard of last.
+    pub token: String,
+    /// The marks of that attempt that have arrived in every database.
+    pub marks: BTreeSet<Mark>,
+    /// Whether it has heard that the leader hurries.
+    pub hurries: bool,
+    /// Whether its users are on the new version.
+    pub switched: bool,
+}
+
+impl Progress {
+    /// Whether production is read-only, or about to be. The twins then exchange news four times a second.
+    pub fn hurries(&self) -> bool {
+        match self {
+            Self::Leads(leading, reason) => leading.step.is_read_only() || *reason == Reason::Starting,
+            Self::Follows(following) => following.hurries,
+        }
+    }
+}

@@ -1,0 +1,171 @@
+//! What twins add to each step, in the cluster whose production leads (docs/design/upgrades.md, "Two regions").
+
+use super::{
+    Check, Facts, Mark, Observation, Plan, Reason, Record, Step, UpgradeStep, View, freeze,
+    observation::{Group, Script},
+    progress::{Following, Progress},
+    rollback,
+};
+use crate::model::{DatabaseName, GroupName, Slot, twin::link_number};
+
+/// Characters of what the other object says that get into a message.
+const QUOTED: usize = 1_000;
+
+/// What the object in the other cluster tells, or why nothing is heard. `None`: production has no twin.
+fn heard(seen: &Observation) -> Option<Result<&Following, String>> {
+    let twin = seen.production.found.as_ref()?.twin.as_ref()?;
+    Some(match (&seen.heard, &twin.problem) {
+        (Some(Progress::Follows(following)), _) => Ok(following),
+        (_, Some(why)) => Err(why.clone()),
+        _ => Err(format!(
+            "no RollingUpgrade {} follows in the cluster of {}; apply it there",
+            seen.desired.name, twin.name
+        )),
+    })
+}
+
+/// The same, if it is about the present attempt.
+fn heard_of<'a>(view: &View<'a>) -> Option<Result<&'a Following, String>> {
+    let is_present = |there: &'a Following| {
+        (there.token == view.token())
+            .then_some(there)
+            .ok_or("the other region has not heard of this attempt yet".into())
+    };
+    Some(heard(view.seen)?.and_then(is_present))
+}
+
+/// Why the other region is not ready for this script.
+fn unready(seen: &Observation, heard: Result<&Following, String>, script: &str) -> Option<String> {
+    let groups = || seen.slots().filter_map(|(_, slot)| slot.found.as_ref());
+    if let Some(group) = groups().find(|group| !group.leads()) {
+        return Some(format!(
+            "{} does not lead its twin; production and stage have to lead in one cluster",
+            group.name
+        ));
+    }
+    if let Some(why) = groups().find_map(|group| group.twin.as_ref()?.problem.clone()) {
+        return Some(why);
+    }
+    let there = match heard {
+        Ok(there) => there,
+        Err(why) => return Some(why),
+    };
+    let twin = seen.stage.found.as_ref()?.twin.as_ref()?;
+    let why = match &there.problem {
+        Some(why) => why.chars().take(QUOTED).collect(),
+        None if there.stage.as_str() != twin.name => {
+            format!("spec.stage names {}; name {}, the twin of this stage", there.stage, twin.name)
+        }
+        None if there.script != script => "the script is another one; give both clusters the same".into(),
+        None => return None,
+    };
+    Some(format!("in the other region: {why}"))
+}
+
+/// The problem of the twins for Preflight, with its remedy.
+pub fn problem(seen: &Observation) -> Option<String> {
+    let (production, stage) = (seen.production.found.as_ref()?, seen.stage.found.as_ref()?);
+    if production.twin.is_some() != stage.twin.is_some() {
+        let [with, without] = if stage.twin.is_some() { [stage, production] } else { [production, stage] };
+        let (with, without) = (&with.name, &without.name);
+        return Some(Check::TwinMissing.says(format_args!("{with} has a twin, and {without} has none; give it one")));
+    }
+    let Script::Ready(script) = &seen.script else { return None };
+    Some(Check::TwinNotReady.says(unready(seen, heard(seen)?, script)?))
+}
+
+/// Why production must not become read-only yet.
+pub fn late(view: &View<'_>) -> Option<String> {
+    unready(view.seen, heard_of(view)?, &view.record.inputs.script)
+}
+
+/// Waits until the other region looks often. Otherwise its pauses would be read-only time.
+pub fn start(view: &View<'_>) -> Option<Plan> {
+    let hurries = heard_of(view)?.is_ok_and(|there| there.hurries);
+    (!hurries).then(|| view.wait(Reason::Starting, "the other region is told that the upgrade starts"))
+}
+
+/// Says that a mark has not arrived in the other region yet.
+pub fn lacks(view: &View<'_>, mark: Mark) -> Option<String> {
+    let what = match mark {
+        Mark::Barrier | Mark::Stage => "the barrier",
+        Mark::Completion => "what the script did",
+        Mark::Superseded => "the mark that the old version is superseded",
+    };
+    let waits = format!("waiting for {what} to reach the other region");
+    match heard_of(view)? {
+        Ok(there) => (!there.marks.contains(&mark)).then_some(waits),
+        Err(why) => Some(format!("{waits}: {why}")),
+    }
+}
+
+/// Says that the users of the other region are not known to be on the new version.
+pub fn lacks_switch(view: &View<'_>) -> Option<String> {
+    match heard_of(view)? {
+        Ok(there) => (!there.switched).then(|| "the other region has not switched its users yet".into()),
+        Err(why) => Some(why),
+    }
+}
+
+/// Writes a mark into the databases of a group that lack it. Each database has a log of its own, so the twin has
+/// everything before the mark only when all of them show it.
+pub fn marks(view: &View<'_>, group: &Group, mark: Mark) -> Vec<Step> {
+    let Some((primary, facts)) = group.primary().filter(|_| group.twin.is_some()) else { return vec![] };
+    let value = view.value(mark);
+    let lacks = |name: &&DatabaseName| facts.marks(name).is_some_and(|marks| marks.of(mark) != Some(&value));
+    let lacking = view.record.inputs.databases.iter().filter(lacks);
+    lacking.map(|database| freeze::mark(group, primary, database, mark, &value)).collect()
+}
+
+/// The last commits of production, if it has just been marked as superseded. Each mark was one more commit.
+pub fn after_marks(view: &View<'_>, own: &Facts) -> Option<Record> {
+    let value = view.value(Mark::Superseded);
+    let mut record = Record { superseded: true, ..view.record.clone() };
+    for (database, last) in &mut record.last_commits {
+        own.marks(database).filter(|marks| marks.of(Mark::Superseded) == Some(&value))?;
+        *last = own.last_commit(database).filter(|now| now != last)?;
+    }
+    Some(record)
+}
+
+/// The links to a twin that an instance has.
+pub fn links(facts: &Facts) -> impl Iterator<Item = GroupName> {
+    facts.links.keys().filter(|link| link_number(link).is_some()).cloned()
+}
+
+/// Follows a person who has gone on with the new version in the other region, while this one was away. That counts even if
+/// the attempt was rolled back here meanwhile: two versions must not take writes.
+pub fn moved(seen: &Observation, record: &Record) -> Option<Plan> {
+    let there = heard(seen)?.ok().filter(|there| there.switched && there.token == record.token())?;
+    if record.switching || !record.terminating {
+        return None;
+    }
+    let record =
+        Record { switching: true, aborted: false, failure: None, ..record.to(UpgradeStep::Switching, seen.at) };
+    let message = format!("{} was made the leader of the new version; the old one takes no more writes", there.stage);
+    let announce = Step::Announce(Reason::RegionLost, message.clone());
+    Some(Plan::new(Reason::Switching, message).wave([Step::Record(Box::new(record))]).wave([announce]))
+}
+
+/// Ends the attempt if a person has made a twin the leader.
+pub fn lost(view: &View<'_>) -> Option<Plan> {
+    let lost =
+        |group: &Group| Some(format!("{} was made the leader", group.twin.as_ref().filter(|it| !it.leads)?.name));
+    if view.record.is_switched() {
+        return None;
+    }
+    if let Some(message) = lost(view.production) {
+        // The group keeps its writers out by itself now.
+        let record = rollback::failed(view, UpgradeStep::RolledBack, Reason::RegionLost, &message);
+        let record = Record {
+            read_only_until: record.read_only_until.or(record.read_only_since.map(|_| view.seen.at)),
+            ..record
+        };
+        let plan = Plan::new(Reason::RegionLost, message.clone()).wave(view.release(Slot::Production));
+        return Some(plan.wave([Step::Record(Box::new(record))]).wave([Step::Announce(Reason::RegionLost, message)]));
+    }
+    // Production stays closed until it is known whether the other region has switched its users.
+    let waits = view.record.terminating && heard_of(view).is_some_and(|heard| heard.is_err());
+    let message = lost(view.stage).filter(|_| !waits && view.record.step != UpgradeStep::RollingBack)?;
+    Some(rollback::give_up(view, Reason::StageLost, message))
+}

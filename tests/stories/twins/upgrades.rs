@@ -1,0 +1,160 @@
+//! Staged upgrades over twins (docs/design/upgrades.md, "Two regions").
+
+use super::{regions::*, versions::*};
+use crate::stage::{Setup, Stage, in_a_world_of_its_own, is_long, seconds, upgrade::SCRIPT};
+use serde_json::{Value, json};
+
+fn manual(spec: &mut Value) {
+    spec["approvals"] = json!({ "switch": "Manual" });
+}
+
+#[tokio::test(start_paused = true)]
+async fn both_regions_get_the_new_version_and_after_a_disaster_the_old_one_is_refused() {
+    let versions = Versions::staged(Setup::new(1_400), "Asynchronous", SCRIPT).await;
+    let regions @ Regions { east, west, .. } = &versions.regions;
+    let rehearsed = |spec: &mut Value| spec["rehearsal"] = "First".into();
+    Versions::upgrade_in(east, rehearsed);
+    versions.says(east, "no RollingUpgrade shop-v2 follows in the cluster of orders-west; apply it there").await;
+    Versions::upgrade_in(west, rehearsed);
+    versions.comes_to(east, "Rehearsing").await;
+    regions.hand_over(east, "meanwhile");
+    let (succeeded, message) = regions.answer(east, "meanwhile").await;
+    regions.check(!succeeded && message.contains("takes part in RollingUpgrade shop-v2"), &message);
+    versions.ends_on(NEW).await;
+    let read_only = east.rolling_upgrade()["status"]["readOnly"].clone();
+    println!("{read_only}\n{}\n{}", says(east), says(west));
+    regions.check(read_only["seconds"].as_i64().unwrap() < 25, &read_only.to_string());
+    versions.has_everything(NEW).await;
+
+    regions.power_off(east).await;
+    let (succeeded, message) = versions.force(west, OLD, west).await;
+    regions.check(!succeeded && message.contains("RollingUpgrade shop-v2 has switched users"), &message);
+    let (succeeded, message) = versions.force(west, NEW, west).await;
+    regions.check(succeeded, &message);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_corrected_script_starts_over_in_both_regions_and_both_go_back_after_the_switch() {
+    let script = "CREATE TABLE dbo.half (id int);\nGO\nSELECT 1 / 0;\nGO\n";
+    let versions = Versions::staged(Setup::new(1_401), "Synchronous", script).await;
+    let regions @ Regions { east, west, .. } = &versions.regions;
+    versions.upgrade(|_| {});
+    versions.ends_on(OLD).await;
+    versions.says(west, "ScriptFailed").await;
+    versions.script(SCRIPT);
+    versions.comes_to(east, "Seeding").await;
+    versions.ends_on(NEW).await;
+    versions.has_everything(NEW).await;
+
+    versions.upgrade(|spec| (spec["abort"], spec["discardStageWrites"]) = (true.into(), true.into()));
+    versions.comes_to(west, "RolledBack").await;
+    regions.until("the west is back", 30, || west.rolling_upgrade()["status"]["online"] == "shop-v1").await;
+    regions.power_off(east).await;
+    let (succeeded, message) = versions.force(west, OLD, west).await;
+    regions.check(succeeded, &message);
+}
+
+/// The east loses its power in a step, and a person makes the west lead with one of the versions. Then the east returns.
+async fn lost_in(step: &str, version: usize, advice: &str, seed: u64) {
+    let versions = Versions::staged(Setup::new(seed), "Synchronous", SCRIPT).await;
+    let regions @ Regions { east, west, .. } = &versions.regions;
+    // The fence outlasts the story, so that the east takes no writes before it has heard of the west.
+    versions.upgrade(|spec| {
+        manual(spec);
+        spec["approvals"]["start"] = if step == "ReadyForUpgrade" { "Manual" } else { "Automatic" }.into();
+        spec["readOnly"]["maximumSeconds"] = 900.into();
+    });
+    versions.comes_to(east, step).await;
+    regions.power_off(east).await;
+    versions
+        .says(
+            west,
+            "LeaderSilent: orders-east is silent; if its region is lost: kubectl quorate force orders-west --lead",
+        )
+        .await;
+    versions.says(west, advice).await;
+    let (succeeded, message) = versions.force(west, version, west).await;
+    regions.check(succeeded, &message);
+    versions.writes_on(version).await;
+    regions.power_on(east);
+    versions.comes_to(east, ["RolledBack", "Succeeded"][version]).await;
+    let (succeeded, message) = versions.force(east, version, west).await;
+    regions.check(succeeded, &message);
+    versions.ends_on(version).await;
+    println!("{}\n{}", says(east), says(west));
+    versions.has_everything(version).await;
+}
+
+#[test]
+fn a_region_that_is_lost_after_the_barrier_loses_nothing_with_the_old_version() {
+    in_a_world_of_its_own(lost_in("RunningScript", OLD, "nothing is lost", 1_402));
+    if is_long() {
+        in_a_world_of_its_own(lost_in("Switching", OLD, "nothing is lost", 1_403));
+        in_a_world_of_its_own(lost_in("ReadyForUpgrade", OLD, "status.twin.evidence", 1_404));
+    }
+}
+
+#[test]
+fn a_region_that_is_lost_after_the_script_loses_nothing_with_the_new_version() {
+    in_a_world_of_its_own(lost_in("Switching", NEW, "force orders-west-v2 instead", 1_405));
+}
+
+#[tokio::test(start_paused = true)]
+async fn nobody_is_switched_while_the_other_region_is_cut_off_and_its_old_version_can_lead_afterwards() {
+    let versions = Versions::staged(Setup::new(1_406), "Asynchronous", SCRIPT).await;
+    let regions @ Regions { east, west, .. } = &versions.regions;
+    versions.upgrade(manual);
+    versions.comes_to(east, "Switching").await;
+    versions.cut();
+    Versions::upgrade_in(east, |spec| spec["approved"] = json!(["Switch"]));
+    versions.says(east, "waiting for the mark that the old version is superseded to reach the other region").await;
+    // The mark has to go although no upgrade is left that knows of it.
+    east.plane.api.remove("person", "rollingupgrades", "shop", "shop-v2", None);
+    versions.writes_on(OLD).await;
+    east.heal_all();
+    regions.follows(west).await;
+    versions.has_everything(OLD).await;
+    regions.power_off(east).await;
+    let (succeeded, message) = versions.force(west, NEW, west).await;
+    regions.check(succeeded, &message);
+    versions.says(west, "orders-west-v2 leads, but lacks what the script did or what users wrote").await;
+    let (succeeded, message) = versions.force(west, OLD, west).await;
+    regions.check(succeeded, &message);
+    versions.says(west, "RegionLost").await;
+    assert_eq!(west.rolling_upgrade()["status"]["online"], "shop-v1");
+}
+
+/// One upgrade, with another fault in each of these steps. With `QUORATE_LONG`, each fault meets each step.
+#[test]
+fn failovers_cuts_and_dead_operators_in_either_region_change_nothing_but_the_time() {
+    const STEPS: [&str; 6] = ["Seeding", "ReadyForUpgrade", "Synchronizing", "Terminating", "Verifying", "Switching"];
+    for shift in 0..if is_long() { STEPS.len() } else { 1 } {
+        in_a_world_of_its_own(async {
+            let commit = ["Asynchronous", "Required"][shift % 2];
+            let versions = Versions::staged(Setup::new(1_410 + shift as u64), commit, SCRIPT).await;
+            let Regions { east, west, .. } = &versions.regions;
+            versions.upgrade(|spec| spec["readOnly"]["maximumSeconds"] = 600.into());
+            for (number, step) in STEPS.into_iter().enumerate() {
+                versions.comes_to(east, step).await;
+                let kill = |stage: &Stage, version| assert!(stage.kill(&stage.primary_of(&group(stage, version))));
+                match (number + shift) % STEPS.len() {
+                    0 => kill(east, NEW),
+                    1 => kill(west, OLD),
+                    2 => {
+                        versions.cut();
+                        east.pass(seconds(15)).await;
+                        east.heal_all();
+                    }
+                    3 => kill(west, NEW),
+                    fault => {
+                        let stage = if fault == 4 { west } else { east };
+                        stage.crash(&operator(stage)).await;
+                        stage.start(&operator(stage));
+                    }
+                }
+            }
+            versions.ends_on(NEW).await;
+            versions.has_everything(NEW).await;
+        });
+    }
+}
