@@ -17,7 +17,7 @@ pub struct ActiveUpgrade {
     pub slot: Slot,
     /// The fence that makes the group read-only. `None`: the group has no fence.
     pub fence: Option<Fence>,
-    /// Whether users were led to this stage. Only a stage with backups, or one that follows a twin, is told.
+    /// Whether users were led to the new version. Only a stage with backups, and groups that follow a twin, are told.
     #[serde(default)]
     pub switched: bool,
     /// The secondary of this stage whose copies are outside the group, because the script is rehearsed on them.

@@ -11,8 +11,8 @@ use serde_json::{Value, json};
 /// creates no policy.
 ///
 /// SQL Server accepts the clients that the spec names, the operator itself, which runs in the namespace `operator`, and
-/// the pods of backups and of staged upgrades. The mirroring endpoint accepts replicas, including those of other groups and
-/// namespaces: an upgrade links groups, and a copy in another region stays linked.
+/// the pods of backups and of staged upgrades. The mirroring endpoint accepts replicas, including those of other groups in
+/// its namespace, because an upgrade links groups.
 ///
 /// Outgoing connections are not restricted: only users know their linked servers, directories and places for backups.
 pub fn network_policy(group: &Group, operator: &str) -> Option<Value> {
@@ -30,7 +30,7 @@ pub fn network_policy(group: &Group, operator: &str) -> Option<Value> {
         .chain(group.protection.is_asked_for().then_some(&backups))
         .chain(allowed)
         .collect();
-    let replicas = json!({ "namespaceSelector": {}, "podSelector": labelled(GROUP) });
+    let replicas = json!({ "podSelector": labelled(GROUP) });
     // Only users know from which addresses a twin connects.
     let replicas: Vec<_> = [&replicas].into_iter().chain(allowed.iter().filter(|_| group.twin.is_some())).collect();
     let spec = json!({

@@ -100,7 +100,7 @@ pub struct Upgrade {
     /// The triggers that keep writers out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fence: Option<FenceStatus>,
-    /// Whether users were led to this stage. Its backups wait for that.
+    /// Whether users were led to the new version. The backups of a stage wait for that.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub switched: bool,
     /// The replica of this stage on which the script is rehearsed.

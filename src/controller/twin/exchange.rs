@@ -27,7 +27,7 @@ use crate::{
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How often the two exchange news, and how often while the leader changes.
+/// How often the two exchange news, and how often while the leader changes or an upgrade waits for them.
 const EVERY: (Duration, Duration) = (Duration::from_secs(5), Duration::from_millis(250));
 /// Time limit for reading the twin, login included.
 const LIMIT: Duration = Duration::from_secs(4);
@@ -40,6 +40,8 @@ const TOLD: usize = 200;
 pub struct Exchange {
     /// When the last exchange began.
     began: Option<Instant>,
+    /// Whether the last pass has found a reason to exchange news often.
+    hurries: bool,
     offered: Option<Instant>,
     telling: Option<Task<Result<(), sql::Error>>>,
     untold: Option<String>,
@@ -52,7 +54,11 @@ pub struct Exchange {
 
 impl Exchange {
     pub fn is_due(&self) -> bool {
-        self.asking.is_some() || self.began.is_none_or(|began| began.elapsed() >= EVERY.0)
+        self.asking.is_some() || self.is_time()
+    }
+
+    fn is_time(&self) -> bool {
+        self.began.is_none_or(|began| began.elapsed() >= if self.hurries { EVERY.1 } else { EVERY.0 })
     }
 
     pub fn fails(&self) -> bool {
@@ -71,9 +77,8 @@ impl Exchange {
     /// Begins an exchange if one is due, and adds what is known to the observation.
     pub async fn run(&mut self, shared: &Shared, instances: &Instances, seen: &mut Observation, steady: bool) {
         self.show(seen);
-        let every = if twin::is_changing(seen) { EVERY.1 } else { EVERY.0 };
         let mut patience = PENDING;
-        if self.asking.is_none() && self.began.is_none_or(|began| began.elapsed() >= every) {
+        if self.asking.is_none() && self.is_time() {
             (self.began, self.asked_at) = (Some(Instant::now()), seen.at / 1_000);
             self.tell(shared, instances, seen);
             self.asking = twin::card(seen).and_then(|card| ask(instances, card, seen));
@@ -99,7 +104,7 @@ impl Exchange {
         self.show(seen);
     }
 
-    fn show(&self, seen: &mut Observation) {
+    fn show(&mut self, seen: &mut Observation) {
         seen.twin.silence.clone_from(&self.silence);
         seen.twin.reading = self.told.as_ref().map(|(told, began, asked_at)| {
             let old = told.news.as_ref().map(|(_, age)| *age).unwrap_or_default();
@@ -112,6 +117,7 @@ impl Exchange {
                 logins: sql::twin::digest(&told.logins),
             }
         });
+        self.hurries = twin::is_changing(seen);
     }
 
     fn tell(&mut self, shared: &Shared, instances: &Instances, seen: &Observation) {
@@ -119,7 +125,7 @@ impl Exchange {
             return;
         };
         let Some((record, told)) = twin::record(seen).zip(twin::news(&View { seen, record: election })) else { return };
-        let is_urgent = record.state.is_changing() || seen.upgrade.is_some() && !twin::is_changing(seen);
+        let is_urgent = record.state.is_changing() || seen.upgrade.is_some() && !self.hurries;
         let offers = record.state.leads() && self.offered.is_none_or(|at| at.elapsed() >= LOGINS || is_urgent);
         if offers {
             self.offered = Some(Instant::now());

@@ -226,6 +226,12 @@ impl<'a> Pair<'a> {
         is_closed && self.writers().values().all(|session| session.rolling_back)
     }
 
+    /// The upgrade that has led the users of this group to a new version, or is about to.
+    pub fn superseded_by(&self) -> Option<String> {
+        let claim = self.seen.upgrade.as_ref().filter(|upgrade| upgrade.slot == Slot::Production && upgrade.switched);
+        claim.map(|upgrade| upgrade.name.clone()).or_else(|| Some(superseded(self.own()?).next()?.1))
+    }
+
     /// Whether an upgrade drops the databases of this stage for another attempt.
     pub fn is_emptied(&self) -> bool {
         self.seen.upgrade.as_ref().is_some_and(|upgrade| upgrade.emptying)

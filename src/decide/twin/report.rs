@@ -182,9 +182,14 @@ fn unconnected(pair: &Pair<'_>) -> (Reason, String) {
         None if pair.attended().is_some() => "to go on: open port 5022 between the two, in both directions".into(),
         None => format!("{twin} has no primary, or no operator; to go on: see its condition Ready"),
     };
-    let lost = match record.state.leads() {
-        true => String::new(),
-        false => format!("; if {twin} is lost: read status.twin.evidence, then for this group {}", force(record)),
+    let lost = match (record.state.leads(), pair.superseded_by()) {
+        (true, _) => String::new(),
+        (false, Some(upgrade)) => {
+            format!("; this group has an old version: see RollingUpgrade {upgrade} before you force one")
+        }
+        (false, None) => {
+            format!("; if {twin} is lost: read status.twin.evidence, then for this group {}", force(record))
+        }
     };
     (Reason::TwinSilent, format!("the link to {twin} is not connected since {}; {why}{lost}", utc(since)))
 }

@@ -152,8 +152,10 @@ fn take(pair: &Pair<'_>, request: &Request) -> Verdict {
         let change = Some(Change { note: format!("it has all of its own era {}", record.led), ..change });
         return Verdict::Begin(Record { resumes, change, ..next });
     }
-    let Some(primary) = pair.fresh() else { return Verdict::Wait(format!("waiting for the primary of {own}")) };
-    if let Some((_, upgrade)) = pair::superseded(primary).next().filter(|_| !request.discards) {
+    if pair.fresh().is_none() {
+        return Verdict::Wait(format!("waiting for the primary of {own}"));
+    }
+    if let Some(upgrade) = pair.superseded_by().filter(|_| !request.discards) {
         return illegal(format!(
             "{own} has the data of an old version, since RollingUpgrade {upgrade} has switched users; force the stage of that upgrade. To \
              go back to the old version all the same, and lose what was written since, set resumeDatabases"

@@ -3,7 +3,7 @@
 
 use super::{
     Failure, Mark, Observation, Plan, Reason, Record, SOON, Step, UpgradeStep, freeze, link_name,
-    observation::{Group, Script},
+    observation::{self, Group, Script},
     preflight, prepare,
     progress::{Following, Progress},
     record::Leading,
@@ -39,7 +39,7 @@ pub fn plan(seen: &Observation) -> Plan {
         _ if record.step.is_last() => Duration::from_secs(10),
         _ => Duration::from_secs(1),
     };
-    let plan = Plan::new(reason, message).wave(front(seen, &record)).wave(claim(seen, &record));
+    let plan = Plan::new(reason, message).wave(front(seen, &record)).wave(claims(seen, &record));
     match seen.record.as_ref() == Some(&record) {
         true => plan.recheck(pause),
         false => plan.wave([Step::Record(Box::new(record))]).recheck(Duration::ZERO),
@@ -59,7 +59,7 @@ fn next(seen: &Observation) -> Record {
     record.inputs.desired = inputs.desired;
     record.leader.get_or_insert_with(Leading::default);
     let to = |step| if record.step == step { record.clone() } else { record.to(step, seen.at) };
-    if record.step == UpgradeStep::Succeeded && (leads(&seen.production.found) || leads(&seen.stage.found)) {
+    if record.step == UpgradeStep::Succeeded && leads(&seen.stage.found) {
         return record;
     }
     if leads(&seen.production.found) {
@@ -68,24 +68,32 @@ fn next(seen: &Observation) -> Record {
             record.failure.clone().or(Some(Failure { step: record.step, reason: Reason::RegionLost, message }));
         return Record { leader: None, switching: false, failure, ..to(UpgradeStep::RolledBack) };
     }
-    let is_left = record.switching && seen.production.found.is_none();
+    let is_left = is_superseded(seen, &record) && seen.production.found.is_none();
     if is_left || leads(&seen.stage.found) && (record.switching || new_version_is_whole(seen, &record)) {
         return Record { switching: true, failure: None, ..to(UpgradeStep::Succeeded) };
     }
     let Some(Progress::Leads(leader, _)) = &seen.heard else { return record };
     // An object that was applied again knows nothing of the switch. Production's mark goes when it takes writes again.
-    if record.switching && !leader.switched && superseded(seen) != Some(false) {
+    if record.switching && leader.token != record.token() && marks(seen).is_none_or(|marks| !marks.is_empty()) {
         return record;
     }
     let Leading { attempt, step, switched, failure, .. } = leader.clone();
     Record { attempt, switching: switched, failure, leader: Some(leader.clone()), ..to(step) }
 }
 
-/// Whether production's copies are marked as superseded. `None`: they cannot be read.
-fn superseded(seen: &Observation) -> Option<bool> {
+/// The marks that say of production's copies that they are superseded. `None`: no copy can be read.
+fn marks(seen: &Observation) -> Option<Vec<&String>> {
     let (_, facts) = seen.production.found.as_ref()?.primary()?;
     let marks: Vec<_> = facts.databases.keys().filter_map(|name| facts.marks(name)).collect();
-    (!marks.is_empty()).then(|| marks.iter().any(|marks| marks.of(Mark::Superseded).is_some()))
+    (!marks.is_empty()).then(|| marks.iter().filter_map(|marks| marks.of(Mark::Superseded)).collect())
+}
+
+/// Whether this attempt has switched users, or may have. While the marks cannot be read, the stage's status remembers it.
+fn is_superseded(seen: &Observation, record: &Record) -> bool {
+    let own = Mark::Superseded.value(&seen.desired.name, &record.token());
+    let claim = seen.stage.found.as_ref().and_then(|stage| stage.claim(&seen.desired.uid));
+    let is_marked = marks(seen).map_or(claim.is_some_and(|claim| claim.switched), |marks| marks.contains(&&own));
+    record.switching || record.failure.is_none() && is_marked
 }
 
 /// Whether a mark of the leader's attempt has arrived in every database in which it belongs.
@@ -114,7 +122,7 @@ fn ends_with_barrier(seen: &Observation, record: &Record) -> bool {
 
 /// Whether the stage has what the script did, and every write of a user that production's copies have.
 fn new_version_is_whole(seen: &Observation, record: &Record) -> bool {
-    has(seen, record, Mark::Completion) && (superseded(seen) == Some(true) || ends_with_barrier(seen, record))
+    has(seen, record, Mark::Completion) && (is_superseded(seen, record) || ends_with_barrier(seen, record))
 }
 
 /// Leads the users of this cluster to the version that is online. An upgrade that has not begun, or is over, leaves the
@@ -122,26 +130,34 @@ fn new_version_is_whole(seen: &Observation, record: &Record) -> bool {
 fn front(seen: &Observation, next: &Record) -> Option<Step> {
     let goes_on = |record: &Record| record.step != UpgradeStep::Preflight && !record.step.is_last();
     let was = seen.record.as_ref();
-    let changes = was.is_some_and(goes_on) || was.is_some_and(|was| was.switching) != next.switching;
+    let front = seen.front.as_ref().map(|front| &front.selector);
+    let is_ours = front.is_none() || seen.slots().any(|(_, slot)| slot.endpoint.selector.as_ref() == front);
+    let changes = is_ours && was.is_some_and(|was| was.switching) != next.switching;
+    let may = changes || was.is_some_and(goes_on) || goes_on(next);
     let endpoint = if next.switching { &seen.stage.endpoint } else { &seen.production.endpoint };
-    let selector = endpoint.selector.clone().filter(|selector| !selector.is_empty() && (changes || goes_on(next)))?;
+    let selector = endpoint.selector.clone().filter(|selector| may && !selector.is_empty())?;
     let is_due = seen.front.as_ref().is_none_or(|front| front.ours && front.selector != selector);
     is_due.then(|| Step::Lead { endpoint: endpoint.name.clone(), selector })
 }
 
-/// Tells the stage that it is one. Until the switch, it gives up its copies when its leader begins another attempt.
-fn claim(seen: &Observation, next: &Record) -> Option<Step> {
-    let stage = seen.stage.found.as_ref()?;
-    let wanted = ActiveUpgrade { switched: next.switching, ..seen.desired.claim(Slot::Stage, None) };
-    match stage.claim(&seen.desired.uid) {
-        Some(_) if next.step == UpgradeStep::Succeeded => Some(Step::Claim(Slot::Stage, None)),
-        Some(claim) => (*claim != wanted).then(|| Step::Claim(Slot::Stage, Some(Box::new(wanted)))),
-        None => {
-            let is_free = stage.upgrade.is_none() && !stage.leads() && next.step != UpgradeStep::Succeeded;
-            let is_needed = next.step != UpgradeStep::Preflight && next.leader.is_some();
-            (is_free && is_needed).then(|| Step::Claim(Slot::Stage, Some(Box::new(wanted))))
-        }
-    }
+/// Tells the stage that it is one: until the switch, it gives up its copies when its leader begins another attempt. Tells
+/// production when it is superseded, so that it refuses to be forced even if it has no mark, or cannot read it.
+fn claims(seen: &Observation, next: &Record) -> Vec<Step> {
+    let switched = is_superseded(seen, next);
+    let claim = |(slot, place): (Slot, &observation::Slot)| {
+        let group = place.found.as_ref()?;
+        let ours = group.claim(&seen.desired.uid);
+        // A group that takes part in an upgrade would not meet its twin.
+        let has_met = group.twin.as_ref().is_some_and(|twin| !twin.leads && !twin.name.is_empty());
+        let is_wanted = match slot {
+            Slot::Production => switched,
+            Slot::Stage => ![UpgradeStep::Preflight, UpgradeStep::Succeeded].contains(&next.step),
+        };
+        let wanted = (is_wanted && has_met).then(|| ActiveUpgrade { switched, ..seen.desired.claim(slot, None) });
+        let is_due = group.upgrade.as_ref() == ours && ours != wanted.as_ref();
+        is_due.then(|| Step::Claim(slot, wanted.map(Box::new)))
+    };
+    seen.slots().filter_map(claim).collect()
 }
 
 /// Why the leader should not begin an attempt, or not make production read-only.
@@ -222,13 +238,20 @@ fn report(seen: &Observation, record: &Record) -> (Reason, String) {
 
 /// Says which group to force, while the leader of the version that counts is silent.
 fn advice(seen: &Observation, record: &Record) -> Option<String> {
-    let is_switched = record.switching || superseded(seen) == Some(true);
+    let (is_switched, is_marked) = (is_superseded(seen, record), marks(seen).is_some_and(|marks| !marks.is_empty()));
     let slot = if is_switched { &seen.stage } else { &seen.production };
     let twin = slot.found.as_ref()?.twin.as_ref().filter(|twin| twin.is_silent)?;
     let (old, new) = (&seen.production.group, &seen.stage.group);
     let unless = "unless the other region went back and took writes after it fell silent";
     let what = match () {
         () if is_switched => format!("{old} has the old version's data only"),
+        () if is_marked => {
+            return Some(format!(
+                "{} is silent, and {old} is marked as superseded, but this upgrade has not switched users; if another one has, see that \
+                 one; otherwise, if the region is lost, force {old} by a Failover with resumeDatabases",
+                twin.name
+            ));
+        }
         () if new_version_is_whole(seen, record) => format!(
             "nothing is lost, {unless}. To go on with the new version, force {new} instead: it has all of that and what the script did, \
              which may not have been verified"

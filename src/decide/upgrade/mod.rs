@@ -308,6 +308,9 @@ fn over(seen: &Observation, record: &Record) -> Plan {
                 _ if failure.reason == Reason::RegionLost => {
                     "delete the stages and this RollingUpgrade in both clusters".into()
                 }
+                _ if seen.stage.found.as_ref().is_some_and(|stage| !stage.leads()) => {
+                    "the stage's twin was made the leader; if users write there, keep them away from production".into()
+                }
                 _ if failure.reason == Reason::Discarded => discard::KEPT.into(),
                 _ if seen.desired.abort => "while spec.abort is true no other attempt begins".into(),
                 observation::Script::Wrong(why) => format!("no other attempt begins: spec.script: {why}"),

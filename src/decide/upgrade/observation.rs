@@ -178,7 +178,7 @@ impl Observation {
     /// Why the old version is still needed: its last commits, or the new version, are in no backup yet.
     pub fn unprotected(&self) -> Option<String> {
         [&self.stage, &self.production].into_iter().find_map(|slot| {
-            let why = slot.found.as_ref()?.recoverable.as_ref()?.as_ref().err()?;
+            let why = slot.found.as_ref().filter(|group| group.leads())?.recoverable.as_ref()?.as_ref().err()?;
             Some(format!("{} is not recoverable yet: {why}", slot.group))
         })
     }

@@ -248,6 +248,9 @@ fn lead(view: &View<'_>) -> Plan {
     if !view.asked_for(FenceState::Kept) {
         return view.wait(Reason::Switching, "production stays fenced for good").wave([view.claim(FenceState::Kept)]);
     }
+    if let Some(plan) = twins::shuts_out(view) {
+        return plan;
+    }
     let Some(selector) = endpoint.selector.clone().filter(|selector| !selector.is_empty()) else {
         return view.wait(Reason::Switching, "the stage's Service is gone; apply it again");
     };
@@ -286,6 +289,12 @@ pub fn soak(view: &View<'_>) -> Plan {
     }
     if !view.record.allows(Approval::Retire) && view.seen.production.found.is_some() {
         let hint = discard::hint(view.seen);
+        let front = match twins::has_moved(view) {
+            true => {
+                format!("{front}; {} may have taken writes that the new version lacks: save them", view.production.name)
+            }
+            false => front.clone(),
+        };
         let message = format!("users are on {front}; when the old version may go, add Retire to spec.approved{hint}");
         return view.wait(Reason::Switched, message);
     }

@@ -1,12 +1,12 @@
 //! What twins add to each step, in the cluster whose production leads (docs/design/upgrades.md, "Two regions").
 
 use super::{
-    Check, Facts, Mark, Observation, Plan, Reason, Record, Step, UpgradeStep, View, freeze,
+    Check, Facts, Mark, Observation, Plan, Reason, Record, Step, UpgradeStep, View, at, freeze,
     observation::{Group, Script},
     progress::{Following, Progress},
     rollback,
 };
-use crate::model::{DatabaseName, GroupName, Slot, twin::link_number};
+use crate::model::{DatabaseName, FenceState, GroupName, Slot, twin::link_number, upgrade::Approval};
 
 /// Characters of what the other object says that get into a message.
 const QUOTED: usize = 1_000;
@@ -110,7 +110,9 @@ pub fn lacks_switch(view: &View<'_>) -> Option<String> {
 /// Writes a mark into the databases of a group that lack it. Each database has a log of its own, so the twin has
 /// everything before the mark only when all of them show it.
 pub fn marks(view: &View<'_>, group: &Group, mark: Mark) -> Vec<Step> {
-    let Some((primary, facts)) = group.primary().filter(|_| group.twin.is_some()) else { return vec![] };
+    let Some((primary, facts)) = group.primary().filter(|_| group.twin.is_some() && group.leads()) else {
+        return vec![];
+    };
     let value = view.value(mark);
     let lacks = |name: &&DatabaseName| facts.marks(name).is_some_and(|marks| marks.of(mark) != Some(&value));
     let lacking = view.record.inputs.databases.iter().filter(lacks);
@@ -137,14 +139,37 @@ pub fn links(facts: &Facts) -> impl Iterator<Item = GroupName> {
 /// the attempt was rolled back here meanwhile: two versions must not take writes.
 pub fn moved(seen: &Observation, record: &Record) -> Option<Plan> {
     let there = heard(seen)?.ok().filter(|there| there.switched && there.token == record.token())?;
-    if record.switching || !record.terminating {
+    // After a way back, the other region may just not have heard of it yet.
+    let is_news = !record.switching || !record.is_switched() && seen.stage.found.as_ref().is_some_and(|it| !it.leads());
+    if !is_news || !record.terminating {
         return None;
     }
-    let record =
-        Record { switching: true, aborted: false, failure: None, ..record.to(UpgradeStep::Switching, seen.at) };
+    let mut record = record.to(UpgradeStep::Switching, seen.at);
+    (record.switching, record.superseded, record.aborted, record.failure) = (true, false, false, None);
+    // Only a person can tell whether the old version has writes that are still needed.
+    record.inputs.desired.manual.insert(Approval::Retire);
+    record.approved.remove(&Approval::Retire);
+    record.stale.extend(seen.desired.approved.get(&Approval::Retire));
     let message = format!("{} was made the leader of the new version; the old one takes no more writes", there.stage);
     let announce = Step::Announce(Reason::RegionLost, message.clone());
     Some(Plan::new(Reason::Switching, message).wave([Step::Record(Box::new(record))]).wave([announce]))
+}
+
+/// Whether users were switched by [`moved`].
+pub fn has_moved(view: &View<'_>) -> bool {
+    view.production.twin.is_some() && view.record.switching && !view.record.superseded
+}
+
+/// After [`moved`], production may have been open. A trigger keeps only new sessions out.
+pub fn shuts_out(view: &View<'_>) -> Option<Plan> {
+    let (primary, _) = view.production.primary().filter(|_| has_moved(view))?;
+    if view.without_fence(FenceState::Kept).contains(&primary.as_str()) {
+        return Some(view.wait(Reason::Switching, format!("waiting for the logon trigger on {primary}")));
+    }
+    let mut foreign = freeze::foreign(view, view.production);
+    foreign.retain(|_, session| !session.rolling_back);
+    let kill = freeze::kill(at(view.production, primary), foreign.iter())?;
+    Some(view.wait(Reason::Switching, format!("{} sessions are left on {primary}", foreign.len())).wave([kill]))
 }
 
 /// Ends the attempt if a person has made a twin the leader.

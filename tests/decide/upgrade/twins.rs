@@ -6,13 +6,13 @@ use super::{
 };
 use quorate::{
     decide::upgrade::{
-        Mark, Observation, Plan, Reason, Record, Step, UpgradeStep, decide,
+        Failure, Mark, Observation, Plan, Reason, Record, Step, UpgradeStep, decide,
         facts::{Facts, Inside, Marks},
         observation::{Slot, Twin},
         progress::{Following, Progress},
         tells,
     },
-    model::{GroupName, Lsn, upgrade::Approval},
+    model::{self, GroupName, Lsn, upgrade::Approval},
 };
 
 fn twin(slot: &mut Slot) -> &mut Twin {
@@ -52,7 +52,7 @@ fn goes_on(seen: &mut Observation) -> Plan {
 /// The object that does the work, in this step. The other region has everything.
 fn leader(step: UpgradeStep) -> Observation {
     let mut world = World::new();
-    world.desired.manual = [Approval::Switch].into();
+    world.desired.manual.extend((step == UpgradeStep::Switching).then_some(Approval::Switch));
     if step != UpgradeStep::Preflight {
         reaches(&mut world, step);
     }
@@ -195,6 +195,53 @@ fn a_follower_that_has_switched_goes_back_only_when_production_takes_writes_agai
     );
     marks(&mut seen.production).superseded = Some(String::new());
     assert_eq!(led_to(&decide(&seen)), Some("shop-v1"));
+}
+
+#[test]
+fn a_mark_counts_only_for_its_own_attempt_and_not_after_that_was_given_up() {
+    let cases: [Change; 2] = [
+        |seen| marks(&mut seen.production).superseded = Some("another v/1".into()),
+        |seen| {
+            let failure = Failure { step: UpgradeStep::Switching, reason: Reason::Aborted, message: String::new() };
+            seen.record.as_mut().unwrap().failure = Some(failure);
+        },
+    ];
+    for change in cases {
+        let mut seen = follower(UpgradeStep::Switching);
+        marks(&mut seen.production).superseded = Some("shop-v2 u/1".into());
+        commits(&mut seen.production);
+        (seen.heard, twin(&mut seen.production).is_silent) = (None, true);
+        assert_eq!(claimed(&seen), [(model::Slot::Production, true), (model::Slot::Stage, true)]);
+        change(&mut seen);
+        assert_eq!(claimed(&seen), [(model::Slot::Stage, false)]);
+        assert!(decide(&seen).message.contains("force orders by a Failover with resumeDatabases"));
+        twin(&mut seen.stage).leads = true;
+        assert_eq!(led_to(&decide(&seen)), None);
+    }
+}
+
+/// The groups that a plan claims, and whether it tells them that users were switched.
+fn claimed(seen: &Observation) -> Vec<(model::Slot, bool)> {
+    let claim = |step: &Step| if let Step::Claim(slot, Some(it)) = step { Some((*slot, it.switched)) } else { None };
+    decide(seen).steps().filter_map(claim).collect()
+}
+
+#[test]
+fn a_stage_that_was_made_anew_is_left_alone_until_it_has_met_its_twin() {
+    let mut seen = follower(UpgradeStep::Seeding);
+    assert_eq!(claimed(&seen), [(model::Slot::Stage, false)]);
+    twin(&mut seen.stage).name.clear();
+    assert_eq!(claimed(&seen), []);
+}
+
+#[test]
+fn a_follower_that_is_applied_again_leaves_the_front_service_of_a_later_upgrade_alone() {
+    let mut seen = follower(UpgradeStep::Succeeded);
+    seen.record = None;
+    seen.front.as_mut().unwrap().selector = seen.production.endpoint.selector.clone().unwrap();
+    assert_eq!(led_to(&decide(&seen)), Some("shop-v2"));
+    seen.front.as_mut().unwrap().selector.insert("app".into(), "v3".into());
+    assert_eq!(led_to(&decide(&seen)), None);
 }
 
 #[test]

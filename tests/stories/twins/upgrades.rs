@@ -1,7 +1,7 @@
 //! Staged upgrades over twins (docs/design/upgrades.md, "Two regions").
 
 use super::{regions::*, versions::*};
-use crate::stage::{Setup, Stage, in_a_world_of_its_own, is_long, seconds, upgrade::SCRIPT};
+use crate::stage::{Setup, Stage, clients::direct, in_a_world_of_its_own, is_long, seconds, upgrade::SCRIPT};
 use serde_json::{Value, json};
 
 fn manual(spec: &mut Value) {
@@ -23,7 +23,7 @@ async fn both_regions_get_the_new_version_and_after_a_disaster_the_old_one_is_re
     versions.ends_on(NEW).await;
     let read_only = east.rolling_upgrade()["status"]["readOnly"].clone();
     println!("{read_only}\n{}\n{}", says(east), says(west));
-    regions.check(read_only["seconds"].as_i64().unwrap() < 25, &read_only.to_string());
+    regions.check(read_only["seconds"].as_i64().unwrap() < 15, &read_only.to_string());
     versions.has_everything(NEW).await;
 
     regions.power_off(east).await;
@@ -77,7 +77,8 @@ async fn lost_in(step: &str, version: usize, advice: &str, seed: u64) {
     regions.check(succeeded, &message);
     versions.writes_on(version).await;
     regions.power_on(east);
-    versions.comes_to(east, ["RolledBack", "Succeeded"][version]).await;
+    versions.comes_to(east, ["RolledBack", "Soaking"][version]).await;
+    Versions::upgrade_in(east, |spec| spec["approved"] = json!(["Retire"]));
     let (succeeded, message) = versions.force(east, version, west).await;
     regions.check(succeeded, &message);
     versions.ends_on(version).await;
@@ -122,6 +123,26 @@ async fn nobody_is_switched_while_the_other_region_is_cut_off_and_its_old_versio
     regions.check(succeeded, &message);
     versions.says(west, "RegionLost").await;
     assert_eq!(west.rolling_upgrade()["status"]["online"], "shop-v1");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_region_that_went_back_while_the_other_one_went_on_shuts_its_writers_out_when_they_meet() {
+    let versions = Versions::staged(Setup::new(1_407), "Asynchronous", SCRIPT).await;
+    let regions @ Regions { east, west, .. } = &versions.regions;
+    versions.upgrade(manual);
+    versions.comes_to(east, "Switching").await;
+    versions.cut();
+    let (succeeded, message) = versions.force(west, NEW, west).await;
+    regions.check(succeeded, &message);
+    let (succeeded, message) = versions.force(west, OLD, west).await;
+    regions.check(!succeeded && message.contains("has switched users"), &message);
+    versions.comes_to(east, "RolledBack").await;
+    let worker = east.connection("worker-orders-east", &direct(&east.primary()));
+    worker.run("CREATE TABLE dbo.early (id int)").await.unwrap();
+    east.heal_all();
+    versions.says(east, "orders-east may have taken writes that the new version lacks").await;
+    regions.check(worker.run("CREATE TABLE dbo.late (id int)").await.is_err(), "an old session still writes");
+    regions.check(east.rolling_upgrade()["status"]["online"] == "shop-v2", "users are on the old version");
 }
 
 /// One upgrade, with another fault in each of these steps. With `QUORATE_LONG`, each fault meets each step.

@@ -97,22 +97,15 @@ impl Door {
 
     /// Checks that the upgrade has recorded an irreversible step before it sends the step to a link
     /// (docs/design/upgrades.md, invariant 7).
-    fn judge_link(&self, pod: &str, what: &str, name: &str) {
-        // The link from production to another region always stays. That from the stage is dropped only if the attempt
-        // was given up.
-        let uid = name.trim_end_matches("-chain").trim_end_matches("-dr");
+    fn judge_link(&self, pod: &str, what: &str, uid: &str) {
         let upgrades = self.0.api.all("rollingupgrades", "shop");
         let upgrade = upgrades.iter().find(|upgrade| upgrade["metadata"]["uid"] == uid);
         let record = upgrade.map(|upgrade| upgrade["status"]["record"].clone()).unwrap_or_default();
         let given_up = !record["failure"].is_null();
         // If the upgrade was deleted, its record is gone, and there is nothing to compare with.
-        let may = match name.strip_prefix(uid) {
-            Some("-dr") => false,
-            Some("-chain") => given_up && what == "DROP",
-            _ => record.is_null() || if given_up { what == "DROP" } else { record["terminating"] == true },
-        };
+        let may = record.is_null() || if given_up { what == "DROP" } else { record["terminating"] == true };
         if !may {
-            self.0.history.break_rule(format!("{what} of link {name} on {pod}, but recorded is {record}"));
+            self.0.history.break_rule(format!("{what} of link {uid} on {pod}, but recorded is {record}"));
         }
     }
 
