@@ -47,8 +47,13 @@ impl Following<'_> {
     pub(super) fn configure_side(&mut self, config: Config) -> io::Result<Vec<Frame>> {
         let number = config.number;
         let me = &self.group.me;
+        // A replica that has just become the forwarder has its copies from its own group. They are suspended, too.
+        let is_there = |name: &&String| self.shared.group_of(name).is_some_and(|group| group.name == *me);
+        let pending = config.databases.iter().filter(|(_, database)| database.pending_suspend.contains(me));
+        let pending: Vec<String> = pending.map(|(name, _)| name).filter(is_there).cloned().collect();
         self.group.as_secondary(self.reign, |state| {
             let take = |copy: &mut super::Copy| {
+                copy.local.extend(pending);
                 copy.suspend_pending(&config.databases, me);
                 copy.config.databases.clone_from(&config.databases);
             };
