@@ -1530,10 +1530,68 @@ spec:
                           maxLength: 128
                           minLength: 1
                           type: string
+                        era:
+                          description: |-
+                            For a group with a twin: only the backups of this era are read, those of the group that led in it. They have the
+                            commits that a forced change of the leader has lost. Default: all backups of this group.
+                          format: int32
+                          minimum: 1
+                          type: integer
                         pointInTime:
                           description: "The moment to go back to, such as `2026-03-01T02:10:00Z`. Default: the last one that the backups reach."
                           format: date-time
                           type: string
+                        store:
+                          description: "Where the backups are, if the twin has another store. Default: `spec.backup.store`."
+                          properties:
+                            bucket:
+                              description: Name of a bucket that exists, such as `shop-backups`.
+                              maxLength: 63
+                              type: string
+                              x-kubernetes-validations:
+                              - message: >-
+                                  store.bucket must have 3 to 63 lower-case letters, digits, '-' and '.'; write a
+                                  folder into store.path
+                                rule: self.matches('^[a-z0-9][-a-z0-9.]+[a-z0-9]$') && !self.contains('..')
+                            endpoint:
+                              description: "Host of the S3 server, which has to speak HTTPS: `s3.eu-central-1.amazonaws.com`, or with a port `s3.example:9000`."
+                              maxLength: 120
+                              type: string
+                              x-kubernetes-validations:
+                              - message: >-
+                                  store.endpoint must be a host or host:port in lower case; remove the scheme and
+                                  the path
+                                rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?(:[0-9]{1,5})?$')
+                            path:
+                              description: "Folder in the bucket, such as `prod/shop`. Each group has a folder of its own in it. Default: the namespace."
+                              maxLength: 120
+                              type: string
+                              x-kubernetes-validations:
+                              - message: >-
+                                  store.path must consist of names with letters, digits, '-', '_' and '.', with
+                                  '/' between them; remove other characters
+                                rule: self.matches('^[a-zA-Z0-9][-a-zA-Z0-9_.]*(/[a-zA-Z0-9][-a-zA-Z0-9_.]*)*$')
+                            region:
+                              description: "Region of the bucket. Default: us-east-1."
+                              maxLength: 40
+                              pattern: ^[-a-zA-Z0-9_]+$
+                              type: string
+                            secretName:
+                              description: |-
+                                Secret with the keys `accessKeyId`, `secretAccessKey` and, for a private CA, `ca.crt`. SQL Server reads a CA only
+                                when it starts, so a new one restarts the pods, one after another.
+                              maxLength: 253
+                              minLength: 1
+                              pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                              type: string
+                          required:
+                          - bucket
+                          - endpoint
+                          - secretName
+                          type: object
+                          x-kubernetes-validations:
+                          - message: "store.endpoint, bucket and path must have at most 120 characters together: SQL Server takes URLs of 259; choose a shorter path"
+                            rule: "self.endpoint.size() + self.bucket.size() + (has(self.path) ? self.path.size() : 0) <= 120"
                       required:
                       - database
                       type: object
@@ -3446,16 +3504,6 @@ spec:
                     - schedule
                     type: object
                 type: object
-              upgradesFrom:
-                description: |-
-                  Other namespaces whose `RollingUpgrade`s may use this group as the copy in another region, such as `shop`. Name
-                  only those that you trust fully: they can copy the databases of this group. Default: none.
-                items:
-                  maxLength: 63
-                  minLength: 1
-                  type: string
-                maxItems: 20
-                type: array
             required:
             - acceptEula
             - image
@@ -4255,6 +4303,11 @@ spec:
               upgrade:
                 description: The staged upgrade in which the group takes part.
                 properties:
+                  emptying:
+                    description: >-
+                      Whether the databases of this stage are dropped for another attempt. It has no
+                      link to its twin meanwhile.
+                    type: boolean
                   fence:
                     description: The triggers that keep writers out.
                     properties:
@@ -4294,11 +4347,9 @@ spec:
                     enum:
                     - Production
                     - Stage
-                    - ProductionDr
-                    - StageDr
                     type: string
                   switched:
-                    description: Whether users were led to this stage. Its backups wait for that.
+                    description: Whether users were led to the new version. The backups of a stage wait for that.
                     type: boolean
                   uid:
                     description: UID of the `RollingUpgrade`.

@@ -93,7 +93,8 @@ spec:
                 description: |-
                   If true, the databases of the other replicas are resumed afterwards, which discards everything that the new
                   primary does not have. Otherwise they stay suspended until an administrator resumes them. With the twin as
-                  `leader`, this group discards what the twin does not have, and follows it. Only for mode Forced. Default: false.
+                  `leader`, this group discards what the twin does not have, and follows it. With itself as
+                  `leader`, it may lead although an upgrade has switched its users to a new version. Only for mode Forced. Default: false.
                 type: boolean
               target:
                 description: |-

@@ -44,8 +44,8 @@ impl<'a> Backups<'a> {
         Archive::new(self.group, &self.outline)
     }
 
-    /// With all backups of this database.
-    pub async fn of(&self, database: &DatabaseName) -> Result<Archive, Trouble> {
+    /// With all backups of this database, or with those of one era.
+    pub async fn of(&self, database: &DatabaseName, era: Option<u32>) -> Result<Archive, Trouble> {
         let (own, mut objects): (Vec<_>, Vec<_>) =
             self.outline.iter().cloned().partition(|it| is_folder_of(folder(&it.name), database));
         let folders: BTreeSet<_> = own.iter().map(|it| folder(&it.name)).collect();
@@ -54,6 +54,6 @@ impl<'a> Backups<'a> {
             let listed = pod.patiently(|| async { pod.stored(pod.bucket()?.list(&path, |_| true).await) }).await?;
             objects.extend(listed.into_iter().map(|it| Object { name: format!("{folder}/{}", it.name), ..it }));
         }
-        Ok(Archive::new(self.group, &objects))
+        Ok(Archive::of_era(self.group, &objects, era))
     }
 }

@@ -28,7 +28,7 @@ pub(super) async fn run(pod: &Pod, databases: &[DatabaseName], verify: &[Verific
     pod.patiently(|| pod.tell(at, restore::SITE)).await?;
     let (began, backups, mut spans) = (Instant::now(), Backups::open(pod, &pod.order.group).await?, Vec::new());
     for database in databases {
-        spans.push(backups.of(database).await?.spans(database));
+        spans.push(backups.of(database, None).await?.spans(database));
     }
     let (moment, outline) = (drill_moment(&spans, (pod.world.now)()), backups.outline());
     // A database without any backup is named by the restore.
@@ -37,8 +37,10 @@ pub(super) async fn run(pod: &Pod, databases: &[DatabaseName], verify: &[Verific
             "no moment of the last day can be restored for all databases; to go on: see condition Recoverable";
         return Err(Trouble::new(Cause::BackupMissing, message));
     }
-    let sources = databases.iter().map(|name| (name.clone(), vec![Source { database: name.clone(), moment }]));
-    let order = Restore { group: pod.order.group.clone(), databases: sources.collect(), or_create: false };
+    let sources =
+        databases.iter().map(|name| (name.clone(), vec![Source { database: name.clone(), moment, era: None }]));
+    let order =
+        Restore { group: pod.order.group.clone(), databases: sources.collect(), or_create: false, follows: false };
     let work = Work::new(pod, &order, &backups).await?;
     pod.patiently(|| work.on(at, false)).await?;
     // The time is that of a real restore, which has no checks.

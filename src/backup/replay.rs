@@ -21,7 +21,13 @@ use crate::{
     },
 };
 use jiff::{SignedDuration, Timestamp};
-use std::{sync::Mutex, time::Duration};
+use std::{
+    sync::{
+        Mutex,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
 /// Longer than for a backup: the percentage stands still while SQL Server fills a new log file with zeros, and during redo.
 const STALL: Duration = Duration::from_hours(6);
@@ -42,16 +48,22 @@ pub(super) struct Replay<'a> {
     /// The moment that the database gets. It is that of the plan, unless an earlier try has recovered it.
     pub moment: Mutex<Timestamp>,
     progress: Mutex<String>,
+    has_applied: AtomicBool,
 }
 
 impl<'a> Replay<'a> {
     pub fn new(pod: &'a Pod, name: &DatabaseName, named: Option<Timestamp>, (folder, plan): (String, Plan)) -> Self {
         let (moment, progress) = (Mutex::new(plan.moment), Mutex::new("waiting".into()));
-        Self { pod, name: name.clone(), named, folder, plan, moment, progress }
+        Self { pod, name: name.clone(), named, folder, plan, moment, progress, has_applied: AtomicBool::new(false) }
     }
 
     pub fn bytes(&self) -> u64 {
         self.plan.steps.iter().map(|step| step.receipt.bytes).sum()
+    }
+
+    /// Whether a backup was restored, and not all were there already.
+    pub fn has_applied(&self) -> bool {
+        self.has_applied.load(Ordering::Relaxed)
     }
 
     pub fn set_progress(&self, progress: impl Into<String>) {
@@ -103,9 +115,10 @@ impl<'a> Replay<'a> {
         Ok(self.files(at, site, last).await.map_err(during)?.iter().map(|file| file.bytes).sum())
     }
 
-    /// How many steps an earlier try has done, as the instance shows it. `row` is what that try wrote.
-    pub fn done(&self, site: &Site, row: Option<&Report>) -> usize {
-        let is_same = matches!(row, Some(Report::Restoring { moment, .. }) if *moment == self.plan.moment);
+    /// How many steps an earlier try has done, as the instance shows it. `row` is what that try wrote. With
+    /// `goes_on`, it may have had an earlier moment.
+    pub fn done(&self, site: &Site, row: Option<&Report>, goes_on: bool) -> usize {
+        let is_same = matches!(row, Some(Report::Restoring { moment, .. }) if goes_on || *moment == self.plan.moment);
         let base = self.plan.steps.first().map(|full| &full.receipt.base);
         let present = site.databases.get(&self.name).filter(|present| is_same && Some(&present.base) == base);
         let redo = present.and_then(|present| present.redo);
@@ -138,6 +151,7 @@ impl<'a> Replay<'a> {
                 applied => applied.map_err(|trouble| trouble.during(self.title(step)))?,
             }
             may_have_stopped = step.stops;
+            self.has_applied.store(true, Ordering::Relaxed);
         }
         self.set_progress("waiting for recovery");
         Ok(())

@@ -10,7 +10,7 @@ use crate::{
     decide::backup::chain::second,
     model::{
         DatabaseName,
-        backup::{Cause, Done, HEARTBEAT, Instance, Outcome, Report, Restore, Source, size_in_words},
+        backup::{Cause, Done, HEARTBEAT, Instance, Outcome, RESTORED, Report, Restore, Source, size_in_words},
     },
     sql::{
         backup::{
@@ -23,47 +23,64 @@ use crate::{
 };
 use futures::future::join_all;
 use jiff::Timestamp;
+use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// Databases with the ways to them.
 pub(super) struct Work<'a> {
     pod: &'a Pod,
     credential: String,
+    follows: bool,
     replays: Vec<Replay<'a>>,
     /// Those to which there is no way, and why. That is no error for one that is in the group already.
     missing: Vec<(DatabaseName, String)>,
 }
 
+/// The copy of a twin can join only if it has the newest log backup. After a round that took longer, there may be another.
+const LAST_ROUND: Duration = Duration::from_secs(10);
+
 pub(super) async fn run(pod: &Pod, order: &Restore) -> Result<Outcome, Trouble> {
-    let (began, backups) = (Instant::now(), Backups::open(pod, &order.group).await?);
+    loop {
+        let began = Instant::now();
+        let (outcome, has_restored) = round(pod, order, began).await?;
+        if !order.follows || !has_restored || began.elapsed() < LAST_ROUND {
+            return Ok(outcome);
+        }
+    }
+}
+
+/// Restores what the store has now. Also returns whether there was anything to do.
+async fn round(pod: &Pod, order: &Restore, began: Instant) -> Result<(Outcome, bool), Trouble> {
+    let backups = Backups::open(pod, &order.group).await?;
     if backups.outline().is_empty() && order.or_create {
-        return Ok(Outcome::NothingToRestore);
+        return Ok((Outcome::NothingToRestore, false));
     }
     let work = Work::new(pod, order, &backups).await?;
     let ended = pod.patiently(|| work.on_the_primary()).await;
     // The key of another group's store has no more business here.
     let forget = url::drop_credential(&work.credential);
     join_all(pod.order.instances.iter().map(|at| pod.mention(at, &forget))).await;
-    ended.map(|()| Outcome::Done(work.done(began)))
+    ended.map(|()| (Outcome::Done(work.done(began)), work.replays.iter().any(Replay::has_applied)))
 }
 
 impl<'a> Work<'a> {
     pub async fn new(pod: &'a Pod, order: &Restore, backups: &Backups<'_>) -> Result<Self, Trouble> {
         let outline = backups.outline();
         let credential = url::reading_credential(&pod.order.store, &pod.order.group, &order.group);
-        let mut work = Self { pod, credential, replays: Vec::new(), missing: Vec::new() };
+        let mut work = Self { pod, credential, follows: order.follows, replays: Vec::new(), missing: Vec::new() };
         for (name, sources) in &order.databases {
-            let own = Source { database: name.clone(), moment: None };
+            let own = Source { database: name.clone(), moment: None, era: None };
             let source = sources
                 .iter()
                 .find(|source| outline.has(&source.database, source.moment))
                 .or(sources.last())
                 .unwrap_or(&own);
-            match backups.of(&source.database).await?.plan(&source.database, source.moment) {
+            match backups.of(&source.database, source.era).await?.plan(&source.database, source.moment) {
                 Ok(way) => work.replays.push(Replay::new(pod, name, source.moment, way)),
                 Err(why) => {
                     let place = url::url(&pod.order.store, order.group.as_str());
-                    work.missing.push((name.clone(), format!("in {place}, {why}")));
+                    let era = source.era.map(|era| format!(" for era {era}")).unwrap_or_default();
+                    work.missing.push((name.clone(), format!("in {place}{era}, {why}")));
                 }
             }
         }
@@ -132,10 +149,10 @@ impl<'a> Work<'a> {
             match (state(name), row) {
                 _ if has_joined(name) => continue,
                 (Some("ONLINE"), Some(Report::Restoring { moment, .. }))
-                    if replay.named.is_none_or(|named| named == *moment) => {}
+                    if !self.follows && replay.named.is_none_or(|named| named == *moment) => {}
                 (None, _) => open.push((replay, 0)),
-                (Some("RESTORING"), Some(Report::Restoring { progress, .. })) if progress != reports::RESTORED => {
-                    open.push((replay, replay.done(&site, row)))
+                (Some("RESTORING"), Some(Report::Restoring { progress, .. })) if progress != RESTORED => {
+                    open.push((replay, replay.done(&site, row, self.follows)))
                 }
                 (Some("RECOVERING"), _) => return Err(Trouble::passing(format!("{name} is recovering"))),
                 (Some(state), _) => {
@@ -150,13 +167,13 @@ impl<'a> Work<'a> {
             self.check(at, &site, &open).await?;
             self.restore(at, &site, &open, in_group).await?;
         }
-        for replay @ Replay { name, .. } in own {
+        for replay @ Replay { name, .. } in own.into_iter().filter(|_| !self.follows) {
             match pod.tell(at, &restore::own(name, &pod.order.login)).await {
                 // It may be read-only. The instance names the login that restored it as its owner anyway.
                 Err(trouble) if !trouble.passes => pod.say(format!("the owner of {name}: {}", trouble.message)),
                 answer => drop(answer?),
             }
-            replay.set_progress(reports::RESTORED);
+            replay.set_progress(RESTORED);
             pod.tell(at, &replay.row()).await?;
         }
         Ok(())
@@ -206,6 +223,11 @@ impl<'a> Work<'a> {
                 self.is_primary(at).await?;
             }
             for (replay, done) in open {
+                if self.follows {
+                    replay.set_progress("waiting for the link");
+                    pod.tell(at, &replay.row()).await?;
+                    continue;
+                }
                 replay.set_progress("recovering");
                 let answer = pod.send(&pod.target(at, "restore")?, &restore::recover(&replay.name), ENDLESS).await;
                 let answer = answer.map(drop).map_err(|trouble| trouble.during(format!("recovery of {}", replay.name)));

@@ -129,7 +129,7 @@ pub async fn restore(
         return Err(format!("{name} has or had a database {into}, and nothing is overwritten; choose another name"));
     }
     let mut databases = group.spec.databases.clone();
-    let from = DatabaseRestore { database, point_in_time: at.map(Time) };
+    let from = DatabaseRestore { database, point_in_time: at.map(Time), era: None, store: None };
     databases.push(Database { name: into.clone(), management: None, restore_from: Some(from) });
     change(client.clone(), &group, json!({ "databases": databases })).await?;
     warn(client.clone(), &group, &mut tell).await;

@@ -5,6 +5,7 @@ use super::{
     diagnose::View,
     observation::{Facts, Observation, Probe, Replica},
     plan::{Plan, Reason, Step},
+    twin,
 };
 use crate::model::ReplicaName;
 use std::{collections::BTreeSet, time::Duration};
@@ -105,7 +106,7 @@ pub fn rotate(view: &View<'_>) -> Vec<Step> {
     }
     let may = |name: &&ReplicaName| seen.replicas.get(*name).is_some_and(as_admin);
     let next = names.iter().copied().filter(old).filter(may).min_by_key(|name| (*name == primary, name.ordinal()));
-    let Some(next) = next else { return vec![] };
+    let Some(next) = next.filter(|_| twin::holds_rotation(view).is_none()) else { return vec![] };
     let message = format!("{next} makes itself another endpoint certificate, for {word}; its partners import it");
     vec![Step::RotateCertificate(next.clone()), Step::Announce { reason: Reason::CertificateReplaced, message }]
 }
@@ -115,7 +116,7 @@ pub fn older_certificates(view: &View<'_>) -> Option<String> {
     let word = view.seen.group.certificate_rotation.as_ref()?;
     let old = view.seen.members().filter(|(_, facts, _)| facts.setup.rotation != *word);
     let old: Vec<_> = old.map(|(name, _, _)| name.as_str()).collect();
-    let (old, waits) = (old.join(", "), view.postponed());
+    let (old, waits) = (old.join(", "), twin::holds_rotation(view).unwrap_or_else(|| view.postponed()));
     (!old.is_empty())
         .then(|| format!("endpoint certificates still to be replaced (spec.certificateRotation: {word}): {old}{waits}"))
 }

@@ -100,7 +100,13 @@ pub struct Restore {
     pub databases: BTreeMap<DatabaseName, Vec<Source>>,
     /// Whether it is no error if the store knows no such group.
     pub or_create: bool,
+    /// Whether the databases stay RESTORING, because they go on as copies of a twin.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub follows: bool,
 }
+
+/// The progress of a database that is recovered. Its row tells it from one that a person has made under the same name.
+pub const RESTORED: &str = "restored";
 
 /// A database in the store, at a moment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -108,6 +114,9 @@ pub struct Source {
     pub database: DatabaseName,
     /// `None`: the end of its backups.
     pub moment: Option<Timestamp>,
+    /// Only the backups of this era of two twins count. `None`: all do.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub era: Option<u32>,
 }
 
 /// What a pod says about one database.

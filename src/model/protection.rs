@@ -14,13 +14,15 @@ pub struct Protection {
     pub backup: Option<Backup>,
     pub restore_from: Option<RestoreFrom>,
     /// The databases that have a `restoreFrom` of their own.
-    pub sources: BTreeMap<DatabaseName, Source>,
+    pub sources: BTreeMap<DatabaseName, (Source, Store)>,
 }
 
 impl Protection {
     /// The stores that the spec names.
     pub fn stores(&self) -> impl Iterator<Item = &Store> {
-        self.backup.iter().map(|backup| &backup.store).chain(self.restore_from.iter().map(|from| &from.store))
+        let from =
+            self.restore_from.iter().map(|from| &from.store).chain(self.sources.values().map(|(_, store)| store));
+        self.backup.iter().map(|backup| &backup.store).chain(from)
     }
 
     pub fn is_asked_for(&self) -> bool {

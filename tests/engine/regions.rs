@@ -19,13 +19,13 @@ use tokio::time::sleep;
 
 questions! { ABOUT_REGIONS;
     "After a forced change of sides, does the old leader undo its own commits and follow, without a new copy?" either,
-        "`forwarder_ahead_is_stuck`; `docs/upgrades.md`, \"A region is lost\": today its volumes are deleted" => old_leader_follows;
+        "`forwarder_ahead_is_stuck`; else the old leader gets new copies" => old_leader_follows;
     "Does the leading side, restarted while the other one is away, accept SET (ROLE = SECONDARY)?" yes,
-        "`side_keeps_its_role`; nothing yet: else only a fence keeps writers out of a region that returns" => restarted_side_steps_down;
+        "`side_keeps_its_role`; else only a fence keeps writers out of a region that returns" => restarted_side_steps_down;
     "Does a commit quorum on a distributed group stop the commits of a leading side that is alone? (2022 and later)" yes,
-        "`quorum_of_a_link_holds`; nothing yet: else nothing on two sites prevents two writers" => link_demands_its_partner;
+        "`quorum_of_a_link_holds`; else nothing on two sites prevents two writers" => link_demands_its_partner;
     "Is FAILOVER within the following side accepted while the distributed group is asynchronous?" yes,
-        "`asynchronous_side_fails_over`; else a stage, or a copy in another region, does not survive its primary" => follower_fails_over;
+        "`asynchronous_side_fails_over`; else a stage, or a follower, does not survive its primary" => follower_fails_over;
 }
 
 const TABLE: &str = "CREATE TABLE shop.dbo.t (id int);";

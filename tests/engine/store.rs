@@ -30,9 +30,9 @@ questions! { ABOUT_STORES;
     "Does STOPAT find the moments just before and just after a failover in the log backup of the new primary?" yes,
         "`clock_ahead`, `zone_ahead`; `src/decide/backup/chain.rs`: a moment is as exact as the clocks of both primaries" => moments_near_a_failover;
     "Does a copy that was restored from backups join a distributed group, and continue from there?" yes,
-        "nothing yet: a copy in another region could begin with a restore" => restored_copy_joins;
+        "`src/decide/twin/copies.rs`: else a follower cannot have `restoreFrom`" => restored_copy_joins;
     "Does a copy whose distributed group was dropped take a log backup, and join a new one?" either,
-        "`dropped_copies_join_links`; nothing yet: else a copy in another region is made anew after a long outage" => dropped_copy_joins;
+        "`dropped_copies_join_links`; nothing yet: a follower drops such a copy, and could keep it" => dropped_copy_joins;
 }
 
 pub struct Store {

@@ -37,7 +37,9 @@ pub(super) fn protection(validator: &mut Validator, object: &AvailabilityGroup, 
         validator.require(spec.backup.is_some(), &field, "reads the backups of this group", "set spec.backup");
         let source = names::database(validator, &format!("{field}.database"), &from.database)?;
         let moment = from.point_in_time.as_ref().map(|time| time.0);
-        Some((DatabaseName::new(&database.name).ok()?, Source { database: source, moment }))
+        let source = Source { database: source, moment, era: from.era.map(i32::unsigned_abs) };
+        let own = from.store.as_ref().map(|own| store(validator, &format!("{field}.store"), own, namespace));
+        Some((DatabaseName::new(&database.name).ok()?, (source, own.or_else(|| Some(backup.as_ref()?.store.clone()))?)))
     });
     Protection { sources: sources.collect(), backup, restore_from }
 }

@@ -30,7 +30,7 @@ pub struct BackupPolicy {
 }
 
 /// A folder in an S3 bucket.
-#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = Rule::new("self.endpoint.size() + self.bucket.size() + (has(self.path) ? self.path.size() : 0) <= 120").message("store.endpoint, bucket and path must have at most 120 characters together: SQL Server takes URLs of 259; choose a shorter path"))]
 pub struct Store {
@@ -103,6 +103,14 @@ pub struct DatabaseRestore {
     /// The moment to go back to, such as `2026-03-01T02:10:00Z`. Default: the last one that the backups reach.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub point_in_time: Option<Time>,
+    /// For a group with a twin: only the backups of this era are read, those of the group that led in it. They have the
+    /// commits that a forced change of the leader has lost. Default: all backups of this group.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1))]
+    pub era: Option<i32>,
+    /// Where the backups are, if the twin has another store. Default: `spec.backup.store`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub store: Option<Store>,
 }
 
 /// What can be restored.

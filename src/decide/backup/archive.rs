@@ -2,7 +2,7 @@
 
 use super::{
     chain::{Chain, Plan, Span, second},
-    receipt::{Catalogue, Object, is_folder_of},
+    receipt::{Catalogue, EPOCHS, Object, Receipt, is_folder_of},
 };
 use crate::model::{DatabaseName, GroupName, name::hash};
 use jiff::{SignedDuration, Timestamp};
@@ -15,6 +15,11 @@ pub struct Archive(Vec<(String, Chain)>);
 impl Archive {
     /// From a listing of the group's folder.
     pub fn new(group: &GroupName, objects: &[Object]) -> Self {
+        Self::of_era(group, objects, None)
+    }
+
+    /// The same with the backups of one era of two twins only. Each era begins with a full backup.
+    pub fn of_era(group: &GroupName, objects: &[Object], era: Option<u32>) -> Self {
         let mut folders: BTreeMap<&str, Vec<Object>> = BTreeMap::new();
         for object in objects {
             // What lies deeper belongs to a store whose path begins like this group's folder.
@@ -25,6 +30,8 @@ impl Archive {
             }
         }
         let mut all: Vec<_> = folders.into_iter().map(|(folder, objects)| (folder, Catalogue::new(&objects))).collect();
+        let counts = |receipt: &Receipt| era.is_none_or(|era| receipt.files.epoch / EPOCHS + 1 == u64::from(era));
+        all.iter_mut().for_each(|(_, catalogue)| catalogue.receipts.retain(counts));
         all.retain(|(_, catalogue)| *catalogue != Catalogue::default());
         // In a bucket that was copied, the store's own times say nothing about the order.
         all.sort_by_cached_key(|(_, catalogue)| catalogue.receipts.iter().map(|receipt| receipt.ended).max());

@@ -3,12 +3,17 @@
 
 use super::jobs;
 use crate::{
-    decide::{Observation, Reason, Step, observation::JobState},
+    decide::{
+        Observation, Reason, Step,
+        observation::JobState,
+        twin::{self, copies},
+    },
     model::{
         DatabaseName, Management,
         backup::{Cause, Done, Outcome, Report, Restore, Source, Task},
         name::hash,
         protection::{Job, JobKind},
+        twin::Record,
     },
 };
 use serde_json::json;
@@ -39,20 +44,31 @@ pub fn is_new(seen: &Observation) -> bool {
 /// The Job that should run now.
 fn job(seen: &Observation) -> Option<Job> {
     let spec = &seen.group.protection;
-    let own = |name: &DatabaseName| spec.sources.get(name).cloned();
-    let (store, restore) = match spec.restore_from.as_ref().filter(|_| is_new(seen)) {
+    let own = |name: &DatabaseName| spec.sources.get(name).map(|(source, _)| source.clone());
+    let (store, restore) = match spec.restore_from.as_ref().filter(|_| is_new(seen) || copies::from_backups(seen)) {
+        Some(from) if copies::from_backups(seen) => (&from.store, copies::to_restore(seen)??),
         Some(from) => {
             let sources = |name: &DatabaseName| {
-                let same = Source { database: name.clone(), moment: from.moment };
+                let same = Source { database: name.clone(), moment: from.moment, era: None };
                 (name.clone(), [same].into_iter().chain(own(name)).collect())
             };
             let databases = managed(seen).map(sources).collect();
-            (&from.store, Restore { group: from.group.clone(), databases, or_create: from.or_create })
+            (&from.store, Restore { group: from.group.clone(), databases, or_create: from.or_create, follows: false })
         }
         None => {
             let name = managed(seen).find(|name| spec.sources.contains_key(*name) && !has_arrived(seen, name))?;
-            let databases = [(name.clone(), vec![own(name)?])].into();
-            (&spec.backup.as_ref()?.store, Restore { group: seen.group.name.clone(), databases, or_create: false })
+            let (source, store) = spec.sources.get(name)?;
+            let is_twins = |record: &&Record| source.era.is_some_and(|era| (era % 2 == 1) != record.odd);
+            let group = twin::record(seen).filter(is_twins).map_or(&seen.group.name, |record| &record.twin).clone();
+            (
+                store,
+                Restore {
+                    group,
+                    databases: [(name.clone(), vec![source.clone()])].into(),
+                    or_create: false,
+                    follows: false,
+                },
+            )
         }
     };
     // What was restored on a former primary does not help.
@@ -85,14 +101,18 @@ pub fn awaits(seen: &Observation, name: &DatabaseName) -> bool {
 }
 
 pub(super) fn step(seen: &Observation) -> Option<Step> {
+    let follows = copies::from_backups(seen);
     // The outcome of a new group's Job has to get into the status first.
-    if seen.group.protection.restore_from.is_some() && !seen.protection.was_restored && !is_new(seen) {
+    let is_untold = seen.group.protection.restore_from.is_some() && !seen.protection.was_restored && !is_new(seen);
+    if follows && copies::to_restore(seen).is_none() || !follows && is_untold {
         return None;
     }
     let pause = seen.protection.restore_failure.as_ref().map_or(AGAIN, |failure| failure.took.max(AGAIN));
     let is_over = |job: &Job| {
         let is_old = jobs::facts(seen, job).is_some_and(|there| there.lasting >= pause);
-        is_old && jobs::outcome(seen, job).is_some() && databases(job).into_iter().any(|name| awaits(seen, name))
+        is_old
+            && jobs::outcome(seen, job).is_some()
+            && databases(job).into_iter().any(|name| follows || awaits(seen, name))
     };
     jobs::step(seen, JobKind::Restore, job(seen).filter(|job| !is_over(job)))
 }
@@ -113,6 +133,8 @@ pub fn state(seen: &Observation) -> Option<(Reason, String)> {
         };
         let is_fixed = reason == Reason::BackupMissing && is_new(seen);
         let how = if is_fixed { "; to change spec.restoreFrom, delete the group and apply it again" } else { "" };
+        let seeding = "; or take spec.restoreFrom out, and the databases are copied over the link";
+        let how = if copies::from_backups(seen) { seeding } else { how };
         return Some((reason, format!("{}{how}", problem.message)));
     }
     let progress = |name: &DatabaseName| match seen.protection.reports.get(name).map(|row| &row.report) {
@@ -149,7 +171,7 @@ pub fn why_nothing(seen: &Observation) -> Option<String> {
 
 /// A sentence about a database whose restore was given up halfway.
 pub fn left_over(seen: &Observation) -> Option<String> {
-    let primary = seen.record.as_ref()?.primary();
+    let primary = seen.record.as_ref().filter(|_| !copies::from_backups(seen))?.primary();
     let is_ours =
         |name| seen.protection.reports.get(name).is_some_and(|row| matches!(row.report, Report::Restoring { .. }));
     let mut all = seen.facts(primary)?.databases.iter();

@@ -123,6 +123,8 @@ pub struct News {
     pub diverged: bool,
     /// The serial of the other group's record that it has read last.
     pub heard: i64,
+    /// A hash of the other group's endpoint certificates that all its instances have imported.
+    pub imported: Option<String>,
     pub upgrades: Told,
 }
 

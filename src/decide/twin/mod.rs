@@ -7,8 +7,10 @@
 //! | `requests.rs` | how a `Failover` changes the record |
 //! | `eras.rs` | how the twin and the own instances change it |
 //! | `steps.rs`, `step.rs` | what the instances have to do for it |
+//! | `copies.rs` | which copies a follower drops, and which it restores from backups |
 //! | `report.rs`, `lag.rs`, `reason.rs` | what users see |
 
+pub mod copies;
 pub mod eras;
 pub mod facts;
 mod lag;
@@ -24,7 +26,7 @@ pub use pair::{card, is_involved, reading, record, takes_writes};
 pub use reason::Reason;
 pub use report::{Report, available, report};
 pub use step::Step;
-pub use steps::{news, reopened, steps};
+pub use steps::{holds_rotation, news, reopened, steps};
 
 use super::{Election, Observation, Plan, diagnose::View, timing::POLL, upgrade::progress::Told};
 use crate::decide;

@@ -26,7 +26,7 @@ reasons! {
         "Nothing; if it lasts, see this condition of the other group.";
     Copying: Note,
         "A database is copied whole to the follower: for the first time, or because its copy could not catch up.",
-        "Waits for automatic seeding. Until it ends, the follower cannot take over that database.",
+        "Waits for automatic seeding, or restores the leader's backups. Until it ends, the follower cannot take over that database.",
         "Nothing; a large database takes its time.";
     TwinLags: Warning,
         "The last commit of the follower is more than 60 s older than that of the leader.",

@@ -1,7 +1,7 @@
 //! What users see of a twin.
 
 use super::{
-    Reason,
+    Reason, copies,
     eras::{self, LOG_LIMIT},
     facts::Given,
     lag,
@@ -165,6 +165,17 @@ fn unconnected(pair: &Pair<'_>) -> (Reason, String) {
         let message =
             format!("{twin} runs another major version of SQL Server; to go on: give both groups the same image");
         return (Reason::Refused, message);
+    }
+    if copies::to_restore(seen).flatten().is_some_and(|_| copies::from_backups(seen)) && pair.attended().is_some() {
+        return (Reason::Copying, format!("the copies are restored from the backups of {twin}"));
+    }
+    let has_not_joined =
+        pair.agrees(|state| state == State::Following).is_some_and(|news| news.link != Some(record.link));
+    if record.state.leads() && pair.link().is_some() && has_not_joined {
+        return (
+            Reason::Linking,
+            format!("waiting for {twin} to join the link; if that lasts, see its condition Ready"),
+        );
     }
     if record.freed_log && record.state.leads() && pair.link().is_none() {
         let message = format!(

@@ -51,6 +51,11 @@ pub enum Change {
     StepDown(GroupName),
     /// On a side that follows, the databases are RESTORING afterwards.
     DropLink(GroupName),
+    /// `SET HADR AVAILABILITY GROUP` for a copy that was restored from backups.
+    JoinCopy {
+        link: GroupName,
+        database: DatabaseName,
+    },
     /// Drop a copy, so that it can be made again. Refused while a link is defined.
     DropCopy(DatabaseName),
 }
@@ -72,6 +77,7 @@ impl Step {
                 Change::Promote(_) => "Promote",
                 Change::StepDown(_) => "StepDown",
                 Change::DropLink(_) => "DropLink",
+                Change::JoinCopy { .. } => "JoinCopy",
                 Change::DropCopy(_) => "DropCopy",
             },
         }
@@ -93,6 +99,9 @@ impl Step {
                 Change::Promote(_) => "taking over the link",
                 Change::StepDown(_) => "becoming the follower of the link",
                 Change::DropLink(link) => return format!("dropping link {link}"),
+                Change::JoinCopy { database, .. } => {
+                    return format!("joining the restored copy of {database} to the link");
+                }
                 Change::DropCopy(database) => return format!("dropping the outdated copy of {database}"),
             },
         };

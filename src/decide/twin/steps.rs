@@ -1,6 +1,7 @@
 //! Brings the instances of a group to what its record says. An operator changes its own instances only.
 
 use super::{
+    copies,
     facts::{Instance, News, Row},
     pair::{self, Pair},
     step::{Change, Members, Step},
@@ -14,6 +15,7 @@ use crate::{
     model::{
         DatabaseName, GroupName, Mode, ReplicaName, Role,
         group::ENDPOINT_PORT,
+        name::hash,
         twin::{CommitMode, Record, State, link_name, link_number},
     },
 };
@@ -87,10 +89,30 @@ pub fn news(view: &View<'_>) -> Option<News> {
         commits: own.commits.clone(),
         barriers: pair.databases().filter_map(barrier).collect(),
         link: pair.link().map(|_| pair.record.link),
-        diverged: suspended(own, "SUSPEND_FROM_REVALIDATION").next().is_some(),
+        diverged: suspended(own, "SUSPEND_FROM_REVALIDATION").next().is_some() || copies::is_blocked(&pair, own),
         heard: pair.theirs().map_or(0, |theirs| theirs.serial),
+        imported: pair::reading(view.seen).filter(|it| trusts_all(view.seen, &it.row)).map(|it| certificates(&it.row)),
         upgrades: view.seen.twin.upgrades.clone(),
     })
+}
+
+fn certificates(row: &Row) -> String {
+    hash(&format!("{:?}", row.certificates))
+}
+
+/// Whether the instances that answer trust the replicas of the twin, and no others.
+fn trusts_all(seen: &Observation, twin: &Row) -> bool {
+    seen.twin.instances.iter().all(|(name, instance)| trust(seen, name, instance, Some(twin)).is_empty())
+}
+
+/// Why no instance may replace its endpoint certificate now, as the end of a sentence. One is replaced at a time, and only
+/// while the twin imports them: a link that connects again would be refused otherwise.
+pub fn holds_rotation(view: &View<'_>) -> Option<String> {
+    let pair = Pair::of(view).filter(|pair| pair.record.state != State::Alone && view.seen.group.twin.is_some())?;
+    let imported = pair.attended().and_then(|(_, news)| news.imported.clone());
+    let has_all = imported.is_some() && imported == row(view).as_ref().map(certificates);
+    (!has_all)
+        .then(|| format!("; waiting for {} to import the present ones, see condition TwinFollows", pair.record.twin))
 }
 
 fn suspended<'a>(own: &'a Instance, reason: &'a str) -> impl Iterator<Item = &'a DatabaseName> {
@@ -213,9 +235,11 @@ fn linking(pair: &Pair<'_>, name: &ReplicaName, instance: &Instance) -> Vec<deci
     let step = match pair.link() {
         _ if name != pair.view.record.primary() => None,
         None => define(pair).map(change),
-        Some((link, _)) => {
-            role(pair, link).or_else(|| settings(pair, link, instance)).map(change).or_else(|| mode(pair))
-        }
+        Some((link, _)) => role(pair, link)
+            .or_else(|| settings(pair, link, instance))
+            .or_else(|| join_copy(pair, link))
+            .map(change)
+            .or_else(|| mode(pair)),
     };
     // A local failover of the leader may suspend the copies here, and so does its promotion as the stage of an upgrade. They
     // hold nothing of their own.
@@ -237,25 +261,9 @@ fn outdated(pair: &Pair<'_>, name: &ReplicaName, instance: &Instance) -> Vec<Cha
     let old = instance.facts.links.keys().filter(|link| link_number(link).is_some_and(|number| number != record.link));
     let old: Vec<_> = old.cloned().map(Change::DropLink).collect();
     match leader.filter(|_| old.is_empty() && !record.state.leads() && pair.link().is_none()) {
-        Some(news) => in_the_way(pair, news, instance).cloned().map(Change::DropCopy).collect(),
+        Some(news) => copies::in_the_way(pair, news, instance).into_iter().cloned().map(Change::DropCopy).collect(),
         None => old,
     }
-}
-
-/// The copies on an instance of a follower without a link: those of its group on the primary, and what is left of them.
-fn in_the_way<'a>(
-    pair: &'a Pair<'_>,
-    leader: &'a News,
-    instance: &'a Instance,
-) -> impl Iterator<Item = &'a DatabaseName> {
-    let databases = instance.facts.databases.iter().filter(|(name, database)| match database.group {
-        Some(_) => instance.facts.leads(),
-        None => {
-            database.state == "RESTORING"
-                && (leader.commits.contains_key(*name) || pair.seen.known_databases.contains(*name))
-        }
-    });
-    databases.map(|(name, _)| name)
 }
 
 /// Both members with their addresses, the leader first.
@@ -272,21 +280,14 @@ fn members(pair: &Pair<'_>) -> Option<Members> {
 fn define(pair: &Pair<'_>) -> Option<Change> {
     let (link, members) = (GroupName::new(link_name(pair.record.link)).ok()?, members(pair)?);
     let row = &pair::reading(pair.seen)?.row;
-    let mut instances = pair.seen.twin.instances.iter();
-    if instances.any(|(name, instance)| !trust(pair.seen, name, instance, Some(row)).is_empty())
-        || versions_differ(pair)
-        || pair.is_emptied()
-    {
+    if !trusts_all(pair.seen, row) || versions_differ(pair) || pair.is_emptied() {
         return None;
     }
     if pair.record.state == State::Leading {
         return pair.agrees(|state| state == State::Following).map(|_| Change::Create { link, members });
     }
     let leader = pair.agrees(|state| state == State::Leading).filter(|news| news.link == Some(pair.record.link))?;
-    let mut instances = pair.seen.twin.instances.values();
-    let is_clear = instances.all(|instance| in_the_way(pair, leader, instance).next().is_none());
-    (pair.record.state == State::Following && is_clear && pair.databases().next().is_none())
-        .then_some(Change::Join { link, members })
+    (pair.record.state == State::Following && copies::may_link(pair, leader)).then_some(Change::Join { link, members })
 }
 
 /// Whether the two run different major versions, between which SQL Server copies no database.
@@ -302,6 +303,10 @@ fn role(pair: &Pair<'_>, link: &GroupName) -> Option<Change> {
     }
     let waits = pair.theirs().is_some_and(|theirs| theirs.state == State::SteppingDown) && !pair.has_lasted(STEPS_DOWN);
     (!pair.has_role(Role::Primary) && !waits).then(|| Change::Promote(link.clone()))
+}
+
+fn join_copy(pair: &Pair<'_>, link: &GroupName) -> Option<Change> {
+    Some(Change::JoinCopy { link: link.clone(), database: copies::joining(pair).pop()?.clone() })
 }
 
 fn settings(pair: &Pair<'_>, link: &GroupName, own: &Instance) -> Option<Change> {

@@ -2,13 +2,14 @@
 
 use super::cells::rows;
 use crate::{
-    model::{DatabaseName, backup::Report, name::literal},
+    model::{
+        DatabaseName,
+        backup::{RESTORED, Report},
+        name::literal,
+    },
     sql::Answer,
 };
 use std::collections::BTreeMap;
-
-/// The progress of a database that is recovered. Its row tells it from one that a person has made under the same name.
-pub const RESTORED: &str = "restored";
 
 pub const ALL: &str = "SELECT b.name, b.report FROM master.dbo.quorate_backup AS b;";
 
@@ -40,7 +41,7 @@ pub fn keep_only<'a>(databases: impl Iterator<Item = &'a DatabaseName>) -> Strin
 }
 
 /// What follows SELECT or DELETE to name the row that marks a database as half restored.
-pub(super) fn mark(database: &DatabaseName) -> String {
+pub fn mark(database: &DatabaseName) -> String {
     format!(
         "FROM master.dbo.quorate_backup WHERE name = {} AND report LIKE N'{{\"Restoring\"%' AND report NOT LIKE N'%\"{RESTORED}\"%'",
         database.literal()

@@ -26,7 +26,7 @@ use crate::{
         name::{bracket, literal},
         twin::LOGIN,
     },
-    sql::{Secret, error::guard, is_hex, upgrade::carried},
+    sql::{Secret, backup::reports, error::guard, is_hex, upgrade::carried},
 };
 use std::collections::BTreeMap;
 
@@ -176,6 +176,10 @@ fn changed(group: &GroupName, serial: i64, change: &Change) -> Batch {
         }
         Change::DropLink(link) => {
             (Login::Act, vec![format!("IF {}\n    DROP AVAILABILITY GROUP {};", is_defined(link), link.quoted())])
+        }
+        Change::JoinCopy { link, database } => {
+            let join = format!("ALTER DATABASE {} SET HADR AVAILABILITY GROUP = {};", database.quoted(), link.quoted());
+            (Login::Admin, vec![only_where_it_leads(group), join, format!("DELETE {};", reports::mark(database))])
         }
         Change::DropCopy(database) => (Login::Admin, drop_copy(group, database)),
     };

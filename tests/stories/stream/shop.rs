@@ -59,8 +59,9 @@ pub fn stream(schedule: &str, interval: u64) -> Task {
 
 /// Each pair is the new name and the name in the store.
 pub fn restore(pairs: &[(&str, &str)], moment: Option<Timestamp>) -> Task {
-    let databases = pairs.iter().map(|(new, old)| (name(new), vec![Source { database: name(old), moment }])).collect();
-    Task::Restore(Restore { group: GroupName::new("orders").unwrap(), databases, or_create: false })
+    let databases =
+        pairs.iter().map(|(new, old)| (name(new), vec![Source { database: name(old), moment, era: None }])).collect();
+    Task::Restore(Restore { group: GroupName::new("orders").unwrap(), databases, or_create: false, follows: false })
 }
 
 #[track_caller]

@@ -3,10 +3,11 @@
 use super::regions::*;
 use crate::{
     recovery::{give_secret, open_bucket, setup},
-    stage::{condition_of, seconds},
+    stage::{Stage, clients::direct, seconds},
     world::bucket::Bucket,
 };
 use serde_json::json;
+use std::collections::BTreeMap;
 
 #[tokio::test(start_paused = true)]
 async fn the_leader_takes_the_backups_and_what_a_forced_change_lost_can_be_restored_beside_it() {
@@ -36,21 +37,31 @@ async fn the_leader_takes_the_backups_and_what_a_forced_change_lost_can_be_resto
     regions.until("the west takes the backups", 120, || backs_up(west)).await;
     let lost = regions.lost(writers).await;
 
-    let mut spec = east.spec();
-    let store = spec.as_object_mut().unwrap().remove("backup").unwrap()["store"].clone();
-    spec.as_object_mut().unwrap().remove("twin");
-    spec["restoreFrom"] = json!({ "store": store, "group": EAST });
-    east.with(("quorate.dev/v1alpha1", "AvailabilityGroup"), ("shop", "orders-east-lost"), ("spec", spec));
-    let group = || east.plane.api.find("availabilitygroups", "shop", "orders-east-lost").unwrap_or_default();
-    regions.until("it is restored", 300, || condition_of(&group(), "Ready").is_some_and(|it| it.0 == "True")).await;
-    let restored = regions.rows_on(east, "orders-east-lost-0").await;
-    regions.check(!lost.is_empty() && lost.keys().all(|id| restored.contains(id)), &format!("lost: {lost:?}"));
+    regions.check(!lost.is_empty(), "nothing was lost");
+    restores_era_1(&regions, west, "orders_lost", &lost).await;
 
     regions.hand_over(west, "home");
     regions.follows(west).await;
     regions.until("the east takes the backups again", 180, || backs_up(east)).await;
     let is_new = |key: &String| key.contains(EAST) && key.contains("-full-e200000");
     regions.check(bucket.keys().iter().any(is_new), "era 3 begins with a full backup");
+    // The newest backups of the east now lack what it has discarded.
+    restores_era_1(&regions, east, "orders_again", &lost).await;
+}
+
+/// Asks the leader for one more database from the backups of era 1, and finds these rows in it.
+async fn restores_era_1(regions: &Regions, leader: &Stage, name: &str, rows: &BTreeMap<i64, Row>) {
+    let database = json!({ "name": name, "restoreFrom": { "database": "orders", "era": 1 } });
+    leader.change(|spec| spec["databases"].as_array_mut().unwrap().push(database));
+    let is_there = || {
+        leader.group()["status"]["databases"].to_string().contains(name) && regions.is_following(regions.other(leader))
+    };
+    regions.until("it is restored", 300, is_there).await;
+    let ids: Vec<_> = rows.keys().map(i64::to_string).collect();
+    let count = format!("SELECT COUNT(*) FROM {name}.dbo.ledger WHERE id IN ({})", ids.join(", "));
+    let person = leader.connection(&format!("person-{}", leader.name()), &format!("{}-rw.shop.svc", leader.name()));
+    let found = person.run(&format!("IF ({count}) <> {} THROW 50000, N'rows are missing', 1;", ids.len())).await;
+    regions.check(found.is_ok(), &format!("{name}: {found:?}"));
 }
 
 #[tokio::test(start_paused = true)]
@@ -64,4 +75,49 @@ async fn a_first_leader_that_waits_for_its_twin_does_not_forget_to_restore() {
     // The bucket is empty. A group that has forgotten its restore would be Ready, with an empty database.
     regions.until("it looks for backups", 200, || has(east, "Ready", "False", "BackupMissing")).await;
     assert!(record(east)["state"] == "Leading" && east.group()["status"]["restored"].is_null());
+}
+
+/// Whether the primary of the east has sent a database whole over its present link.
+async fn seeded_over_the_link(east: &Stage) -> bool {
+    let person = east.connection("person-orders-east", &direct(&east.primary())).in_master();
+    let seeded = "SELECT 1 FROM sys.dm_hadr_automatic_seeding AS s JOIN sys.availability_groups AS g ON g.group_id = s.ag_id \
+                  WHERE g.is_distributed = 1 AND s.current_state = N'COMPLETED'";
+    let answer = person.run(&format!("IF EXISTS ({seeded}) THROW 50000, N'seeded', 1;")).await;
+    assert!(answer.is_ok() || format!("{answer:?}").contains("seeded"), "{answer:?}");
+    answer.is_err()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_takes_its_copies_from_the_backups_of_its_leader_also_after_a_cut_of_days() {
+    let regions = Regions::empty(setup(1_362), "Asynchronous");
+    let Regions { east, west, .. } = &regions;
+    let bucket = open_bucket(east);
+    give_secret(west, Bucket::KEY, bucket.ca_pem());
+    let store = west.spec()["backup"]["store"].clone();
+    west.change(|spec| spec["restoreFrom"] = json!({ "group": EAST, "store": store }));
+    regions.start();
+    regions.introduce().await;
+    regions.follows(west).await;
+    let writers = regions.writers();
+    regions.takes_writes(east).await;
+    regions.check(!seeded_over_the_link(east).await, "the first copy crossed the link");
+
+    for keeps_the_field in [true, false] {
+        regions.cut();
+        east.host.faults().set(|switches| switches.free_bytes = 5 << 30);
+        regions.until("the link is dropped", 300, || has(east, "TwinFollows", "False", "LogHeldBack")).await;
+        east.host.faults().set(|switches| switches.free_bytes = 15 << 30);
+        east.heal_all();
+        regions.until("it restores", 120, || west.message("Ready").contains("restoring orders")).await;
+        if !keeps_the_field {
+            west.change(|spec| drop(spec.as_object_mut().unwrap().remove("restoreFrom")));
+        }
+        regions.follows(west).await;
+        regions.takes_writes(east).await;
+        regions.check(
+            seeded_over_the_link(east).await != keeps_the_field,
+            &format!("with restoreFrom: {keeps_the_field}"),
+        );
+    }
+    regions.nothing_is_lost(writers).await;
 }

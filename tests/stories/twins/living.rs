@@ -95,8 +95,13 @@ async fn the_link_outlives_failovers_new_replicas_certificates_and_operators_on_
     let writers = regions.writers();
     for stage in [&regions.east, &regions.west] {
         regions.takes_writes(&regions.east).await;
+        regions.cut_reading(stage);
+        regions.until("it cannot read its twin", 30, || has(stage, "TwinFollows", "True", "TwinUnread")).await;
         stage.change(|spec| spec["certificateRotation"] = "2".into());
-        stage.pass(seconds(5)).await;
+        stage.pass(seconds(10)).await;
+        let all = format!("(spec.certificateRotation: 2): {}; waiting for", stage.replicas().join(", "));
+        regions.check(stage.message("Ready").contains(&all), "a certificate was replaced that the twin may not import");
+        stage.heal_all();
         regions.follows(&regions.west).await;
         stage.crash(&operator(stage)).await;
         stage.start(&operator(stage));
