@@ -1,4 +1,4 @@
-//! Twins, both in this cluster. The stories have two clusters; this test shows that a real API server takes their objects.
+//! Twins, both in this cluster. The stories and the long tests have two; this test shows that a real API server takes their objects.
 
 use crate::{shop::*, support::*};
 
@@ -29,9 +29,7 @@ fn change(group: &str, leader: &str, forced_in: Option<u64>) {
 #[ignore = "needs the lab"]
 fn the_lead_goes_to_the_twin_by_plan_and_comes_back_by_force_with_every_acknowledged_row() {
     let _namespace = Namespace::new(NAMESPACE);
-    // The lab has no load balancers.
-    let example =
-        with_the_stand_in(include_str!("../../deploy/examples/twins.yaml")).replace("LoadBalancer", "ClusterIP");
+    let example = with_the_stand_in(include_str!("../../deploy/examples/twins.yaml"));
     apply(&example.replace("orders-east", "orders"));
     follows(&WEST, 1);
     let mut writer = Writer::start();

@@ -47,7 +47,7 @@ apiVersion: v1
 kind: Service
 metadata: {name: kube-dns, namespace: kube-system}
 spec:
-  clusterIP: 10.233.0.10
+  clusterIP: "@DNS@"
   selector: {k8s-app: kube-dns}
   ports:
   - {name: dns, port: 53, targetPort: 1053, protocol: UDP}

@@ -2,7 +2,7 @@ apiVersion: kubeproxy.config.k8s.io/v1alpha1
 kind: KubeProxyConfiguration
 mode: nftables
 bindAddress: @NODE_ADDRESS@
-clusterCIDR: 10.232.0.0/16
+clusterCIDR: @PODS@
 detectLocalMode: ClusterCIDR
 clientConnection:
   kubeconfig: /etc/lab/proxy.kubeconfig

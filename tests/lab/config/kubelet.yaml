@@ -15,7 +15,7 @@ authentication:
 authorization:
   mode: Webhook
 clusterDomain: cluster.local
-clusterDNS: ["10.233.0.10"]
+clusterDNS: ["@DNS@"]
 resolvConf: /etc/lab/resolv.conf
 cgroupDriver: cgroupfs
 cgroupRoot: @CGROUP@

@@ -1,25 +1,27 @@
 //! The command line. `--help` shows the doc comments of the commands and their arguments.
 
 use std::ffi::OsString;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command as Process;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
 use crate::client::Sql;
 use crate::components::Action;
-use crate::error::{Error, Result};
+use crate::error::Result;
 use crate::faults::{Blow, End};
-use crate::layout::{DRIVER, Layout, Node};
+use crate::layout::{DRIVER, Layout, Node, Region};
 use crate::lock::Lock;
+use crate::power::NodeAction;
 use crate::progress::Progress;
 use crate::quirk::{Quirk, State};
 use crate::shop::{Shop, Visitor};
+use crate::wan::Wan;
 use crate::writer::Writer;
 use crate::{
-    bench, cargo, cgroups, client, cluster, components, demo, demo_disaster, demo_region, demo_update, demo_upgrade,
-    faults, images, kubectl, lock, mutants, network, node, node_init, peer, product, quirk, release, shell, storage,
-    store, test, writer,
+    bench, cargo, client, cluster, components, delay, demo, demo_disaster, demo_region, demo_update, demo_upgrade,
+    faults, images, kubectl, lock, mutants, network, node_init, peer, power, product, quirk, release, shell, storage,
+    store, test, wan, writer,
 };
 
 #[derive(Debug, Parser)]
@@ -27,9 +29,12 @@ use crate::{
     name = "lab",
     bin_name = "cargo lab",
     version,
-    about = "A real Kubernetes cluster of three nodes on one machine"
+    about = "A real Kubernetes cluster of three nodes on one machine, or two of them"
 )]
 pub(crate) struct Cli {
+    /// The cluster that a command means; the west is there after `up --twin`
+    #[arg(long, env = "QUORATE_LAB_REGION", default_value = "east")]
+    region: Region,
     #[command(subcommand)]
     command: Command,
 }
@@ -37,10 +42,14 @@ pub(crate) struct Cli {
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Build what is missing and start the cluster, unless it is up
-    Up,
-    /// Stop the cluster, and remove what a crash has left
+    Up {
+        /// Start a cluster in the west, too. The two reach each other at the addresses of load balancers only
+        #[arg(long)]
+        twin: bool,
+    },
+    /// Stop all clusters, and remove what a crash has left
     Down {
-        /// Remove its data, too: objects, volumes and loaded images
+        /// Remove their data, too: objects, volumes and loaded images
         #[arg(long)]
         purge: bool,
     },
@@ -83,7 +92,7 @@ enum Command {
         /// Remove only parts whose description contains these words
         words: Option<String>,
     },
-    /// Build and load the images of this tree, and install Quorate with deploy/
+    /// Build and load the images of this tree, and install Quorate with deploy/ in each cluster that is up
     Install,
     /// Start an S3 server for backups, give a namespace its Secret, and print the `store` for a spec
     Store { namespace: String },
@@ -111,6 +120,11 @@ enum Command {
     Fault(Fault),
     /// Switch a node on or off, freeze it or thaw it
     Node { action: NodeAction, node: Node },
+    /// Switch the nodes and the control plane of a cluster off at once, as a loss of power does, or on again
+    Region { state: State, region: Region },
+    /// Cut, delay or heal the path between the two clusters
+    #[command(subcommand)]
+    Wan(Wan),
     /// Drop all packets between two ends
     Cut {
         /// n1, cp (control plane), t (driver), rest, an IPv4 address or range, or NAMESPACE/POD
@@ -120,7 +134,7 @@ enum Command {
         #[arg(long)]
         one_way: bool,
     },
-    /// Remove all cuts
+    /// Remove all cuts that `cut` has made
     Heal,
     /// Turn a peculiarity of real clusters on or off
     Quirk { quirk: Quirk, state: State },
@@ -158,6 +172,8 @@ enum Command {
     Provisioner,
     #[command(hide = true)]
     Throttle,
+    #[command(hide = true)]
+    Delay,
 }
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
@@ -189,36 +205,20 @@ struct Target {
     container: Option<String>,
 }
 
-#[derive(Debug, Clone, Copy, ValueEnum)]
-enum NodeAction {
-    On,
-    Off,
-    Freeze,
-    Thaw,
-}
-
 /// Runs one command. Returns its exit code.
 pub(crate) fn run(cli: Cli) -> Result<i32> {
-    let (layout, progress) = (Layout::from_environment(), Progress::start());
+    let (layout, progress) = (Layout::from_environment(cli.region), Progress::start());
     match cli.command {
-        Command::Up => locked("up").and_then(|_lock| cluster::up(&layout, progress))?,
+        Command::Up { twin: true } => locked("up").and_then(|_lock| cluster::up_with_twin(&layout, progress))?,
+        Command::Up { .. } => locked("up").and_then(|_lock| cluster::up(&layout, progress))?,
         Command::Down { purge } => locked("down").and_then(|_lock| cluster::down(&layout, purge, progress))?,
-        Command::Demo { story } => {
-            let _lock = locked("demo")?;
-            match story {
-                Story::Failover => demo::run(&layout, progress)?,
-                Story::Disaster => demo_disaster::run(&layout, progress)?,
-                Story::Region => demo_region::run(&layout, progress)?,
-                Story::Update => demo_update::run(&layout, progress)?,
-                Story::Upgrade => demo_upgrade::run(&layout, progress)?,
-            }
-        }
+        Command::Demo { story } => locked("demo").and_then(|_lock| show(&layout, story, progress))?,
         Command::Test { long, cluster } => {
             return locked("test").and_then(|_lock| test::run(&layout, long, cluster, progress));
         }
         Command::Mutants { words } => mutants::run(words.as_deref(), progress)?,
         Command::Install => {
-            needs_up()?;
+            cluster::needs(layout.region())?;
             product::load_images(&layout, progress)?;
             product::install(&layout, progress)?;
         }
@@ -231,16 +231,18 @@ pub(crate) fn run(cli: Cli) -> Result<i32> {
         Command::Kubectl { arguments } => return shell::interactive(kubectl::command(&layout)?.args(arguments)),
         Command::Exec { command } => return exec(&layout, &command),
         Command::Logs { component, follow } => return components::logs(&layout, &component, follow),
-        Command::Load { image } => load(&layout, &image, progress)?,
+        Command::Load { image } => product::load(&layout, &image, progress)?,
         Command::Image { file } => images::write(&file, progress)?,
         Command::Release { release, no_test: true } => release::write(&release, progress)?,
         Command::Release { release, .. } => {
             return locked("release").and_then(|_lock| test::release(&layout, &release, progress));
         }
         Command::Fault(fault) => strike(&layout, fault, progress)?,
-        Command::Node { action, node } => power(&layout, action, node, progress)?,
+        Command::Node { action, node } => power::node(&layout, action, node, progress)?,
+        Command::Region { state, region } => power::region(&layout.of(region), state, progress)?,
+        Command::Wan(fault) => wan::act(&layout, fault, progress)?,
         Command::Cut { a, b, one_way } => {
-            needs_up()?;
+            cluster::needs(layout.region())?;
             faults::cut(&layout, a, b, one_way)?;
             progress.say("cut");
         }
@@ -259,6 +261,7 @@ pub(crate) fn run(cli: Cli) -> Result<i32> {
         Command::NodeInit { node } => node_init::run(&layout, node)?,
         Command::Provisioner => storage::run(&layout)?,
         Command::Throttle => quirk::throttle(&layout),
+        Command::Delay => delay::run(&layout)?,
     }
     Ok(0)
 }
@@ -268,22 +271,23 @@ fn locked(command: &str) -> Result<Lock> {
     Lock::take(&lock::path(), command)
 }
 
-pub(crate) fn needs_up() -> Result<()> {
-    cluster::must_be_root()?;
-    if network::exists(DRIVER) {
-        Ok(())
-    } else {
-        Err(Error::refused("the lab is not up; start it with `cargo lab up`"))
+fn show(layout: &Layout, story: Story, progress: Progress) -> Result<()> {
+    match story {
+        Story::Failover => demo::run(layout, progress),
+        Story::Disaster => demo_disaster::run(layout, progress),
+        Story::Region => demo_region::run(layout, progress),
+        Story::Update => demo_update::run(layout, progress),
+        Story::Upgrade => demo_upgrade::run(layout, progress),
     }
 }
 
 /// A command that uses the network and the DNS of the cluster. Everything else is as on the machine.
 pub(crate) fn inside(layout: &Layout, command: &[OsString]) -> Result<Process> {
-    needs_up()?;
-    let resolver = layout.root().join("driver-resolv.conf");
+    cluster::needs(layout.region())?;
+    let (resolver, dns) = (layout.root().join("driver-resolv.conf"), layout.region().dns());
     shell::put(
         &resolver,
-        "nameserver 10.233.0.10\nsearch svc.cluster.local cluster.local\noptions timeout:1 attempts:3\n",
+        &format!("nameserver {dns}\nsearch svc.cluster.local cluster.local\noptions timeout:1 attempts:3\n"),
     )?;
     // Only the root mount becomes private. Namespaces that `lab node on` creates from within have to stay visible
     // outside.
@@ -291,13 +295,7 @@ pub(crate) fn inside(layout: &Layout, command: &[OsString]) -> Result<Process> {
     let mut process = network::inside(DRIVER, "unshare");
     process.args(["--mount", "--propagation=unchanged", "sh", "-c", script]).arg(resolver).args(command);
     cargo::without_our_package(&mut process);
-    process.env("KUBECONFIG", layout.kubeconfig()).env("QUORATE_LAB", "1").env("QUORATE_LAB_STATE", layout.root());
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let own = std::env::current_exe().ok().and_then(|program| Some(program.parent()?.to_path_buf()));
-    let paths = [layout.programs()].into_iter().chain(own).chain(std::env::split_paths(&path));
-    if let Ok(paths) = std::env::join_paths(paths) {
-        process.env("PATH", paths);
-    }
+    process.envs(kubectl::environment(layout)).envs(layout.environment()).env("QUORATE_LAB", "1");
     Ok(process)
 }
 
@@ -305,34 +303,8 @@ fn exec(layout: &Layout, command: &[OsString]) -> Result<i32> {
     shell::interactive(&mut inside(layout, command)?)
 }
 
-fn load(layout: &Layout, image: &str, progress: Progress) -> Result<()> {
-    let file = Path::new(image);
-    if file.is_file() {
-        needs_up()?;
-        return cluster::load(layout, file, progress);
-    }
-    let server = [("sqlservr", images::STANDIN), ("sqlservr", images::NEWER)];
-    let names = [("quorate", images::QUORATE), server[0], server[1], ("lab", images::LAB)];
-    let chosen: Vec<&str> = names
-        .iter()
-        .filter(|(short, long)| image == "all" || image == *short || image == *long)
-        .map(|(_, long)| *long)
-        .collect();
-    if chosen.is_empty() {
-        return Err(Error::refused(format!("{image:?} is neither a file nor one of quorate, sqlservr, lab, all")));
-    }
-    needs_up()?;
-    let archives: Vec<PathBuf> = images::workspace(progress)?;
-    for archive in archives {
-        if chosen.contains(&images::name_of(&archive)?.as_str()) {
-            cluster::load(layout, &archive, progress)?;
-        }
-    }
-    Ok(())
-}
-
 fn strike(layout: &Layout, fault: Fault, progress: Progress) -> Result<()> {
-    needs_up()?;
+    cluster::needs(layout.region())?;
     let (target, blow, done) = match fault {
         Fault::Kill(target) => (target, Blow::Kill, "killed"),
         Fault::Freeze(target) => (target, Blow::Freeze, "froze"),
@@ -340,30 +312,6 @@ fn strike(layout: &Layout, fault: Fault, progress: Progress) -> Result<()> {
     };
     let pids = faults::strike(layout, &target.namespace, &target.pod, target.container.as_deref(), blow)?;
     progress.say(format!("{done} {}/{}, processes {pids:?}", target.namespace, target.pod));
-    Ok(())
-}
-
-fn power(layout: &Layout, action: NodeAction, node: Node, progress: Progress) -> Result<()> {
-    needs_up()?;
-    match action {
-        NodeAction::Off => {
-            node::power_off(layout, node)?;
-            progress.say(format!("{node} is off"));
-        }
-        NodeAction::On => {
-            node::power_on(layout, node)?;
-            node::start_kubelet(layout, node)?;
-            progress.say(format!("{node} is on; it is Ready about a second later"));
-        }
-        NodeAction::Freeze => {
-            cgroups::freeze(node, true)?;
-            progress.say(format!("{node} hangs"));
-        }
-        NodeAction::Thaw => {
-            cgroups::freeze(node, false)?;
-            progress.say(format!("{node} goes on"));
-        }
-    }
     Ok(())
 }
 
@@ -384,6 +332,9 @@ mod tests {
             (vec!["cut", "n1", "moon"], "is no end of a cut"),
             (vec!["fault", "kill"], "<POD>"),
             (vec!["exec"], "<COMMAND>"),
+            (vec!["region", "off", "north"], "east, west"),
+            (vec!["wan", "one-way", "east"], "<TO>"),
+            (vec!["wan", "delay", "0"], "1..=10000"),
             (vec!["fly"], "fly"),
         ] {
             let text = refusal(&arguments);

@@ -11,44 +11,64 @@ use serde_json::Value;
 use crate::binaries::{self, Binaries};
 use crate::control_plane::{self, Component};
 use crate::error::{AtPath as _, Error, Result};
-use crate::layout::{CGROUP, Layout, NODES, Node};
+use crate::layout::{CGROUP, Layout, NODES, Node, Region, WAN};
 use crate::processes::{self, Memory};
 use crate::progress::Progress;
 use crate::shell::{self, Look};
-use crate::{cgroups, images, kubectl, network, node, packages, pki};
+use crate::{cgroups, images, kubectl, network, node, packages, pki, wan};
 
-/// Starts the lab from nothing, after a stop, or from the remains of a crash.
+/// Starts the cluster of a region from nothing, after a stop, or from the remains of a crash.
 pub(crate) fn up(layout: &Layout, progress: Progress) -> Result<()> {
     must_be_root()?;
     packages::ensure(progress)?;
     let binaries = binaries::ensure(progress)?;
     prepare(layout, &binaries)?;
-    network::up()?;
+    power_on(layout, progress)
+}
+
+/// Starts the clusters of both regions, and the network between them.
+pub(crate) fn up_with_twin(layout: &Layout, progress: Progress) -> Result<()> {
+    must_be_root()?;
+    packages::ensure(progress)?;
+    wan::up()?;
+    Region::ALL.into_iter().try_for_each(|region| up(&layout.of(region), progress))
+}
+
+/// Starts a cluster whose files are there.
+pub(crate) fn power_on(layout: &Layout, progress: Progress) -> Result<()> {
+    let region = layout.region();
+    if !layout.kubeconfig().exists() {
+        return needs(region);
+    }
+    network::up(region)?;
+    if network::exists(WAN) {
+        wan::plug(region)?;
+    }
     progress.say("certificates and networks are there");
     let since = jiff::Timestamp::now();
     control_plane::start(layout, Component::Etcd)?;
     control_plane::start(layout, Component::KubeApiserver)?;
     thread::scope(|scope| -> Result<()> {
-        let nodes: Vec<_> = Node::all().map(|node| scope.spawn(move || node::power_on(layout, node))).collect();
+        let nodes: Vec<_> = region.nodes().map(|node| scope.spawn(move || node::power_on(layout, node))).collect();
         shell::wait_until(60, "the API server", || Ok(Look::when(is_ready(layout)?, "not ready")))?;
         progress.say("API server ready");
         control_plane::start(layout, Component::KubeControllerManager)?;
         control_plane::start(layout, Component::KubeScheduler)?;
-        kubectl::apply(layout, include_str!("../config/base.yaml"))?;
+        kubectl::apply(layout, &include_str!("../config/base.yaml").replace("@DNS@", &region.dns()))?;
         control_plane::start(layout, Component::Provisioner)?;
         for node in nodes {
             node.join().map_err(|_| Error::refused("starting a node failed"))??;
         }
         Ok(())
     })?;
-    for node in Node::all() {
+    for node in region.nodes() {
         node::start_kubelet(layout, node)?;
     }
     progress.say("containerd, kubelet and kube-proxy run on all nodes");
     shell::wait_until(60, "all nodes to be Ready", || nodes_ready(layout, since))?;
     progress.say(format!("{NODES} nodes Ready"));
     shell::wait_until(60, "CoreDNS", || dns_ready(layout))?;
-    progress.say("CoreDNS ready; the lab is up");
+    progress.say(format!("CoreDNS ready; the cluster of the {region} is up"));
     Ok(())
 }
 
@@ -59,14 +79,29 @@ pub(crate) fn must_be_root() -> Result<()> {
     Err(Error::refused("the lab makes network namespaces and mounts: run it as root"))
 }
 
+/// Fails, and says what to do, unless the cluster of a region has power.
+pub(crate) fn needs(region: Region) -> Result<()> {
+    must_be_root()?;
+    Err(Error::refused(match region {
+        _ if network::is_on(region) => return Ok(()),
+        _ if network::exists(WAN) => format!("the {region} is off; start it with `cargo lab region on {region}`"),
+        Region::East => "the lab is not up; start it with `cargo lab up`".to_owned(),
+        Region::West => "the west is not up; start it with `cargo lab up --twin`".to_owned(),
+    }))
+}
+
+/// The clusters that have power.
+pub(crate) fn running(layout: &Layout) -> impl Iterator<Item = Layout> {
+    Region::ALL.into_iter().filter(|region| network::is_on(*region)).map(|region| layout.of(region))
+}
+
 fn prepare(layout: &Layout, binaries: &Binaries) -> Result<()> {
-    for directory in ["log", "pid", "images"] {
-        let directory = layout.root().join(directory);
+    for directory in [layout.root().join("log"), layout.root().join("pid"), layout.images()] {
         fs::create_dir_all(&directory).at(&directory)?;
     }
     link(&binaries.programs, &layout.programs())?;
     shell::put(&layout.audit(), include_str!("../config/audit.yaml"))?;
-    pki::make(&layout.pki())?;
+    pki::make(&layout.pki(), layout.region())?;
     node::make_mount_points(layout)?;
     for image in images::base(binaries)? {
         keep(layout, &image)?;
@@ -93,7 +128,7 @@ fn keep(layout: &Layout, archive: &Path) -> Result<PathBuf> {
     Ok(file)
 }
 
-/// Loads an image on every node that is on. The other nodes get it when they are switched on.
+/// Loads an image on every node that is on, in both regions. The other nodes get it when they are switched on.
 pub(crate) fn load(layout: &Layout, archive: &Path, progress: Progress) -> Result<()> {
     let name = images::name_of(archive)?;
     let file = keep(layout, &images::into_cache(archive)?)?;
@@ -149,11 +184,15 @@ fn dns_ready(layout: &Layout) -> Result<Look> {
     Ok(Look::when(ready >= 2, format!("{ready} of 2 replicas ready")))
 }
 
-/// Stops everything and removes it, including what a crash has left.
-pub(crate) fn down(layout: &Layout, purge: bool, progress: Progress) -> Result<()> {
-    must_be_root()?;
+/// Takes the power from the nodes and the control plane of a cluster. The cables are unplugged first, so that nobody
+/// outside sees one part outlive another.
+pub(crate) fn power_off(layout: &Layout, progress: Progress) -> Result<()> {
+    let region = layout.region();
+    for cable in [wan::CABLE, network::DRIVER_CABLE] {
+        network::unplug(region, cable);
+    }
     thread::scope(|scope| {
-        let nodes: Vec<_> = Node::all().map(|node| scope.spawn(move || node::power_off(layout, node))).collect();
+        let nodes: Vec<_> = region.nodes().map(|node| scope.spawn(move || node::power_off(layout, node))).collect();
         let parts: Vec<_> = control_plane::ALL
             .iter()
             .map(|part| scope.spawn(|| control_plane::stop(layout, *part, Signal::KILL)))
@@ -161,20 +200,30 @@ pub(crate) fn down(layout: &Layout, purge: bool, progress: Progress) -> Result<(
         let mut jobs = nodes.into_iter().chain(parts);
         jobs.try_for_each(|job| job.join().map_err(|_| Error::refused("stopping failed"))?)
     })?;
-    for namespace in network::all() {
-        for pid in network::processes(&namespace) {
-            if pid != i32::try_from(std::process::id()).unwrap_or_default() {
-                progress.say(format!("ending process {pid} ({}), left in {namespace}", processes::name(pid)));
-                shell::end(pid, Signal::KILL, std::time::Duration::ZERO)?;
-            }
+    if network::is_on(region) { remove(region.namespace(), progress) } else { Ok(()) }
+}
+
+/// Deletes a namespace, and ends the processes that are left in it.
+fn remove(namespace: &str, progress: Progress) -> Result<()> {
+    for pid in network::processes(namespace) {
+        if pid != i32::try_from(std::process::id()).unwrap_or_default() {
+            progress.say(format!("ending process {pid} ({}), left in {namespace}", processes::name(pid)));
+            shell::end(pid, Signal::KILL, std::time::Duration::ZERO)?;
         }
-        network::delete(&namespace)?;
     }
+    network::delete(namespace)
+}
+
+/// Stops everything in both regions and removes it, including what a crash has left.
+pub(crate) fn down(layout: &Layout, purge: bool, progress: Progress) -> Result<()> {
+    must_be_root()?;
+    Region::ALL.into_iter().try_for_each(|region| power_off(&layout.of(region), progress))?;
+    network::all().iter().try_for_each(|namespace| remove(namespace, progress))?;
     cgroups::remove(CGROUP);
     node::remove_mount_points(layout);
     let _ = fs::remove_file(layout.cuts());
-    if purge && layout.root().exists() {
-        fs::remove_dir_all(layout.root()).at(layout.root())?;
+    if purge && layout.lab().exists() {
+        fs::remove_dir_all(layout.lab()).at(layout.lab())?;
     }
     progress.say(if purge { "the lab is down, its data removed" } else { "the lab is down; its data is kept" });
     Ok(())
@@ -184,7 +233,7 @@ pub(crate) fn down(layout: &Layout, purge: bool, progress: Progress) -> Result<(
 fn everything(layout: &Layout) -> BTreeSet<i32> {
     let parents = processes::parents();
     let parts = control_plane::ALL.iter().filter_map(|part| control_plane::pid(layout, *part));
-    let roots = parts.chain(Node::all().filter_map(|node| node::init(layout, node)));
+    let roots = parts.chain(layout.region().nodes().filter_map(|node| node::init(layout, node)));
     roots.flat_map(|pid| processes::family(&parents, pid)).collect()
 }
 
@@ -212,7 +261,7 @@ pub(crate) fn status(layout: &Layout) -> Result<()> {
         let family = pid.map(|pid| processes::family(&parents, pid)).unwrap_or_default();
         line(part.name(), pid, &family);
     }
-    for node in Node::all() {
+    for node in layout.region().nodes() {
         let pid = node::init(layout, node);
         let family = pid.map(|pid| processes::family(&parents, pid)).unwrap_or_default();
         line(&format!("node {node}, all of it"), pid, &family);
@@ -229,6 +278,10 @@ pub(crate) fn status(layout: &Layout) -> Result<()> {
     let cuts = fs::read_to_string(layout.cuts()).unwrap_or_default().lines().count();
     if cuts > 0 {
         println!("{cuts} paths are cut; `cargo lab heal` restores them");
+    }
+    if network::exists(WAN) {
+        let (region, other) = (layout.region(), layout.region().other());
+        println!("this is the {region}; `cargo lab --region {other} status` shows the {other}");
     }
     print!(
         "{}",

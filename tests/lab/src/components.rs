@@ -5,7 +5,6 @@ use std::process::Command;
 use clap::ValueEnum;
 use rustix::process::Signal;
 
-use crate::cli::needs_up;
 use crate::control_plane::{self, Component};
 use crate::error::{Error, Result};
 use crate::layout::{Layout, Node};
@@ -65,7 +64,7 @@ pub(crate) fn logs(layout: &Layout, name: &str, follow: bool) -> Result<i32> {
 }
 
 pub(crate) fn act(layout: &Layout, action: Action, name: Option<&str>, progress: Progress) -> Result<()> {
-    needs_up()?;
+    cluster::needs(layout.region())?;
     let Some(name) = name else {
         if action == Action::Refresh {
             return refresh(layout, progress);
@@ -119,7 +118,7 @@ fn refresh(layout: &Layout, progress: Progress) -> Result<()> {
     for part in [Component::KubeControllerManager, Component::KubeScheduler] {
         central(layout, Action::Refresh, part)?;
     }
-    for node in Node::all().filter(|node| node::init(layout, *node).is_some()) {
+    for node in layout.region().nodes().filter(|node| node::init(layout, *node).is_some()) {
         for service in ["kubelet", "kube-proxy"] {
             node::signal_service(layout, node, service, "TERM")?;
         }

@@ -1,5 +1,5 @@
-//! etcd, the API server, the controller manager, the scheduler and the volume provisioner, as plain processes in their
-//! namespace.
+//! etcd, the API server, the controller manager, the scheduler and the provisioner of volumes and load balancers, as
+//! plain processes in their namespace.
 
 use std::fs::{self, File};
 use std::path::Path;
@@ -9,7 +9,7 @@ use std::time::Duration;
 use rustix::process::Signal;
 
 use crate::error::{AtPath as _, Error, Result};
-use crate::layout::{CONTROL_PLANE, DRIVER, GATEWAY, Layout, SERVICES};
+use crate::layout::{DRIVER, Layout, WAN};
 use crate::quirk::Quirk;
 use crate::{network, shell};
 
@@ -22,6 +22,8 @@ pub(crate) enum Component {
     Provisioner,
     /// Makes the API server slow, while that quirk is on.
     Throttle,
+    /// Holds back the packets between the regions, while a delay is set.
+    Delay,
 }
 
 /// The components in the order in which they start.
@@ -42,16 +44,21 @@ impl Component {
             Self::KubeScheduler => "kube-scheduler",
             Self::Provisioner => "provisioner",
             Self::Throttle => "throttle",
+            Self::Delay => "delay",
         }
     }
 
-    fn namespace(self) -> &'static str {
-        if self.is_ours() { DRIVER } else { CONTROL_PLANE }
+    fn namespace(self, layout: &Layout) -> &'static str {
+        match self {
+            Self::Provisioner | Self::Throttle => DRIVER,
+            Self::Delay => WAN,
+            _ => layout.region().namespace(),
+        }
     }
 
     /// Whether the component is a part of this program.
     fn is_ours(self) -> bool {
-        matches!(self, Self::Provisioner | Self::Throttle)
+        matches!(self, Self::Provisioner | Self::Throttle | Self::Delay)
     }
 
     fn arguments(self, layout: &Layout) -> Vec<String> {
@@ -60,7 +67,7 @@ impl Component {
             Self::KubeApiserver => apiserver(layout),
             Self::KubeControllerManager => controller_manager(layout),
             Self::KubeScheduler => scheduler(layout),
-            Self::Provisioner | Self::Throttle => vec![self.name().to_owned()],
+            Self::Provisioner | Self::Throttle | Self::Delay => vec![self.name().to_owned()],
         }
     }
 }
@@ -86,8 +93,8 @@ fn apiserver(layout: &Layout) -> Vec<String> {
         "--etcd-servers=http://127.0.0.1:2379".to_owned(),
         "--bind-address=0.0.0.0".to_owned(),
         "--secure-port=6443".to_owned(),
-        format!("--advertise-address={GATEWAY}"),
-        format!("--service-cluster-ip-range={SERVICES}"),
+        format!("--advertise-address={}", layout.region().gateway()),
+        format!("--service-cluster-ip-range={}", layout.region().services()),
         "--authorization-mode=Node,RBAC".to_owned(),
         "--enable-admission-plugins=NodeRestriction".to_owned(),
         format!("--client-ca-file={}", pki("ca.crt")),
@@ -149,7 +156,7 @@ fn scheduler(layout: &Layout) -> Vec<String> {
 /// The process of the component, if it is running.
 pub(crate) fn pid(layout: &Layout, component: Component) -> Option<i32> {
     let pid = shell::read_pid(&layout.pid(component.name()))?;
-    (shell::alive(pid) && network::holds(component.namespace(), pid)).then_some(pid)
+    (shell::alive(pid) && network::holds(component.namespace(layout), pid)).then_some(pid)
 }
 
 /// Starts the component, unless it is running.
@@ -157,7 +164,7 @@ pub(crate) fn start(layout: &Layout, component: Component) -> Result<()> {
     if pid(layout, component).is_some() {
         return Ok(());
     }
-    if !network::exists(component.namespace()) {
+    if !network::exists(component.namespace(layout)) {
         return Err(Error::refused("the lab is not up"));
     }
     let program = if component.is_ours() {
@@ -168,16 +175,16 @@ pub(crate) fn start(layout: &Layout, component: Component) -> Result<()> {
     let log = layout.log(component.name());
     let file = File::options().create(true).append(true).open(&log).at(&log)?;
     let errors = file.try_clone().at(&log)?;
-    let namespace = format!("--net={}", network::file(component.namespace()).display());
+    let namespace = format!("--net={}", network::file(component.namespace(layout)).display());
     let mut command = Command::new("setsid");
     command.args(["nsenter", &namespace, "--"]).arg(program).args(component.arguments(layout));
-    command.env("QUORATE_LAB_STATE", layout.root()).current_dir(layout.root());
+    command.envs(layout.environment()).current_dir(layout.root());
     let child = command.stdin(Stdio::null()).stdout(file).stderr(errors).spawn();
     let child = child.map_err(|source| shell::start_error(&command, source))?;
     let (pid_file, pid) = (layout.pid(component.name()), i32::try_from(child.id()).unwrap_or_default());
     fs::write(&pid_file, pid.to_string()).at(&pid_file)?;
     // The process belongs to the component only after it has entered the namespace.
-    shell::wait_until(5, component.name(), || match network::holds(component.namespace(), pid) {
+    shell::wait_until(5, component.name(), || match network::holds(component.namespace(layout), pid) {
         true => Ok(shell::Look::Done),
         false if shell::alive(pid) => Ok(shell::Look::NotYet("starting".to_owned())),
         false => Err(Error::refused(shell::tail(&log, 3))),

@@ -10,7 +10,7 @@ use std::net::Ipv4Addr;
 use rustix::process::Signal;
 
 use crate::error::{AtPath as _, Error, Result};
-use crate::layout::{DRIVER_ADDRESS, GATEWAY, Layout, Node};
+use crate::layout::{Layout, Node, Region};
 use crate::quirk::Quirk;
 use crate::{cgroups, kubectl, network, shell};
 
@@ -79,13 +79,14 @@ impl End {
     fn ranges(&self, other: &Self) -> Vec<String> {
         match self {
             Self::Node(node) => vec![node.address(), node.pod_range()],
-            Self::ControlPlane => vec![GATEWAY.to_owned()],
-            Self::Driver => vec![DRIVER_ADDRESS.to_owned()],
+            Self::ControlPlane => Region::ALL.map(Region::gateway).into(),
+            Self::Driver => Region::ALL.map(Region::driver).into(),
             Self::Range(range) => vec![range.clone()],
             Self::Pod(..) => vec![],
             Self::Rest => {
                 let ends = Node::all().map(Self::Node).chain([Self::ControlPlane, Self::Driver]);
-                ends.filter(|end| end != other).flat_map(|end| end.ranges(other)).collect()
+                let ranges = ends.filter(|end| end != other).flat_map(|end| end.ranges(other));
+                ranges.chain(Region::ALL.map(Region::balancers)).collect()
             }
         }
     }
@@ -134,7 +135,7 @@ fn current(layout: &Layout) -> Vec<(String, String)> {
 pub(crate) fn apply_cuts(layout: &Layout, node: Node) -> Result<()> {
     shell::feed(
         network::inside(&node.namespace(), "nft").args(["-f", "-"]),
-        &rules(&current(layout), Quirk::DeniedTraffic.is_on(layout)),
+        &rules(&current(layout), Quirk::DeniedTraffic.is_on(&layout.of(node.region()))),
     )
     .map(drop)
 }
@@ -235,8 +236,8 @@ mod tests {
     #[test]
     fn an_isolated_node_still_reaches_its_own_pods() {
         let cuts = pairs(&end("n2"), &end("rest"), false);
-        assert!(cuts.contains(&("10.231.0.12".to_owned(), GATEWAY.to_owned())));
-        assert!(cuts.contains(&(DRIVER_ADDRESS.to_owned(), "10.232.2.0/24".to_owned())));
+        assert!(cuts.contains(&("10.231.0.12".to_owned(), Region::East.gateway())));
+        assert!(cuts.contains(&(Region::East.driver(), "10.232.2.0/24".to_owned())));
         let own = |range: &str| range == "10.231.0.12" || range == "10.232.2.0/24";
         assert!(!cuts.iter().any(|(from, to)| own(from) && own(to)));
     }

@@ -86,6 +86,11 @@ pub(crate) fn with_cluster_tests(progress: Progress) -> Result<Vec<PathBuf>> {
     programs(&["build", "--locked", "--workspace", "--bins", "--examples", "--test", "cluster"], progress)
 }
 
+/// The program in the operator's image that was built last.
+pub(crate) fn operator() -> Result<PathBuf> {
+    Ok(binaries::cache()?.join("programs/quorate"))
+}
+
 fn programs(arguments: &[&str], progress: Progress) -> Result<Vec<PathBuf>> {
     let (build, cache) = (Build::of_the_tree()?, binaries::cache()?);
     let what = "building quorate, sqlservr and lab";

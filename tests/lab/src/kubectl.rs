@@ -1,19 +1,29 @@
 //! Runs kubectl in the namespace of the driver.
 
+use std::ffi::OsString;
 use std::process::Command;
 
 use crate::error::{Error, Result};
-use crate::layout::{DRIVER, Layout};
-use crate::{network, shell};
+use crate::layout::{DRIVER, Layout, WAN};
+use crate::{cluster, network, shell};
 
 /// A kubectl command in the lab's network, with the kubeconfig of the administrator.
 pub(crate) fn command(layout: &Layout) -> Result<Command> {
-    if !network::exists(DRIVER) || !layout.kubeconfig().exists() {
-        return Err(Error::refused("the lab is not up; start it with `cargo lab up`"));
+    // While one of two regions is off, `--context` may name the other.
+    if !network::exists(WAN) {
+        cluster::needs(layout.region())?;
     }
     let mut command = network::inside(DRIVER, layout.programs().join("kubectl"));
-    command.env("KUBECONFIG", layout.kubeconfig());
+    command.envs(environment(layout));
     Ok(command)
+}
+
+/// The variables with which kubectl finds the clusters and `kubectl quorate`, and a shell finds kubectl and this program.
+pub(crate) fn environment(layout: &Layout) -> [(&'static str, OsString); 2] {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let own = std::env::current_exe().ok().and_then(|program| Some(program.parent()?.to_path_buf()));
+    let paths = [layout.programs(), layout.plugins()].into_iter().chain(own).chain(std::env::split_paths(&path));
+    [("KUBECONFIG", layout.kubeconfigs()), ("PATH", std::env::join_paths(paths).unwrap_or_else(|_| path.clone()))]
 }
 
 pub(crate) fn output(layout: &Layout, arguments: &[&str]) -> Result<String> {

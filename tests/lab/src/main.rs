@@ -16,6 +16,15 @@
 //! cargo lab down --purge
 //! ```
 //!
+//! That cluster is the one of the east. A second one, in the west, has its own control plane, certificates and nodes.
+//!
+//! ```text
+//! cargo lab up --twin                both clusters; contexts east and west
+//! cargo lab --region west status     any command for the west: kubectl, exec, fault, component, ..
+//! cargo lab wan cut --port 5022      cut the path between them; one-way east west, delay 40, heal
+//! cargo lab region off east          a whole cluster loses its power; on
+//! ```
+//!
 //! The lab needs Linux, root, Rust, Go, Python, and a Debian on which it may install packages. Kubernetes comes from
 //! conda-forge. etcd, CoreDNS and versitygw are built from one Go module (pinned in `programs/go.sum`). All are in a cache
 //! directory: `$QUORATE_CACHE`, `$XDG_CACHE_HOME/quorate` or `~/.cache/quorate`. The state of the running cluster is in
@@ -29,6 +38,7 @@
 const _: Option<&str> = option_env!("QUORATE_TREE");
 
 mod archive;
+mod balancers;
 mod bench;
 mod binaries;
 mod cargo;
@@ -39,6 +49,7 @@ mod cluster;
 mod components;
 mod contents;
 mod control_plane;
+mod delay;
 mod demo;
 mod demo_disaster;
 mod demo_region;
@@ -59,6 +70,7 @@ mod packages;
 mod peer;
 mod pki;
 mod plugin;
+mod power;
 mod processes;
 mod product;
 mod progress;
@@ -70,6 +82,7 @@ mod shop;
 mod storage;
 mod store;
 mod test;
+mod wan;
 mod writer;
 
 use std::process::ExitCode;

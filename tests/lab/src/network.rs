@@ -1,12 +1,15 @@
-//! Network namespaces that one bridge connects. They have no connection to other networks.
+//! The network namespaces of a cluster, which one bridge connects. They have no connection to the networks of the machine.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::error::Result;
-use crate::layout::{CONTROL_PLANE, DRIVER, DRIVER_ADDRESS, GATEWAY, Layout, Node, SERVICES};
+use crate::layout::{DRIVER, Layout, Node, Region};
 use crate::shell;
+
+/// The bridge's end of the cable to the driver.
+pub(crate) const DRIVER_CABLE: &str = "qvt";
 
 pub(crate) fn file(namespace: &str) -> PathBuf {
     Path::new("/run/netns").join(namespace)
@@ -41,24 +44,25 @@ pub(crate) fn processes(namespace: &str) -> Vec<i32> {
 pub(crate) fn all() -> Vec<String> {
     let Ok(entries) = fs::read_dir("/run/netns") else { return Vec::new() };
     let names = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
-    names.filter(|name| name == CONTROL_PLANE || name.starts_with("qlab-")).collect()
+    names.filter(|name| name == Region::East.namespace() || name.starts_with("qlab-")).collect()
 }
 
 pub(crate) fn delete(namespace: &str) -> Result<()> {
     shell::output(Command::new("ip").args(["netns", "delete", namespace])).map(drop)
 }
 
-fn batch(namespace: &str, lines: &[String]) -> Result<()> {
+pub(crate) fn batch(namespace: &str, lines: &[String]) -> Result<()> {
     shell::feed(Command::new("ip").args(["-n", namespace, "-batch", "-"]), &lines.join("\n")).map(drop)
 }
 
-fn set(namespace: &str, values: &[&str]) -> Result<()> {
-    shell::output(inside(namespace, "sysctl").arg("-qw").args(values)).map(drop)
+/// Sets parameters of the kernel, as far as it has them.
+pub(crate) fn set(namespace: &str, values: &[&str]) -> Result<()> {
+    shell::output(inside(namespace, "sysctl").arg("-eqw").args(values)).map(drop)
 }
 
 /// Creates a namespace. If that fails, the namespace is deleted again, so that later commands never find an incomplete
 /// one.
-fn make(namespace: &str, fill: impl FnOnce() -> Result<()>) -> Result<()> {
+pub(crate) fn make(namespace: &str, fill: impl FnOnce() -> Result<()>) -> Result<()> {
     if exists(namespace) {
         return Ok(());
     }
@@ -70,81 +74,92 @@ fn make(namespace: &str, fill: impl FnOnce() -> Result<()>) -> Result<()> {
     filled
 }
 
-fn pod_routes(except: Option<Node>) -> impl Iterator<Item = String> {
-    Node::all()
-        .filter(move |node| Some(*node) != except)
-        .map(|node| format!("route add {} via {}", node.pod_range(), node.address()))
+fn pod_routes(region: Region, except: Option<Node>) -> impl Iterator<Item = String> {
+    let nodes = region.nodes().filter(move |node| Some(*node) != except);
+    nodes.map(|node| format!("route replace {} via {}", node.pod_range(), node.address()))
 }
 
-/// Creates the namespaces of the control plane and of the driver.
-pub(crate) fn up() -> Result<()> {
+/// A route through all nodes of a region, because the kube-proxy of any node can rewrite the address of a Service. With
+/// `fib_multipath_use_neigh`, the kernel skips nodes that do not answer.
+pub(crate) fn through_nodes(region: Region, range: &str) -> String {
+    let hops: Vec<String> = region.nodes().map(|node| format!("nexthop via {}", node.address())).collect();
+    format!("route replace {range} {}", hops.join(" "))
+}
+
+/// Creates the namespaces of the control plane and of the driver, and the cable between them.
+pub(crate) fn up(region: Region) -> Result<()> {
+    let bridge = region.namespace();
     // A crash may have left an incomplete namespace. The links of the bridge show that.
-    if exists(CONTROL_PLANE) && !has_link(CONTROL_PLANE, "qbr0") {
-        delete(CONTROL_PLANE)?;
+    if exists(bridge) && !has_link(bridge, "qbr0") {
+        delete(bridge)?;
     }
-    if exists(DRIVER) && !has_link(CONTROL_PLANE, "qvt") {
-        delete(DRIVER)?;
-    }
-    make(CONTROL_PLANE, || {
+    make(bridge, || {
         let mut lines = vec![
             "link set lo up".to_owned(),
             "link add qbr0 type bridge forward_delay 0".to_owned(),
-            format!("address add {GATEWAY}/24 dev qbr0"),
+            format!("address add {}/24 dev qbr0", region.gateway()),
             "link set qbr0 up".to_owned(),
             "route add unreachable default".to_owned(),
         ];
-        lines.extend(pod_routes(None));
-        batch(CONTROL_PLANE, &lines)
+        lines.extend(pod_routes(region, None));
+        batch(bridge, &lines)
     })?;
-    make(DRIVER, || {
-        batch(CONTROL_PLANE, &cable("qvt", DRIVER))?;
-        // The kube-proxy of any node can rewrite a ClusterIP. The kernel skips nodes that do not answer.
-        set(DRIVER, &["net.ipv4.fib_multipath_use_neigh=1", "net.ipv4.fib_multipath_hash_policy=1"])?;
-        let mut lines = address(DRIVER_ADDRESS);
-        lines.extend(pod_routes(None));
-        let hops: Vec<String> = Node::all().map(|node| format!("nexthop via {}", node.address())).collect();
-        lines.push(format!("route add {SERVICES} {}", hops.join(" ")));
-        batch(DRIVER, &lines)
-    })
+    make(DRIVER, || Ok(()))?;
+    // The driver has a cable to each cluster, and must not become a path between them.
+    set(DRIVER, &["net.ipv4.ip_forward=0"])?;
+    set(DRIVER, &["net.ipv4.fib_multipath_use_neigh=1", "net.ipv4.fib_multipath_hash_policy=1"])?;
+    if !has_link(bridge, DRIVER_CABLE) {
+        batch(bridge, &cable(DRIVER_CABLE, DRIVER, region.name()))?;
+    }
+    let mut lines = address(&region.driver(), region.name());
+    lines.extend(pod_routes(region, None));
+    lines.extend([region.services(), region.balancers()].map(|range| through_nodes(region, &range)));
+    batch(DRIVER, &lines)
 }
 
-fn has_link(namespace: &str, link: &str) -> bool {
+/// Whether the cluster of a region has power.
+pub(crate) fn is_on(region: Region) -> bool {
+    exists(region.namespace())
+}
+
+pub(crate) fn has_link(namespace: &str, link: &str) -> bool {
     shell::output(Command::new("ip").args(["-n", namespace, "link", "show", link])).is_ok()
 }
 
-fn cable(name: &str, namespace: &str) -> Vec<String> {
+fn cable(name: &str, namespace: &str, device: &str) -> Vec<String> {
     vec![
-        format!("link add {name} type veth peer name eth0 netns {namespace}"),
+        format!("link add {name} type veth peer name {device} netns {namespace}"),
         format!("link set {name} master qbr0 up"),
     ]
 }
 
-fn address(address: &str) -> Vec<String> {
+fn address(address: &str, device: &str) -> Vec<String> {
     vec![
         "link set lo up".to_owned(),
-        format!("address add {address}/24 dev eth0"),
-        "link set eth0 up".to_owned(),
-        "route add unreachable default".to_owned(),
+        format!("address replace {address}/24 dev {device}"),
+        format!("link set {device} up"),
+        "route replace unreachable default".to_owned(),
     ]
 }
 
 /// Creates the namespace of a node, with its cable and its routes.
 pub(crate) fn node_up(layout: &Layout, node: Node) -> Result<()> {
-    let namespace = node.namespace();
+    let (namespace, region) = (node.namespace(), node.region());
     make(&namespace, || {
-        batch(CONTROL_PLANE, &cable(&node.cable(), &namespace))?;
-        let mut lines = address(&node.address());
-        // No packet uses this route, because kube-proxy rewrites the address first. But the kernel needs some route, or
-        // kube-proxy never sees the packet.
-        lines.push(format!("route add {SERVICES} via {GATEWAY}"));
-        lines.extend(pod_routes(Some(node)));
+        batch(region.namespace(), &cable(&node.cable(), &namespace, "eth0"))?;
+        let mut lines = address(&node.address(), "eth0");
+        // Only packets for the other region use these routes, because kube-proxy rewrites the other addresses first. But
+        // the kernel needs some route, or kube-proxy never sees the packet.
+        let ranges = [region.services(), region.balancers(), region.other().balancers()];
+        lines.extend(ranges.map(|range| format!("route add {range} via {}", region.gateway())));
+        lines.extend(pod_routes(region, Some(node)));
         batch(&namespace, &lines)?;
         set(&namespace, &["net.ipv4.ip_forward=1", "net.ipv4.conf.all.rp_filter=0"])?;
         crate::faults::apply_cuts(layout, node)
     })
 }
 
-/// Unplugs the cable of a node. From now on the node is silent, and not even its kernel refuses connections.
-pub(crate) fn unplug(node: Node) {
-    let _ = shell::output(Command::new("ip").args(["-n", CONTROL_PLANE, "link", "delete", &node.cable()]));
+/// Unplugs a cable of a region. From now on its far end is silent, and not even its kernel refuses connections.
+pub(crate) fn unplug(region: Region, cable: &str) {
+    let _ = shell::output(Command::new("ip").args(["-n", region.namespace(), "link", "delete", cable]));
 }

@@ -16,7 +16,7 @@ use crate::{cgroups, network, processes};
 
 /// The first process of the node, with its process id on the machine, if the node is on.
 pub(crate) fn init(layout: &Layout, node: Node) -> Option<i32> {
-    let pid = shell::read_pid(&layout.pid(&node.to_string()))?;
+    let pid = shell::read_pid(&layout.node_pid(node))?;
     (shell::alive(pid) && network::holds(&node.namespace(), pid)).then_some(pid)
 }
 
@@ -43,6 +43,8 @@ fn configure(layout: &Layout, node: Node) -> Result<()> {
     let fill = |text: &str| {
         text.replace("@NODE_ADDRESS@", &node.address())
             .replace("@POD_RANGE@", &node.pod_range())
+            .replace("@PODS@", &node.region().pods())
+            .replace("@DNS@", &node.region().dns())
             .replace("@CGROUP@", &format!("/{}", node.cgroup()))
             .replace("@SNAPSHOTTER@", if on_overlay(&state) { "native" } else { "overlayfs" })
     };
@@ -52,7 +54,7 @@ fn configure(layout: &Layout, node: Node) -> Result<()> {
     put(&etc.join("cni/10-lab.conflist"), &fill(include_str!("../config/cni.conflist")))?;
     put(&etc.join("resolv.conf"), "nameserver 127.0.0.1\n")?;
     let copy = |from: String, to: &str| {
-        let from = layout.pki().join(from);
+        let from = layout.of(node.region()).pki().join(from);
         put(&etc.join(to), &fs::read_to_string(&from).at(&from)?)
     };
     copy("ca.crt".to_owned(), "ca.crt")?;
@@ -72,7 +74,7 @@ fn on_overlay(directory: &Path) -> bool {
 /// Creates the fixed paths on which nodes mount their directories, and records those that did not exist.
 pub(crate) fn make_mount_points(layout: &Layout) -> Result<()> {
     let paths = MOUNTS.iter().map(|(_, to)| *to).chain(SCRATCH);
-    let list = layout.root().join("mount-points");
+    let list = layout.lab().join("mount-points");
     let mut made = fs::read_to_string(&list).unwrap_or_default();
     for path in paths {
         let missing = Path::new(path).ancestors().take_while(|path| !path.exists());
@@ -86,7 +88,7 @@ pub(crate) fn make_mount_points(layout: &Layout) -> Result<()> {
 }
 
 pub(crate) fn remove_mount_points(layout: &Layout) {
-    let list = layout.root().join("mount-points");
+    let list = layout.lab().join("mount-points");
     for path in fs::read_to_string(&list).unwrap_or_default().lines().rev() {
         let _ = fs::remove_dir(path);
     }
@@ -125,7 +127,7 @@ fn boot(layout: &Layout, node: Node) -> Result<()> {
     command.arg("nsenter").arg(format!("--net={}", network::file(&node.namespace()).display())).arg("--");
     command.args(["unshare", "--mount", "--propagation=private", "--uts", "--pid", "--fork", "--kill-child=KILL"]);
     command.arg("--mount-proc").arg(program).arg("node-init").arg(node.to_string());
-    command.env("QUORATE_LAB_STATE", layout.root()).current_dir("/");
+    command.envs(layout.environment()).current_dir("/");
     let child = command.stdin(Stdio::null()).stdout(log).stderr(errors).spawn();
     let child = child.map_err(|source| shell::start_error(&command, source))?;
     let outer = i32::try_from(child.id()).unwrap_or_default();
@@ -137,7 +139,7 @@ fn boot(layout: &Layout, node: Node) -> Result<()> {
         Ok(Look::when(ready.exists(), "not ready"))
     })?;
     let first = processes::children(&processes::parents(), outer);
-    let file = layout.pid(&node.to_string());
+    let file = layout.node_pid(node);
     match first.first() {
         Some(pid) => fs::write(&file, pid.to_string()).at(&file),
         None => Err(Error::refused(format!("node {node} did not start; see {}", state.join("log/init.log").display()))),
@@ -171,7 +173,7 @@ pub(crate) fn signal_service(layout: &Layout, node: Node, service: &str, signal:
 /// at once.
 pub(crate) fn power_off(layout: &Layout, node: Node) -> Result<()> {
     let namespace = node.namespace();
-    network::unplug(node);
+    network::unplug(node.region(), &node.cable());
     // Frozen processes cannot end.
     cgroups::freeze(node, false)?;
     if let Some(pid) = init(layout, node) {
@@ -193,7 +195,7 @@ pub(crate) fn power_off(layout: &Layout, node: Node) -> Result<()> {
         }
         network::delete(&namespace)?;
     }
-    for file in [layout.pid(&node.to_string()), layout.node(node).join("ready")] {
+    for file in [layout.node_pid(node), layout.node(node).join("ready")] {
         let _ = fs::remove_file(file);
     }
     for service in SERVICES {

@@ -1,4 +1,4 @@
-//! One certificate authority, and a certificate with a kubeconfig for every component.
+//! A certificate authority for each cluster, and a certificate with a kubeconfig for every component.
 
 use std::fs;
 use std::path::Path;
@@ -9,7 +9,7 @@ use rcgen::{
 };
 
 use crate::error::{AtPath as _, Result};
-use crate::layout::{FIRST_SERVICE, GATEWAY, Node};
+use crate::layout::Region;
 
 const ADMINISTRATORS: &str = "system:masters";
 
@@ -19,7 +19,7 @@ struct Authority {
 }
 
 /// Creates everything below `directory`, but only once.
-pub(crate) fn make(directory: &Path) -> Result<()> {
+pub(crate) fn make(directory: &Path, region: Region) -> Result<()> {
     let done = directory.join("done");
     if done.exists() {
         return Ok(());
@@ -32,7 +32,7 @@ pub(crate) fn make(directory: &Path) -> Result<()> {
 
     let mut server = names(&["localhost", "kubernetes", "kubernetes.default", "kubernetes.default.svc"]);
     server.push("kubernetes.default.svc.cluster.local".to_owned());
-    server.extend(names(&[GATEWAY, FIRST_SERVICE, "127.0.0.1"]));
+    server.extend([region.gateway(), region.first_service(), "127.0.0.1".to_owned()]);
     authority.sign(directory, "apiserver", "kube-apiserver", None, server)?;
     authority.sign(directory, "apiserver-kubelet", "kube-apiserver-kubelet-client", Some(ADMINISTRATORS), vec![])?;
     for (file, user, group) in [
@@ -41,11 +41,18 @@ pub(crate) fn make(directory: &Path) -> Result<()> {
         ("scheduler", "system:kube-scheduler", None),
         ("proxy", "system:kube-proxy", None),
     ] {
-        authority.user(directory, file, user, group, vec![])?;
+        authority.user(directory, region, file, user, group, vec![])?;
     }
-    for node in Node::all() {
+    for node in region.nodes() {
         let (file, user) = (format!("kubelet-{node}"), format!("system:node:{node}"));
-        authority.user(directory, &file, &user, Some("system:nodes"), vec![node.address(), node.to_string()])?;
+        authority.user(
+            directory,
+            region,
+            &file,
+            &user,
+            Some("system:nodes"),
+            vec![node.address(), node.to_string()],
+        )?;
     }
     write(directory, "done", "")
 }
@@ -115,21 +122,31 @@ impl Authority {
         Ok((certificate, key))
     }
 
-    fn user(&self, directory: &Path, file: &str, user: &str, group: Option<&str>, names: Vec<String>) -> Result<()> {
+    fn user(
+        &self,
+        directory: &Path,
+        region: Region,
+        file: &str,
+        user: &str,
+        group: Option<&str>,
+        names: Vec<String>,
+    ) -> Result<()> {
         let (certificate, key) = self.sign(directory, file, user, group, names)?;
+        // kubectl merges the files of both clusters, so no name may be in both.
+        let (cluster, user) = (region.name(), format!("{file}@{region}"));
         let text = serde_json::json!({
             "apiVersion": "v1",
             "kind": "Config",
-            "clusters": [{"name": "lab", "cluster": {
-                "server": format!("https://{GATEWAY}:6443"),
+            "clusters": [{"name": cluster, "cluster": {
+                "server": format!("https://{}:6443", region.gateway()),
                 "certificate-authority-data": base64(self.certificate.as_bytes()),
             }}],
-            "users": [{"name": file, "user": {
+            "users": [{"name": user, "user": {
                 "client-certificate-data": base64(certificate.as_bytes()),
                 "client-key-data": base64(key.as_bytes()),
             }}],
-            "contexts": [{"name": "lab", "context": {"cluster": "lab", "user": file}}],
-            "current-context": "lab",
+            "contexts": [{"name": cluster, "context": {"cluster": cluster, "user": user}}],
+            "current-context": cluster,
         });
         write(directory, &format!("{file}.kubeconfig"), &text.to_string())
     }

@@ -1,6 +1,7 @@
 //! Quorate on the lab: its images, its installation and the example group.
 
 use std::fs;
+use std::path::{Path, PathBuf};
 
 use crate::error::{AtPath as _, Error, Result};
 use crate::layout::Layout;
@@ -18,8 +19,46 @@ pub(crate) fn load_images(layout: &Layout, progress: Progress) -> Result<()> {
     images::workspace(progress)?.iter().try_for_each(|archive| cluster::load(layout, archive, progress))
 }
 
-/// Applies `deploy/` and waits for the operator's pods.
+/// Loads an archive, or an image of this tree by its name.
+pub(crate) fn load(layout: &Layout, image: &str, progress: Progress) -> Result<()> {
+    let file = Path::new(image);
+    if file.is_file() {
+        cluster::needs(layout.region())?;
+        return cluster::load(layout, file, progress);
+    }
+    let server = [("sqlservr", images::STANDIN), ("sqlservr", images::NEWER)];
+    let names = [("quorate", images::QUORATE), server[0], server[1], ("lab", images::LAB)];
+    let chosen: Vec<&str> = names
+        .iter()
+        .filter(|(short, long)| image == "all" || image == *short || image == *long)
+        .map(|(_, long)| *long)
+        .collect();
+    if chosen.is_empty() {
+        return Err(Error::refused(format!("{image:?} is neither a file nor one of quorate, sqlservr, lab, all")));
+    }
+    cluster::needs(layout.region())?;
+    let archives: Vec<PathBuf> = images::workspace(progress)?;
+    for archive in archives {
+        if chosen.contains(&images::name_of(&archive)?.as_str()) {
+            cluster::load(layout, &archive, progress)?;
+        }
+    }
+    Ok(())
+}
+
+/// Installs Quorate in each cluster that has power, and gives the lab's kubectl the plugin.
 pub(crate) fn install(layout: &Layout, progress: Progress) -> Result<()> {
+    let (plugins, program) = (layout.plugins(), images::operator()?);
+    fs::create_dir_all(&plugins).at(&plugins)?;
+    // A program that is running can be replaced, but not overwritten.
+    let new = plugins.join("new");
+    fs::copy(&program, &new).at(&program)?;
+    fs::rename(&new, plugins.join("kubectl-quorate")).at(&new)?;
+    cluster::running(layout).try_for_each(|layout| deploy(&layout, progress))
+}
+
+/// Applies `deploy/` and waits for the operator's pods.
+fn deploy(layout: &Layout, progress: Progress) -> Result<()> {
     let deploy = binaries::workspace()?.join("deploy");
     if !deploy.join("kustomization.yaml").exists() {
         return Err(Error::refused(format!("{} has no kustomization.yaml", deploy.display())));
@@ -33,7 +72,7 @@ pub(crate) fn install(layout: &Layout, progress: Progress) -> Result<()> {
     let pods = ["delete", "pods", "--namespace", SYSTEM, "--all", "--wait=false"];
     kubectl::output(layout, &pods)?;
     wait_for_operator(layout)?;
-    progress.say("Quorate is installed: two pods, one of them leads");
+    progress.say(format!("Quorate is installed in the {}: two pods, one of them leads", layout.region()));
     Ok(())
 }
 

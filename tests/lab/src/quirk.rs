@@ -8,13 +8,12 @@ use std::time::Duration;
 use clap::ValueEnum;
 use rustix::process::Signal;
 
-use crate::cli::needs_up;
 use crate::components::{self, Action};
 use crate::control_plane::{self, Component};
 use crate::error::{AtPath as _, Result};
-use crate::layout::{Layout, Node};
+use crate::layout::Layout;
 use crate::progress::Progress;
-use crate::{faults, kubectl, shell};
+use crate::{cluster, faults, kubectl, shell};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Quirk {
@@ -57,7 +56,7 @@ pub(crate) enum State {
 }
 
 pub(crate) fn turn(layout: &Layout, quirk: Quirk, state: State, progress: Progress) -> Result<()> {
-    needs_up()?;
+    cluster::needs(layout.region())?;
     let mark = quirk.mark(layout);
     match state {
         State::On => fs::write(&mark, "").at(&mark)?,
@@ -86,7 +85,7 @@ pub(crate) fn turn(layout: &Layout, quirk: Quirk, state: State, progress: Progre
             kubectl::output(layout, &["annotate", "--overwrite", "storageclass", "lab", &default])?;
         }
         Quirk::Zones => {
-            for (node, zone) in Node::all().zip(["a", "b", "c"]) {
+            for (node, zone) in layout.region().nodes().zip(["a", "b", "c"]) {
                 let label = match state {
                     State::On => format!("topology.kubernetes.io/zone={zone}"),
                     State::Off => "topology.kubernetes.io/zone-".to_owned(),

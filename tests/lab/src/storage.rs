@@ -19,9 +19,9 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::error::{AtPath as _, Result};
-use crate::kubectl;
 use crate::layout::{Layout, Node};
 use crate::quirk::Quirk;
+use crate::{balancers, kubectl};
 
 const CLASS: &str = "lab";
 const PROVISIONER: &str = "lab.local/directory";
@@ -30,11 +30,12 @@ const SLOW: Duration = Duration::from_secs(60);
 /// Pause between two searches for pods that wait for a volume of another node.
 const LOOK: Duration = Duration::from_secs(5);
 
-/// Provides volumes until the process is ended.
+/// Provides volumes, and addresses for load balancers, until the process is ended.
 pub(crate) fn run(layout: &Layout) -> Result<()> {
     thread::scope(|scope| {
         scope.spawn(|| watch(layout, &["persistentvolumeclaims", "--all-namespaces"], claim));
         scope.spawn(|| move_volumes(layout));
+        scope.spawn(|| watch(layout, &["services", "--all-namespaces"], balancers::provide));
         watch(layout, &["persistentvolumes"], volume);
     });
     Ok(())
@@ -96,7 +97,7 @@ fn elsewhere(layout: &Layout) -> Result<BTreeSet<(String, Node)>> {
 
 /// Links a volume that belongs to no node to this node, and removes it from all others.
 fn link(layout: &Layout, volume: &str, node: Node) -> Result<()> {
-    for other in Node::all() {
+    for other in node.region().nodes() {
         drop(fs::remove_file(layout.volumes(other).join(volume)));
     }
     let link = layout.volumes(node).join(volume);
@@ -147,7 +148,7 @@ struct Metadata {
     deletion_timestamp: Option<String>,
 }
 
-fn text<'a>(object: &'a Value, pointer: &str) -> &'a str {
+pub(crate) fn text<'a>(object: &'a Value, pointer: &str) -> &'a str {
     object.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
 }
 
@@ -227,7 +228,7 @@ fn volume(layout: &Layout, object: &Value) -> Result<()> {
     if !ours || !over || volume.name.contains('/') {
         return Ok(());
     }
-    for folder in Node::all().map(|node| layout.volumes(node)).chain([layout.moving_volumes()]) {
+    for folder in layout.region().nodes().map(|node| layout.volumes(node)).chain([layout.moving_volumes()]) {
         let directory = folder.join(&volume.name);
         if directory.exists() {
             fs::remove_dir_all(&directory).at(&directory)?;
