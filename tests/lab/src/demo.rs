@@ -44,13 +44,24 @@ pub(crate) fn installed(
     story: impl FnOnce(&Layout, Progress) -> Result<()>,
 ) -> Result<()> {
     cluster::up(layout, progress)?;
+    on_what_is_up(layout, progress, story)
+}
+
+/// Installs Quorate in the clusters that are up, and then runs a demo on them.
+pub(crate) fn on_what_is_up(
+    layout: &Layout,
+    progress: Progress,
+    story: impl FnOnce(&Layout, Progress) -> Result<()>,
+) -> Result<()> {
     product::load_images(layout, progress)?;
     product::install(layout, progress)?;
     // An earlier demo may have left objects that are in the way. The old version of a successful upgrade, for example,
     // stays read-only for good.
-    let earlier = kubectl::output(layout, &["delete", "namespace", SHOP, "--ignore-not-found", "--timeout=120s"])?;
-    if !earlier.trim().is_empty() {
-        progress.say(format!("removed namespace {SHOP}, which an earlier demo left"));
+    for layout in cluster::running(layout) {
+        let earlier = kubectl::output(&layout, &["delete", "namespace", SHOP, "--ignore-not-found", "--timeout=120s"])?;
+        if !earlier.trim().is_empty() {
+            progress.say(format!("removed namespace {SHOP}, which an earlier demo left"));
+        }
     }
     let _ = fs::remove_file(ledger(layout));
     let outcome = story(layout, progress);
@@ -167,7 +178,7 @@ pub(crate) fn write(
 }
 
 fn ledger(layout: &Layout) -> PathBuf {
-    layout.root().join("demo-ledger")
+    layout.lab().join("demo-ledger")
 }
 
 fn arguments(layout: &Layout, group: &str) -> Result<Vec<OsString>> {

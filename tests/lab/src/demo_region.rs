@@ -1,75 +1,100 @@
-//! A demo on one screen: orders are taken in the east, the east loses its power, and one manifest later they are taken in
-//! the west. The east returns and follows.
-//!
-//! The lab has one cluster, so a region is one of its nodes, and both share the operator.
+//! A demo on one screen, with two clusters: orders are taken in the east, the east loses its power, and one manifest later
+//! they are taken in the west. The east returns and follows.
 
-use crate::demo::{check, installed, outage, rows, watched, write};
+use crate::demo::{check, on_what_is_up, outage, rows, watched, write};
 use crate::error::{Error, Result};
-use crate::layout::{Layout, Node};
+use crate::layout::{Layout, Region};
 use crate::product::SHOP;
 use crate::progress::Progress;
-use crate::{kubectl, node, product};
+use crate::shell::{self, Look};
+use crate::wan::{self, Wan};
+use crate::{cluster, kubectl, product};
 
 const EAST: &str = "orders-east";
 const WEST: &str = "orders-west";
 
 pub(crate) fn run(layout: &Layout, progress: Progress) -> Result<()> {
-    installed(layout, progress, |layout, progress| {
-        product::apply_in_shop(layout, &manifest()?)?;
-        progress.say("applied deploy/examples/twins.yaml with commit Synchronous; node n3 is the east, n2 the west");
-        watched(layout, progress, story)?;
-        let summary = check(layout, WEST)?;
+    let [east, west] = &Region::ALL.map(|region| layout.of(region));
+    cluster::up_with_twin(layout, progress)?;
+    wan::act(layout, Wan::Heal, progress)?;
+    on_what_is_up(east, progress, |_, progress| {
+        watched(west, progress, |_, progress| {
+            watched(east, progress, |_, progress| meet(east, west, progress))?;
+            write(east, EAST, progress, |_| cluster::power_off(east, progress))?;
+            progress.say("the east has lost its power: nodes, control plane and operator");
+            take_over(west, progress)?;
+            come_back(east, progress)
+        })?;
+        let summary = check(west, WEST)?;
         println!("\nThe east lost its power. The west took orders {:.1} s after the last one there.", outage(&summary));
         println!("{}", rows(&summary));
-        println!("\nThe cluster is yours. Try:");
-        println!("  cargo lab kubectl get ag,failovers -n {SHOP} -o wide");
+        println!("\nThe clusters are yours. Try:");
         println!("  cargo lab kubectl describe ag {EAST} -n {SHOP}    # how it came to follow");
+        println!(
+            "  cargo lab --region west kubectl quorate failover {WEST} --to-twin -n {SHOP}    # the lead goes home"
+        );
+        println!("  cargo lab wan cut    # then `wan heal`");
         println!("`cargo lab down --purge` removes it all.");
         Ok(())
     })
 }
 
-/// The example, with each group on one node and without load balancers, which the lab does not have.
-fn manifest() -> Result<String> {
-    let mut manifest = product::read_example("twins")?.replace("LoadBalancer", "ClusterIP");
-    for (node, twin) in [("n3", WEST), ("n2", EAST)] {
-        let pod = format!("pod: {{nodeSelector: {{kubernetes.io/hostname: {node}}}}}");
-        let card = format!("card: {twin}-card");
-        manifest =
-            manifest.replace(&format!("twin: {{{card}"), &format!("{pod}\n  twin: {{commit: Synchronous, {card}"));
-    }
-    Ok(manifest)
+/// The group of a region in the example, with synchronous commits.
+fn manifest(group: &str) -> Result<String> {
+    let example = product::read_example("twins")?.replace("twin: {card:", "twin: {commit: Synchronous, card:");
+    let own = example.split("---\n").find(|object| object.contains(&format!("{{name: {group},")));
+    own.map(str::to_owned).ok_or_else(|| Error::refused(format!("the example of twins has no group {group}")))
 }
 
-fn story(layout: &Layout, progress: Progress) -> Result<()> {
-    let east: Node = "n3".parse().map_err(Error::Refused)?;
-    wait(layout, &format!("ag/{WEST}"), "condition=Ready")?;
-    wait(layout, &format!("ag/{EAST}"), "condition=TwinFollows")?;
+fn meet(east: &Layout, west: &Layout, progress: Progress) -> Result<()> {
+    product::apply_in_shop(east, &manifest(EAST)?)?;
+    product::apply_in_shop(west, &manifest(WEST)?)?;
+    progress.say("applied deploy/examples/twins.yaml with commit Synchronous, one group in each cluster");
+    for (group, from, to) in [(EAST, east, west), (WEST, west, east)] {
+        let mut card = String::new();
+        shell::wait_until(180, &format!("the card of {group}"), || {
+            card = kubectl::output(from, &["quorate", "card", group, "-n", SHOP])?;
+            Ok(Look::Done)
+        })?;
+        shell::feed(kubectl::command(to)?.args(["apply", "-n", SHOP, "--filename=-"]), &card)?;
+        progress.say(format!("applied what `kubectl quorate card {group}` prints in the {}", to.region()));
+    }
+    wait(west, &format!("ag/{WEST}"), "condition=Ready")?;
+    wait(east, &format!("ag/{EAST}"), "condition=TwinFollows")?;
     progress.say("the west follows the east; a client orders in the east");
-    write(layout, EAST, progress, |_| node::power_off(layout, east))?;
-    progress.say("the east has lost its power");
-    let changed = change(layout, progress);
-    node::power_on(layout, east)?;
-    node::start_kubelet(layout, east)?;
-    changed?;
-    progress.say("the east has power again");
-    wait(layout, &format!("ag/{EAST}"), "jsonpath={.status.conditions[?(@.type==\"Ready\")].reason}=Following")?;
-    progress.say("the east follows the west");
     Ok(())
 }
 
-fn change(layout: &Layout, progress: Progress) -> Result<()> {
-    wait(layout, &format!("ag/{WEST}"), "jsonpath={.status.twin.evidence[0]}")?;
+fn take_over(west: &Layout, progress: Progress) -> Result<()> {
+    wait(west, &format!("ag/{WEST}"), "jsonpath={.status.twin.evidence[0]}")?;
     let lines = "-o=jsonpath={range .status.twin.evidence[*]}{@}{\"\\n\"}{end}";
     progress.say(format!("status.twin.evidence of {WEST} says what a forced change would lose:"));
-    let evidence = kubectl::output(layout, &["get", "ag", WEST, "-n", SHOP, lines])?;
+    let evidence = kubectl::output(west, &["get", "ag", WEST, "-n", SHOP, lines])?;
     evidence.lines().for_each(|line| progress.say(format!("    {line}")));
-    kubectl::apply(layout, &format!("{}---\n{}", failover(WEST), failover(EAST)))?;
-    progress.say("applied a forced Failover for each region:");
+    kubectl::apply(west, &failover(WEST))?;
+    progress.say("applied a forced Failover in the west:");
     failover(WEST).lines().for_each(|line| progress.say(format!("    {line}")));
-    wait(layout, &format!("failover/{WEST}"), "condition=Succeeded")?;
+    wait(west, &format!("failover/{WEST}"), "condition=Succeeded")?;
     progress.say("the west leads; a client orders there");
-    write(layout, WEST, progress, |_| Ok(()))
+    write(west, WEST, progress, |_| Ok(()))
+}
+
+fn come_back(east: &Layout, progress: Progress) -> Result<()> {
+    progress.say("the east has power again");
+    cluster::power_on(east, progress)?;
+    let becomes = |reason: &str| {
+        let ready = format!("jsonpath={{.status.conditions[?(@.type==\"Ready\")].reason}}={reason}");
+        wait(east, &format!("ag/{EAST}"), &ready)
+    };
+    watched(east, progress, |east, progress| {
+        becomes("Superseded")?;
+        kubectl::apply(east, &failover(EAST))?;
+        progress
+            .say("the east has read that the west leads, and takes no orders; applied a Failover that lets it follow");
+        becomes("Following")
+    })?;
+    progress.say("the east follows the west");
+    Ok(())
 }
 
 /// Makes the west the leader. The east may discard a commit that only it has: no client was told of that one.
