@@ -17,6 +17,7 @@ mod shop;
 mod support;
 mod tables;
 mod twins;
+mod two_clusters;
 mod updates;
 mod upgrade;
 mod verbs;

@@ -166,7 +166,7 @@ impl Writer {
         std::fs::write(&ca, pem).unwrap();
         let mut command = Command::new("lab");
         command.args(["writer", "--host", &host(group), "--database", "orders"]);
-        command.arg("--ca").arg(ca).arg("--ledger").arg(directory.path().join("ledger"));
+        command.arg("--ca").arg(ca);
         command.env("LAB_PASSWORD", password_of(group));
         command
     }
@@ -174,10 +174,19 @@ impl Writer {
     pub(crate) fn start() -> Self {
         let directory = tempfile::tempdir().unwrap();
         let ledger = directory.path().join("ledger");
-        let child = Self::command(&directory, (NAMESPACE, "orders")).stdout(Stdio::null()).spawn().unwrap();
+        let mut command = Self::command(&directory, (NAMESPACE, "orders"));
+        let child = command.arg("--ledger").arg(&ledger).stdout(Stdio::null()).spawn().unwrap();
         let writer = Self { child, ledger, directory, table: "ledger" };
         writer.wait_for_more("the first writes");
         writer
+    }
+
+    /// Starts `lab writer` with the server that the command names, and does not wait for a write.
+    pub(crate) fn spawn(mut command: Command, table: &'static str) -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        let ledger = directory.path().join("ledger");
+        let child = command.args(["--table", table, "--ledger"]).arg(&ledger).stdout(Stdio::null()).spawn().unwrap();
+        Self { child, ledger, directory, table }
     }
 
     /// Starts a user of the application who orders all the time. The orders begin to succeed when the front Service
@@ -197,7 +206,7 @@ impl Writer {
     }
 
     /// All answers in their order: the outcome, the time in seconds, and the text.
-    fn answers(&self) -> Vec<(String, f64, String)> {
+    pub(crate) fn answers(&self) -> Vec<(String, f64, String)> {
         let text = std::fs::read_to_string(&self.ledger).unwrap_or_default();
         let line = |line: &str| {
             let mut words = line.splitn(4, ' ');
@@ -258,16 +267,23 @@ impl Writer {
 
     /// The same with more options of `lab writer --check`.
     pub(crate) fn check_with(&mut self, what: &str, group: (&str, &str), options: &[&str]) -> Value {
+        self.stop();
+        self.compare(Self::command(&self.directory, group), options)
+            .unwrap_or_else(|said| panic!("{what}: the ledger and the table of {group:?} differ: {said}"))
+    }
+
+    pub(crate) fn stop(&mut self) {
         self.child.kill().unwrap();
         self.child.wait().unwrap();
-        let output = Self::command(&self.directory, group)
-            .args(["--table", self.table, "--check"])
-            .args(options)
-            .output()
-            .unwrap();
+    }
+
+    /// Compares the ledger with the table on the server that a command `lab writer` names. Returns the report, or what
+    /// is wrong.
+    pub(crate) fn compare(&self, mut command: Command, options: &[&str]) -> Result<Value, String> {
+        command.args(["--table", self.table, "--check", "--ledger"]).arg(&self.ledger);
+        let output = command.args(options).output().unwrap();
         let said = String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.success(), "{what}: the ledger and the table of {group:?} differ: {said}");
-        serde_json::from_slice(&output.stdout).unwrap()
+        if output.status.success() { Ok(serde_json::from_slice(&output.stdout).unwrap()) } else { Err(said) }
     }
 }
 

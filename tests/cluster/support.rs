@@ -191,6 +191,15 @@ impl Namespace {
 /// that may take 120 s to end. The pods do not go together with their owners, because each would then use the 20 s in
 /// which the operator moves a primary.
 pub(crate) fn remove(namespace: &str, wait: &str) -> Result<String, String> {
+    remove_with(try_kubectl, namespace, wait)
+}
+
+/// The same with a kubectl for another cluster.
+pub(crate) fn remove_with(
+    try_kubectl: impl Fn(&[&str]) -> Result<String, String>,
+    namespace: &str,
+    wait: &str,
+) -> Result<String, String> {
     let found = try_kubectl(&["get", "namespace", namespace, "--ignore-not-found"]);
     if found.as_ref().is_ok_and(String::is_empty) {
         return found;

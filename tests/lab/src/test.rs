@@ -270,7 +270,13 @@ impl Run<'_> {
             )
         })?;
         let long = ["long::", "tables::", "regions::", "window::"];
-        if self.long { self.step("long tests on the lab", |run| run.cluster_tests("long", &long)) } else { Ok(()) }
+        if !self.long {
+            return Ok(());
+        }
+        self.step("long tests on the lab", |run| run.cluster_tests("long", &long))?;
+        cluster::up_with_twin(self.layout, self.progress)?;
+        product::install(self.layout, self.progress)?;
+        self.step("tests on two clusters", |run| run.cluster_tests("two-clusters", &["two_clusters::"]))
     }
 
     fn cluster_tests(&mut self, name: &str, modules: &[&str]) -> Result<()> {
