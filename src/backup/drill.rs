@@ -39,8 +39,7 @@ pub(super) async fn run(pod: &Pod, databases: &[DatabaseName], verify: &[Verific
     }
     let sources =
         databases.iter().map(|name| (name.clone(), vec![Source { database: name.clone(), moment, era: None }]));
-    let order =
-        Restore { group: pod.order.group.clone(), databases: sources.collect(), or_create: false, follows: false };
+    let order = Restore { group: pod.order.group.clone(), databases: sources.collect(), or_create: false, link: None };
     let work = Work::new(pod, &order, &backups).await?;
     pod.patiently(|| work.on(at, false)).await?;
     // The time is that of a real restore, which has no checks.

@@ -48,13 +48,26 @@ pub(super) struct Replay<'a> {
     /// The moment that the database gets. It is that of the plan, unless an earlier try has recovered it.
     pub moment: Mutex<Timestamp>,
     progress: Mutex<String>,
+    /// Whether the plan has only log backups, for a copy that is there.
+    pub goes_on: bool,
     has_applied: AtomicBool,
 }
 
 impl<'a> Replay<'a> {
     pub fn new(pod: &'a Pod, name: &DatabaseName, named: Option<Timestamp>, (folder, plan): (String, Plan)) -> Self {
         let (moment, progress) = (Mutex::new(plan.moment), Mutex::new("waiting".into()));
-        Self { pod, name: name.clone(), named, folder, plan, moment, progress, has_applied: AtomicBool::new(false) }
+        let goes_on = plan.steps.first().is_none_or(|step| step.receipt.files.kind == Kind::Log);
+        Self {
+            pod,
+            name: name.clone(),
+            named,
+            folder,
+            plan,
+            moment,
+            progress,
+            goes_on,
+            has_applied: AtomicBool::new(false),
+        }
     }
 
     pub fn bytes(&self) -> u64 {
@@ -115,12 +128,12 @@ impl<'a> Replay<'a> {
         Ok(self.files(at, site, last).await.map_err(during)?.iter().map(|file| file.bytes).sum())
     }
 
-    /// How many steps an earlier try has done, as the instance shows it. `row` is what that try wrote. With
-    /// `goes_on`, it may have had an earlier moment.
-    pub fn done(&self, site: &Site, row: Option<&Report>, goes_on: bool) -> usize {
-        let is_same = matches!(row, Some(Report::Restoring { moment, .. }) if goes_on || *moment == self.plan.moment);
+    /// How many steps an earlier try has done, as the instance shows it. `row` is what that try wrote.
+    pub fn done(&self, site: &Site, row: Option<&Report>) -> usize {
+        let is_same = matches!(row, Some(Report::Restoring { moment, .. }) if *moment == self.plan.moment);
         let base = self.plan.steps.first().map(|full| &full.receipt.base);
-        let present = site.databases.get(&self.name).filter(|present| is_same && Some(&present.base) == base);
+        let present =
+            site.databases.get(&self.name).filter(|present| self.goes_on || is_same && Some(&present.base) == base);
         let redo = present.and_then(|present| present.redo);
         self.plan.steps.iter().take_while(|step| Some(step.receipt.last) <= redo).count()
     }

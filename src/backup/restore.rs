@@ -10,7 +10,7 @@ use crate::{
     decide::backup::chain::second,
     model::{
         DatabaseName,
-        backup::{Cause, Done, HEARTBEAT, Instance, Outcome, RESTORED, Report, Restore, Source, size_in_words},
+        backup::{Cause, Done, HEARTBEAT, Instance, Outcome, RESTORED, Report, Restore, Source, WAITS, size_in_words},
     },
     sql::{
         backup::{
@@ -23,14 +23,14 @@ use crate::{
 };
 use futures::future::join_all;
 use jiff::Timestamp;
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 use tokio::time::{Instant, sleep};
 
 /// Databases with the ways to them.
 pub(super) struct Work<'a> {
     pod: &'a Pod,
     credential: String,
-    follows: bool,
+    link: Option<i64>,
     replays: Vec<Replay<'a>>,
     /// Those to which there is no way, and why. That is no error for one that is in the group already.
     missing: Vec<(DatabaseName, String)>,
@@ -43,7 +43,7 @@ pub(super) async fn run(pod: &Pod, order: &Restore) -> Result<Outcome, Trouble> 
     loop {
         let began = Instant::now();
         let (outcome, has_restored) = round(pod, order, began).await?;
-        if !order.follows || !has_restored || began.elapsed() < LAST_ROUND {
+        if order.link.is_none() || !has_restored || began.elapsed() < LAST_ROUND {
             return Ok(outcome);
         }
     }
@@ -67,7 +67,9 @@ impl<'a> Work<'a> {
     pub async fn new(pod: &'a Pod, order: &Restore, backups: &Backups<'_>) -> Result<Self, Trouble> {
         let outline = backups.outline();
         let credential = url::reading_credential(&pod.order.store, &pod.order.group, &order.group);
-        let mut work = Self { pod, credential, follows: order.follows, replays: Vec::new(), missing: Vec::new() };
+        let mut work = Self { pod, credential, link: order.link, replays: Vec::new(), missing: Vec::new() };
+        let site = || async { pod.ask(pod.primary().await?.0, restore::SITE, restore::read_site).await };
+        let copies = if order.link.is_some() { pod.patiently(site).await?.databases } else { BTreeMap::new() };
         for (name, sources) in &order.databases {
             let own = Source { database: name.clone(), moment: None, era: None };
             let source = sources
@@ -75,7 +77,9 @@ impl<'a> Work<'a> {
                 .find(|source| outline.has(&source.database, source.moment))
                 .or(sources.last())
                 .unwrap_or(&own);
-            match backups.of(&source.database, source.era).await?.plan(&source.database, source.moment) {
+            let archive = backups.of(&source.database, source.era).await?;
+            let logs = copies.get(name).and_then(|copy| archive.after(&source.database, copy.redo?));
+            match logs.map_or_else(|| archive.plan(&source.database, source.moment), Ok) {
                 Ok(way) => work.replays.push(Replay::new(pod, name, source.moment, way)),
                 Err(why) => {
                     let place = url::url(&pod.order.store, order.group.as_str());
@@ -149,10 +153,15 @@ impl<'a> Work<'a> {
             match (state(name), row) {
                 _ if has_joined(name) => continue,
                 (Some("ONLINE"), Some(Report::Restoring { moment, .. }))
-                    if !self.follows && replay.named.is_none_or(|named| named == *moment) => {}
+                    if self.link.is_none() && replay.named.is_none_or(|named| named == *moment) => {}
+                // The operator has left this copy of a twin to the Job.
+                (Some("RESTORING"), _) if self.link.is_some() => {
+                    pod.tell(at, &replay.row()).await?;
+                    open.push((replay, replay.done(&site, row)))
+                }
                 (None, _) => open.push((replay, 0)),
                 (Some("RESTORING"), Some(Report::Restoring { progress, .. })) if progress != RESTORED => {
-                    open.push((replay, replay.done(&site, row, self.follows)))
+                    open.push((replay, replay.done(&site, row)))
                 }
                 (Some("RECOVERING"), _) => return Err(Trouble::passing(format!("{name} is recovering"))),
                 (Some(state), _) => {
@@ -167,7 +176,7 @@ impl<'a> Work<'a> {
             self.check(at, &site, &open).await?;
             self.restore(at, &site, &open, in_group).await?;
         }
-        for replay @ Replay { name, .. } in own.into_iter().filter(|_| !self.follows) {
+        for replay @ Replay { name, .. } in own.into_iter().filter(|_| self.link.is_none()) {
             match pod.tell(at, &restore::own(name, &pod.order.login)).await {
                 // It may be read-only. The instance names the login that restored it as its owner anyway.
                 Err(trouble) if !trouble.passes => pod.say(format!("the owner of {name}: {}", trouble.message)),
@@ -211,7 +220,7 @@ impl<'a> Work<'a> {
         for (replay, done) in open {
             replay.set_progress("waiting");
             // A copy that cannot go on must be gone before its row names this plan.
-            if *done == 0 && site.databases.contains_key(&replay.name) {
+            if *done == 0 && !replay.goes_on && site.databases.contains_key(&replay.name) {
                 pod.tell(at, &restore::discard(&replay.name)).await?;
             }
         }
@@ -223,8 +232,8 @@ impl<'a> Work<'a> {
                 self.is_primary(at).await?;
             }
             for (replay, done) in open {
-                if self.follows {
-                    replay.set_progress("waiting for the link");
+                if let Some(link) = self.link {
+                    replay.set_progress(format!("{WAITS}{link}"));
                     pod.tell(at, &replay.row()).await?;
                     continue;
                 }
@@ -259,9 +268,10 @@ impl<'a> Work<'a> {
         ended: Result<(), Trouble>,
     ) -> Result<(), Trouble> {
         match ended {
-            Err(trouble) if done > 0 && !trouble.passes && trouble.cause.is_none() => {
+            Err(trouble) if (done > 0 || replay.goes_on) && !trouble.passes && trouble.cause.is_none() => {
                 self.pod.tell(at, &restore::discard(&replay.name)).await?;
-                Err(Trouble { passes: true, ..trouble })
+                // Log backups alone make no database. The next Job has another plan.
+                Err(Trouble { passes: !replay.goes_on, ..trouble })
             }
             ended => ended,
         }

@@ -113,9 +113,7 @@ pub struct Shared {
     cluster_chooses_user: bool,
     places: Places,
     turns: Turns,
-    /// What upgrades tell the cluster of their production's twin, and what they hear from there.
-    outbox: mailbox::Mailbox,
-    inbox: mailbox::Mailbox,
+    mail: mailbox::Mail,
     health: Arc<Health>,
     wall: Arc<dyn Fn() -> Timestamp + Send + Sync>,
     random: Arc<objects::Random>,
@@ -233,17 +231,14 @@ async fn lead(options: Options, mut permits: Permits) {
     let kube = Kube::new(options.client.clone(), permits.clone());
     // A process that waits for leadership has the answer already when it takes over.
     let (permit, cluster_chooses_user) = tokio::join!(permits.leading(), kube.chooses_users());
-    if permit.is_none() {
-        return;
-    }
+    let Some(_) = permit else { return };
     options.health.metrics.leader(true);
     tracing::info!(identity = options.identity, "leading");
     let (wakeups, mut appeared) = Wakeups::new();
     let (upgrades, mut upgrades_appeared) = wakeups.of_another_kind();
     let (stores, watches) = watch::start(&options.client, options.namespace.as_deref(), &wakeups, &upgrades);
     let shared = Arc::new(Shared {
-        outbox: mailbox::Mailbox::default(),
-        inbox: mailbox::Mailbox::default(),
+        mail: mailbox::Mail::default(),
         kube,
         permits,
         stores,

@@ -100,13 +100,16 @@ pub struct Restore {
     pub databases: BTreeMap<DatabaseName, Vec<Source>>,
     /// Whether it is no error if the store knows no such group.
     pub or_create: bool,
-    /// Whether the databases stay RESTORING, because they go on as copies of a twin.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub follows: bool,
+    /// The number of the link to a twin that the databases will join. They stay RESTORING, and a copy that is there gets only
+    /// the log that it lacks. `None`: they are recovered.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub link: Option<i64>,
 }
 
 /// The progress of a database that is recovered. Its row tells it from one that a person has made under the same name.
 pub const RESTORED: &str = "restored";
+/// The progress of a copy that has every backup, before the number of its link.
+pub const WAITS: &str = "waiting for link ";
 
 /// A database in the store, at a moment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

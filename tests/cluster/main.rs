@@ -11,7 +11,6 @@ mod group;
 mod long;
 mod manifests;
 mod platforms;
-mod regions;
 mod release;
 mod shop;
 mod support;

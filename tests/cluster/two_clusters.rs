@@ -1,6 +1,8 @@
 //! Twins in two real clusters, and the path between these. `cargo lab test --long` runs these tests; by hand they need
 //! `cargo lab up --twin`.
 
+mod upgrades;
+
 use std::process::Command;
 use std::time::{Duration, Instant};
 
@@ -65,10 +67,10 @@ impl Region {
 
     /// Makes the west the leader after era 1, with `more` in the spec of the request.
     fn force_the_west(self, more: &str) {
-        let group = self.group;
+        let (group, leader) = (self.group, self.group.replace("east", "west"));
         self.apply(&format!(
             "{{apiVersion: quorate.dev/v1alpha1, kind: Failover, metadata: {{name: east-is-lost}}, spec: {{{more} \
-             availabilityGroup: {group}, mode: Forced, leader: orders-west, expectedEra: 1, \
+             availabilityGroup: {group}, mode: Forced, leader: {leader}, expectedEra: 1, \
              acceptDataLoss: I accept data loss in {group}}}}}"
         ));
         wait_for_condition(120, &self.with(&["failover", "east-is-lost"]), "Succeeded", "True");
@@ -134,7 +136,7 @@ impl Drop for Both {
         for region in [EAST, WEST] {
             if std::thread::panicking() {
                 let operator = ["logs", "-n", SYSTEM, "--selector=app.kubernetes.io/name=quorate", "--tail=60"];
-                for what in [&["get", "pods,events", "-o", "wide"][..], &["describe", "ag,failovers"], &operator] {
+                for what in [&["get", "pods,events", "-o", "wide"][..], &["describe", "ag,failovers,rup"], &operator] {
                     println!("{}: {}", region.name, try_kubectl(&region.with(what)).unwrap_or_else(|error| error));
                 }
                 let _ = Command::new("lab").args(["region", "on", region.name]).status();
@@ -202,10 +204,14 @@ fn meet() {
     for (region, group) in [EAST, WEST].into_iter().zip(example.split("---\n")) {
         region.apply(group);
     }
-    for (from, to) in [(EAST, WEST), (WEST, EAST)] {
+    exchange_cards(EAST, WEST);
+    WEST.follows(EAST, 1);
+}
+
+fn exchange_cards(east: Region, west: Region) {
+    for (from, to) in [(east, west), (west, east)] {
         to.apply(&wait_until(180, "a card", || try_kubectl(&from.with(&["quorate", "card", from.group]))));
     }
-    WEST.follows(EAST, 1);
 }
 
 /// Each cut is told by the groups that it concerns, stops no writer, and heals by itself.

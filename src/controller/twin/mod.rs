@@ -55,6 +55,8 @@ pub struct Memory {
     probes: BTreeMap<ReplicaName, Task<Result<Instance, Error>>>,
     exchange: Exchange,
     unlinked_since: Option<i64>,
+    /// The state of copies that cannot follow yet, and since when it is the same.
+    waiting: Option<(String, i64)>,
 }
 
 impl Memory {
@@ -107,10 +109,14 @@ pub async fn observe(
     seen.twin.given = known.given.clone();
     let wrong = known.probe(instances, seen, steady).await;
     seen.twin.instances = known.instances.clone();
+    let before = known.waiting.take();
+    known.waiting =
+        twin::copies::waiting(seen).map(|now| before.filter(|(it, _)| *it == now).unwrap_or((now, seen.at / 1_000)));
+    seen.twin.waiting_since = known.waiting.as_ref().map(|(_, since)| *since);
     let key = (group.namespace.clone(), group.name.to_string());
-    seen.twin.upgrades = shared.outbox.get(&key);
+    seen.twin.upgrades = shared.mail.outbox.get(&key);
     known.exchange.run(shared, instances, seen, steady).await;
-    shared.inbox.put(&key, twin::upgrades(seen).cloned().unwrap_or_default());
+    shared.mail.inbox.put(&key, twin::upgrades(seen).cloned().unwrap_or_default());
     ended(objects::TWIN, wrong.or_else(|| known.exchange.untold()));
     if let Some(is_linked) = twin::is_linked(seen) {
         known.unlinked_since = (!is_linked).then(|| known.unlinked_since.unwrap_or(seen.at / 1_000));

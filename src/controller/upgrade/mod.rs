@@ -106,7 +106,7 @@ pub async fn pass(shared: &Shared, key: &Key, memory: &mut Memory) -> Next {
     };
     let plan = upgrade::decide(&seen);
     let told = upgrade::tells(&seen, &plan).map(|progress| (key.1.clone(), progress));
-    shared.outbox.put(&(key.0.clone(), seen.production.group.clone()), told.into_iter().collect());
+    shared.mail.outbox.put(&(key.0.clone(), seen.production.group.clone()), told.into_iter().collect());
     let mut actor = act::Actor { shared, object, seen: &seen, memory, hashes: None };
     let done = act::act(&plan, &mut actor).await;
     let object = actor.object;

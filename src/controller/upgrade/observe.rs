@@ -87,7 +87,7 @@ pub async fn observe(
     });
     let mut observation = Observation {
         at: shared.wall().as_millisecond(),
-        heard: shared.inbox.get(&(desired.namespace.clone(), production.group.clone())).remove(&desired.name),
+        heard: shared.mail.inbox.get(&(desired.namespace.clone(), production.group.clone())).remove(&desired.name),
         production,
         stage,
         front: front(&around, &desired),

@@ -4,7 +4,7 @@ use super::{
     chain::{Chain, Plan, Span, second},
     receipt::{Catalogue, EPOCHS, Object, Receipt, is_folder_of},
 };
-use crate::model::{DatabaseName, GroupName, name::hash};
+use crate::model::{DatabaseName, GroupName, Lsn, name::hash};
 use jiff::{SignedDuration, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -61,6 +61,12 @@ impl Archive {
     /// What can be restored of the database that lives now.
     pub fn spans(&self, database: &DatabaseName) -> Vec<Span> {
         self.current(database).map(|(_, chain)| chain.spans()).unwrap_or_default()
+    }
+
+    /// The folder of the database that lives now, and its log backups after a position.
+    pub fn after(&self, database: &DatabaseName, redo: Lsn) -> Option<(String, Plan)> {
+        let (folder, chain) = self.current(database)?;
+        Some((folder.clone(), chain.after(redo)?))
     }
 
     /// The newest folder that has a way to the moment, and that way. Errors: a sentence with the nearest moments.

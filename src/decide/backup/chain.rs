@@ -193,6 +193,13 @@ impl Chain {
         Some(Plan { steps: steps.or_else(|| kept.map(|full| vec![whole(full)]))?, moment })
     }
 
+    /// The log backups that bring a copy to the end, whose own log ends at `redo`. `None`: they do not reach back that far.
+    pub fn after(&self, redo: Lsn) -> Option<Plan> {
+        let run = self.runs.last().filter(|run| run.first <= redo && !self.needs_data())?;
+        let logs = run.logs.iter().filter(|log| log.first < log.last && redo < log.last);
+        Some(Plan { steps: logs.map(whole).collect(), moment: run.reach })
+    }
+
     fn to_the_end(&self) -> Option<Plan> {
         // Behind a gap that is not bridged, the end is out of reach.
         let data = self.data.last().filter(|_| !self.needs_data())?;

@@ -53,7 +53,7 @@ fn job(seen: &Observation) -> Option<Job> {
                 (name.clone(), [same].into_iter().chain(own(name)).collect())
             };
             let databases = managed(seen).map(sources).collect();
-            (&from.store, Restore { group: from.group.clone(), databases, or_create: from.or_create, follows: false })
+            (&from.store, Restore { group: from.group.clone(), databases, or_create: from.or_create, link: None })
         }
         None => {
             let name = managed(seen).find(|name| spec.sources.contains_key(*name) && !has_arrived(seen, name))?;
@@ -66,7 +66,7 @@ fn job(seen: &Observation) -> Option<Job> {
                     group,
                     databases: [(name.clone(), vec![source.clone()])].into(),
                     or_create: false,
-                    follows: false,
+                    link: None,
                 },
             )
         }

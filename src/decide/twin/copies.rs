@@ -7,10 +7,14 @@ use super::{
     pair::Pair,
 };
 use crate::{
-    decide::{Observation, diagnose::View, observation::JobState},
+    decide::{
+        Observation,
+        diagnose::{View, utc},
+        observation::JobState,
+    },
     model::{
         DatabaseName,
-        backup::{Outcome, RESTORED, Report, Restore, Source},
+        backup::{Outcome, RESTORED, Report, Restore, Source, WAITS},
         protection::JobKind,
         twin::State,
     },
@@ -21,19 +25,23 @@ use std::time::Duration;
 /// meanwhile, and the Job runs again.
 const JOINS: Duration = Duration::from_secs(30);
 
+/// A copy that cannot follow is made anew when it has made no progress for this long.
+const STUCK: Duration = Duration::from_secs(600);
+
 /// Whether this group follows, and makes its copies from the backups of its leader.
 pub fn from_backups(seen: &Observation) -> bool {
     let both = super::pair::record(seen).zip(seen.group.protection.restore_from.as_ref());
     both.is_some_and(|(record, from)| record.state == State::Following && from.group == record.twin)
 }
 
-/// Whether the Job has begun this copy, and it has not joined yet.
+/// Whether the Job has begun this copy, and it has not joined yet. One that an earlier link has refused does not count.
 fn is_restored(pair: &Pair<'_>, name: &DatabaseName) -> bool {
-    let report = pair.seen.protection.reports.get(name).map(|row| &row.report);
-    let is_there = pair.own().is_some_and(|own| outside(own).any(|there| there == name));
-    from_backups(pair.seen)
-        && is_there
-        && matches!(report, Some(Report::Restoring { progress, .. }) if progress != RESTORED)
+    let Some(Report::Restoring { progress, .. }) = pair.seen.protection.reports.get(name).map(|row| &row.report) else {
+        return false;
+    };
+    let is_due =
+        progress != RESTORED && progress.strip_prefix(WAITS).is_none_or(|link| link == pair.record.link.to_string());
+    from_backups(pair.seen) && is_due && pair.own().is_some_and(|own| outside(own).any(|there| there == name))
 }
 
 /// Copies that are RESTORING and in no group.
@@ -47,9 +55,11 @@ fn outside(instance: &Instance) -> impl Iterator<Item = &DatabaseName> {
 pub fn in_the_way<'a>(pair: &Pair<'_>, leader: &News, instance: &'a Instance) -> Vec<&'a DatabaseName> {
     let (seen, is_primary) = (pair.seen, instance.facts.leads());
     // The Job starts when nothing is in the way, so whatever appears while it exists is its own.
-    let may_run =
-        !matches!(seen.protection.jobs.get(&JobKind::Restore), Some(None)) || !seen.protection.silence.is_empty();
-    let is_kept = |name| is_primary && (from_backups(seen) && may_run || is_restored(pair, name));
+    let may_run = !matches!(seen.protection.jobs.get(&JobKind::Restore), Some(None));
+    // If the leader has dropped the link only to free its log, the copies lack nothing but that log.
+    let theirs = seen.twin.reading.as_ref().and_then(|reading| reading.row.record.as_ref());
+    let goes_on = theirs.is_some_and(|theirs| theirs.freed_log && theirs.link == pair.record.link);
+    let is_kept = |name| is_primary && from_backups(seen) && (may_run || goes_on || is_restored(pair, name));
     let is_copy = |name: &DatabaseName| leader.commits.contains_key(name) || seen.known_databases.contains(name);
     let joined = instance.facts.databases.iter().filter(|(_, database)| is_primary && database.group.is_some());
     joined.map(|(name, _)| name).chain(outside(instance).filter(|name| is_copy(name) && !is_kept(name))).collect()
@@ -68,15 +78,19 @@ pub fn to_restore(seen: &Observation) -> Option<Option<Restore>> {
     let pair = Pair::of(&View { seen, record: seen.record.as_ref()? })?;
     let leader = pair.own().and(seen.twin.reading.as_ref())?.news.as_ref()?;
     // Once there is a link, a database that the leader adds is seeded over it.
-    let names = leader.commits.keys().filter(|name| match pair.link() {
-        Some(_) => is_restored(&pair, name),
-        None => is_clear(&pair, leader),
-    });
-    let is_wanted = names.count() > 0;
+    let has_joined = |name: &DatabaseName| pair.databases().any(|joined| joined == name);
+    let names =
+        leader.commits.keys().filter(|name| pair.link().is_none() || is_restored(&pair, name) || has_joined(name));
+    let is_wanted = names.clone().any(|name| !has_joined(name)) && (pair.link().is_some() || is_clear(&pair, leader));
     let source =
         |name: &DatabaseName| Source { database: name.clone(), moment: None, era: u32::try_from(pair.record.era).ok() };
-    let databases = leader.commits.keys().map(|name| (name.clone(), vec![source(name)])).collect();
-    Some(is_wanted.then(|| Restore { group: pair.record.twin.clone(), databases, or_create: false, follows: true }))
+    let databases = names.map(|name| (name.clone(), vec![source(name)])).collect();
+    Some(is_wanted.then(|| Restore {
+        group: pair.record.twin.clone(),
+        databases,
+        or_create: false,
+        link: Some(pair.record.link),
+    }))
 }
 
 /// Whether the Job has just ended well, so that the copies are as far as the leader's backups.
@@ -97,11 +111,39 @@ pub fn joining<'a>(pair: &Pair<'a>) -> Vec<&'a DatabaseName> {
     own.into_iter().flat_map(outside).filter(|name| is_restored(pair, name)).collect()
 }
 
-/// Whether a restored copy keeps its database from being seeded, although `spec.restoreFrom` is gone.
-pub fn is_blocked(pair: &Pair<'_>, own: &Instance) -> bool {
-    let is_refused = |name: &DatabaseName| {
-        let last = own.facts.seedings.iter().rfind(|it| !it.source && it.database.as_ref().is_none_or(|of| of == name));
+/// A restored copy that keeps its database from being seeded.
+fn blocks_seeding(own: &Instance) -> impl Iterator<Item = &DatabaseName> {
+    outside(own).filter(|name| {
+        let last =
+            own.facts.seedings.iter().rfind(|it| !it.source && it.database.as_ref().is_none_or(|of| of == *name));
         last.and_then(|it| it.failure.as_ref()).is_some_and(|why| why.contains("Already Exists"))
+    })
+}
+
+/// The copies of a follower that undo their own commits, or have not joined, although the link is connected. The text
+/// changes when they make progress. `None`: there are none.
+pub fn waiting(seen: &Observation) -> Option<String> {
+    let pair = Pair::of(&View { seen, record: seen.record.as_ref()? })?;
+    let own = pair.own().filter(|_| pair.record.state == State::Following && pair.is_connected())?;
+    let copies = own.facts.databases.values().filter_map(|database| database.own.as_ref());
+    let reverting: Vec<_> =
+        copies.filter(|copy| copy.state == "REVERTING").map(|it| (it.hardened, it.redo_queue)).collect();
+    let outside: Vec<_> = blocks_seeding(own).collect();
+    (!reverting.is_empty() || !outside.is_empty()).then(|| format!("{} {reverting:?} {outside:?}", pair.record.link))
+}
+
+/// A sentence about copies that have made no progress for a while.
+pub fn stuck_in_words(pair: &Pair<'_>) -> Option<String> {
+    let since = pair.seen.twin.waiting_since.filter(|since| pair.seen.since(*since) >= JOINS)?;
+    let what = match blocks_seeding(pair.own()?).next() {
+        Some(name) => format!("SQL Server does not let the restored copy of {name} join the link, see its error log"),
+        None => "a copy makes no progress in undoing its own commits".into(),
     };
-    !from_backups(pair.seen) && pair.record.state == State::Following && outside(own).any(is_refused)
+    Some(format!("{what}; unless that ends, all copies are made anew at {}", utc(since + STUCK.as_secs() as i64)))
+}
+
+/// Whether only a new link, with new copies, helps. A restored copy will never join once `spec.restoreFrom` is gone.
+pub fn is_stuck(pair: &Pair<'_>, own: &Instance) -> bool {
+    let is_given_up = !from_backups(pair.seen) && blocks_seeding(own).next().is_some();
+    pair.seen.twin.waiting_since.is_some_and(|since| is_given_up || pair.seen.since(since) >= STUCK)
 }

@@ -28,6 +28,9 @@ pub struct Facts {
     pub silence: Option<Silence>,
     /// Since when the link has not been connected, in seconds since 1970.
     pub unlinked_since: Option<i64>,
+    /// Since when copies that cannot follow yet have made no progress, in seconds since 1970.
+    #[serde(default)]
+    pub waiting_since: Option<i64>,
     /// The `Failover` with `spec.leader` that is served now.
     pub request: Option<Request>,
     /// What the upgrades that have this group as production tell those of the twin.
@@ -119,7 +122,7 @@ pub struct News {
     pub barriers: BTreeMap<DatabaseName, String>,
     /// The number of the link that is defined there.
     pub link: Option<i64>,
-    /// Whether a copy cannot follow over that link, because its log differs.
+    /// Whether a copy cannot follow over that link, because its log differs or it is stuck.
     pub diverged: bool,
     /// The serial of the other group's record that it has read last.
     pub heard: i64,

@@ -38,11 +38,11 @@ reasons! {
         "Open port 5022 in both directions. If the leader is lost, see `status.twin.evidence` and force the follower.";
     LogHeldBack: Warning,
         "The log that the leader kept for the follower filled 70 % of its volume.",
-        "Has dropped the link. When the follower is back, it gets new copies.",
+        "Has dropped the link. When the follower is back, it gets new copies, or with `restoreFrom` the log backups that it missed.",
         "Bring the follower back.";
     Suspended: Warning,
-        "Data movement of a database to the follower is suspended.",
-        "Makes a new copy if the logs differ. Otherwise nothing.",
+        "Data movement of a database to the follower is suspended, or a copy makes no progress.",
+        "Makes new copies if the logs differ, or after ten minutes without progress. Otherwise nothing.",
         "If it lasts, read the error log of the follower's primary, and resume the database there.";
     ChangingLeader: Note,
         "The leader changes.",

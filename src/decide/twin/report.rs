@@ -179,7 +179,7 @@ fn unconnected(pair: &Pair<'_>) -> (Reason, String) {
     }
     if record.freed_log && record.state.leads() && pair.link().is_none() {
         let message = format!(
-            "the link was dropped, because the log that was kept for {twin} filled {LOG_LIMIT} % of its volume; {twin} gets new copies when it is back"
+            "the link was dropped, because the log that was kept for {twin} filled {LOG_LIMIT} % of its volume; {twin} gets new copies when it is back, or with spec.restoreFrom the log backups"
         );
         return (Reason::LogHeldBack, message);
     }
@@ -208,6 +208,9 @@ fn unconnected(pair: &Pair<'_>) -> (Reason, String) {
 fn connected(pair: &Pair<'_>) -> (Reason, String) {
     let (own, twin) = (&pair.seen.group.name, &pair.record.twin);
     let (leader, follower) = if pair.record.state.leads() { (own, twin) } else { (twin, own) };
+    if let Some(why) = copies::stuck_in_words(pair) {
+        return (Reason::Suspended, why);
+    }
     let told = pair.attended().into_iter().flat_map(|(_, news)| news.commits.keys());
     let copy = |name: &DatabaseName| match pair.record.state.leads() {
         true => pair.link()?.1.databases.get(name),

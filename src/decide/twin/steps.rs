@@ -89,7 +89,7 @@ pub fn news(view: &View<'_>) -> Option<News> {
         commits: own.commits.clone(),
         barriers: pair.databases().filter_map(barrier).collect(),
         link: pair.link().map(|_| pair.record.link),
-        diverged: suspended(own, "SUSPEND_FROM_REVALIDATION").next().is_some() || copies::is_blocked(&pair, own),
+        diverged: suspended(own, "SUSPEND_FROM_REVALIDATION").next().is_some() || copies::is_stuck(&pair, own),
         heard: pair.theirs().map_or(0, |theirs| theirs.serial),
         imported: pair::reading(view.seen).filter(|it| trusts_all(view.seen, &it.row)).map(|it| certificates(&it.row)),
         upgrades: view.seen.twin.upgrades.clone(),

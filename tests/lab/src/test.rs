@@ -269,7 +269,7 @@ impl Run<'_> {
                 &["backup::", "group::", "platforms::", "twins::", "updates::", "upgrade::", "verbs::"],
             )
         })?;
-        let long = ["long::", "tables::", "regions::", "window::"];
+        let long = ["long::", "tables::", "window::"];
         if !self.long {
             return Ok(());
         }

@@ -52,7 +52,7 @@ async fn a_group_begins_empty_only_if_the_store_answers_and_does_not_know_it() {
     let task = |group: &str, sources: &[&str], or_create| {
         let sources = sources.iter().map(|source| Source { database: name(source), moment: None, era: None }).collect();
         Task::Restore(Restore {
-            follows: false,
+            link: None,
             group: GroupName::new(group).unwrap(),
             databases: [(name("copy"), sources)].into(),
             or_create,

@@ -61,7 +61,7 @@ pub fn stream(schedule: &str, interval: u64) -> Task {
 pub fn restore(pairs: &[(&str, &str)], moment: Option<Timestamp>) -> Task {
     let databases =
         pairs.iter().map(|(new, old)| (name(new), vec![Source { database: name(old), moment, era: None }])).collect();
-    Task::Restore(Restore { group: GroupName::new("orders").unwrap(), databases, or_create: false, follows: false })
+    Task::Restore(Restore { group: GroupName::new("orders").unwrap(), databases, or_create: false, link: None })
 }
 
 #[track_caller]

@@ -3,7 +3,7 @@
 use super::regions::*;
 use crate::{
     recovery::{give_secret, open_bucket, setup},
-    stage::{Stage, clients::direct, seconds},
+    stage::{Setup, Stage, clients::direct, seconds},
     world::bucket::Bucket,
 };
 use serde_json::json;
@@ -87,37 +87,78 @@ async fn seeded_over_the_link(east: &Stage) -> bool {
     answer.is_err()
 }
 
-#[tokio::test(start_paused = true)]
-async fn a_follower_takes_its_copies_from_the_backups_of_its_leader_also_after_a_cut_of_days() {
-    let regions = Regions::empty(setup(1_362), "Asynchronous");
-    let Regions { east, west, .. } = &regions;
-    let bucket = open_bucket(east);
-    give_secret(west, Bucket::KEY, bucket.ca_pem());
-    let store = west.spec()["backup"]["store"].clone();
-    west.change(|spec| spec["restoreFrom"] = json!({ "group": EAST, "store": store }));
+/// Twins whose follower has taken its copies from the backups of the leader.
+async fn restored(setup: Setup) -> (Regions, Bucket) {
+    let regions = Regions::empty(
+        setup.spec(|spec| {
+            (spec["synchronous"]["replicas"], spec["backup"]["logIntervalSeconds"]) = (2.into(), 30.into())
+        }),
+        "Asynchronous",
+    );
+    let bucket = open_bucket(&regions.east);
+    give_secret(&regions.west, Bucket::KEY, bucket.ca_pem());
+    regions.west.change(|spec| spec["restoreFrom"] = json!({ "group": EAST }));
     regions.start();
     regions.introduce().await;
-    regions.follows(west).await;
-    let writers = regions.writers();
-    regions.takes_writes(east).await;
-    regions.check(!seeded_over_the_link(east).await, "the first copy crossed the link");
+    regions.follows(&regions.west).await;
+    (regions, bucket)
+}
 
-    for keeps_the_field in [true, false] {
-        regions.cut();
-        east.host.faults().set(|switches| switches.free_bytes = 5 << 30);
-        regions.until("the link is dropped", 300, || has(east, "TwinFollows", "False", "LogHeldBack")).await;
-        east.host.faults().set(|switches| switches.free_bytes = 15 << 30);
-        east.heal_all();
-        regions.until("it restores", 120, || west.message("Ready").contains("restoring orders")).await;
-        if !keeps_the_field {
-            west.change(|spec| drop(spec.as_object_mut().unwrap().remove("restoreFrom")));
-        }
-        regions.follows(west).await;
-        regions.takes_writes(east).await;
-        regions.check(
-            seeded_over_the_link(east).await != keeps_the_field,
-            &format!("with restoreFrom: {keeps_the_field}"),
-        );
+/// Cuts the path until the leader drops the link, and waits until the follower has restored what it missed.
+async fn cut_for_long(regions: &Regions, bucket: &Bucket) {
+    let Regions { east, west, .. } = regions;
+    regions.takes_writes(east).await;
+    regions.cut();
+    east.host.faults().set(|switches| switches.free_bytes = 5 << 30);
+    regions.until("the link is dropped", 300, || has(east, "TwinFollows", "False", "LogHeldBack")).await;
+    east.host.faults().set(|switches| switches.free_bytes = 15 << 30);
+    let (logs, restored) =
+        (|| bucket.keys().iter().filter(|key| key.contains("-log-")).count(), restores(regions, "log"));
+    let before = logs();
+    regions.until("the log is backed up", 400, || logs() > before).await;
+    east.heal_all();
+    regions.until("it has restored", 120, || west.message("Ready").contains("waiting for link")).await;
+    regions.check(restores(regions, "log") > restored, "no log backup was restored");
+}
+
+/// How many backups of this kind were restored.
+fn restores(regions: &Regions, kind: &str) -> usize {
+    regions.east.plane.history.text().matches(&format!("restoring orders from the {kind} backup")).count()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cut_of_days_costs_no_new_copy() {
+    let (regions, bucket) = restored(setup(1_362).switch(|switches| switches.dropped_copies_join_links = true)).await;
+    let writers = regions.writers();
+    cut_for_long(&regions, &bucket).await;
+    regions.follows(&regions.west).await;
+    regions.check(!seeded_over_the_link(&regions.east).await && restores(&regions, "full") == 1, "a new copy");
+    regions.nothing_is_lost(writers).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_copy_that_the_new_link_refuses_is_restored_anew_after_ten_minutes_or_seeded_if_a_user_says_so() {
+    let (regions, bucket) = restored(setup(1_363)).await;
+    let Regions { east, west, .. } = &regions;
+    let writers = regions.writers();
+    cut_for_long(&regions, &bucket).await;
+    regions
+        .until("it is told", 60, || west.message("Ready").contains("does not let the restored copy of orders join"))
+        .await;
+    for writer in writers {
+        writer.stop().await;
     }
+    let took = regions.until("it follows", 900, || regions.is_following(west)).await;
+    let is_anew = !seeded_over_the_link(east).await && restores(&regions, "full") == 2;
+    regions.check(is_anew && took > seconds(500), &format!("after {took:?}"));
+
+    let writers = regions.writers();
+    cut_for_long(&regions, &bucket).await;
+    regions
+        .until("it is told", 60, || west.message("Ready").contains("does not let the restored copy of orders join"))
+        .await;
+    west.change(|spec| drop(spec.as_object_mut().unwrap().remove("restoreFrom")));
+    regions.follows(west).await;
+    regions.check(seeded_over_the_link(east).await, "it follows without a copy");
     regions.nothing_is_lost(writers).await;
 }
