@@ -4248,6 +4248,7 @@ spec:
                     type: array
                   role:
                     description: "`leads <twin>`, `follows <twin>`, `superseded by <twin>`, or `alone` until the two have met."
+                    maxLength: 64
                     type: string
                 required:
                 - role
@@ -4389,7 +4390,7 @@ spec:
         type: object
         x-kubernetes-validations:
         - message: "spec.restoreFrom cannot be removed before the restore has ended: the databases would begin empty; to restore something else, delete the group and apply it again"
-          rule: "!has(oldSelf.spec.restoreFrom) || has(self.spec.restoreFrom) || (has(oldSelf.status) && has(oldSelf.status.restored))"
+          rule: "!has(oldSelf.spec.restoreFrom) || has(self.spec.restoreFrom) || (has(oldSelf.status) && (has(oldSelf.status.restored) || has(oldSelf.status.twin) && oldSelf.status.twin.role.startsWith('follows ')))"
         - message: "metadata.name must start with a letter, have at most 40 characters, and only lower-case letters, digits and '-': Services are named after it; choose such a name"
           rule: >-
             self.metadata.name.size() <= 40 &&

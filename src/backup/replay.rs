@@ -21,13 +21,7 @@ use crate::{
     },
 };
 use jiff::{SignedDuration, Timestamp};
-use std::{
-    sync::{
-        Mutex,
-        atomic::{AtomicBool, Ordering},
-    },
-    time::Duration,
-};
+use std::{sync::Mutex, time::Duration};
 
 /// Longer than for a backup: the percentage stands still while SQL Server fills a new log file with zeros, and during redo.
 const STALL: Duration = Duration::from_hours(6);
@@ -50,33 +44,17 @@ pub(super) struct Replay<'a> {
     progress: Mutex<String>,
     /// Whether the plan has only log backups, for a copy that is there.
     pub goes_on: bool,
-    has_applied: AtomicBool,
 }
 
 impl<'a> Replay<'a> {
     pub fn new(pod: &'a Pod, name: &DatabaseName, named: Option<Timestamp>, (folder, plan): (String, Plan)) -> Self {
         let (moment, progress) = (Mutex::new(plan.moment), Mutex::new("waiting".into()));
         let goes_on = plan.steps.first().is_none_or(|step| step.receipt.files.kind == Kind::Log);
-        Self {
-            pod,
-            name: name.clone(),
-            named,
-            folder,
-            plan,
-            moment,
-            progress,
-            goes_on,
-            has_applied: AtomicBool::new(false),
-        }
+        Self { pod, name: name.clone(), named, folder, plan, moment, progress, goes_on }
     }
 
     pub fn bytes(&self) -> u64 {
         self.plan.steps.iter().map(|step| step.receipt.bytes).sum()
-    }
-
-    /// Whether a backup was restored, and not all were there already.
-    pub fn has_applied(&self) -> bool {
-        self.has_applied.load(Ordering::Relaxed)
     }
 
     pub fn set_progress(&self, progress: impl Into<String>) {
@@ -164,7 +142,6 @@ impl<'a> Replay<'a> {
                 applied => applied.map_err(|trouble| trouble.during(self.title(step)))?,
             }
             may_have_stopped = step.stops;
-            self.has_applied.store(true, Ordering::Relaxed);
         }
         self.set_progress("waiting for recovery");
         Ok(())

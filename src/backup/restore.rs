@@ -40,27 +40,30 @@ pub(super) struct Work<'a> {
 const LAST_ROUND: Duration = Duration::from_secs(10);
 
 pub(super) async fn run(pod: &Pod, order: &Restore) -> Result<Outcome, Trouble> {
+    let mut before = Duration::MAX;
     loop {
         let began = Instant::now();
-        let (outcome, has_restored) = round(pod, order, began).await?;
-        if order.link.is_none() || !has_restored || began.elapsed() < LAST_ROUND {
+        let outcome = round(pod, order, began).await?;
+        let took = began.elapsed();
+        // It gets no nearer to the end once the rounds get no shorter.
+        if order.link.is_none() || took < LAST_ROUND || took >= std::mem::replace(&mut before, took) {
             return Ok(outcome);
         }
     }
 }
 
-/// Restores what the store has now. Also returns whether there was anything to do.
-async fn round(pod: &Pod, order: &Restore, began: Instant) -> Result<(Outcome, bool), Trouble> {
+/// Restores what the store has now.
+async fn round(pod: &Pod, order: &Restore, began: Instant) -> Result<Outcome, Trouble> {
     let backups = Backups::open(pod, &order.group).await?;
     if backups.outline().is_empty() && order.or_create {
-        return Ok((Outcome::NothingToRestore, false));
+        return Ok(Outcome::NothingToRestore);
     }
     let work = Work::new(pod, order, &backups).await?;
     let ended = pod.patiently(|| work.on_the_primary()).await;
     // The key of another group's store has no more business here.
     let forget = url::drop_credential(&work.credential);
     join_all(pod.order.instances.iter().map(|at| pod.mention(at, &forget))).await;
-    ended.map(|()| (Outcome::Done(work.done(began)), work.replays.iter().any(Replay::has_applied)))
+    ended.map(|()| Outcome::Done(work.done(began)))
 }
 
 impl<'a> Work<'a> {

@@ -336,8 +336,14 @@ fn only_a_new_group_with_databases_and_a_store_is_restored() {
     change_refused(&from(json!({})), &from(json!({"group": "stock"})), "cannot be added or changed");
     let (mut with, without) = (set(group(), &from(json!({}))), set(group(), &backed_up(&[])));
     change_refused(&from(json!({})), &backed_up(&[]), "would begin empty");
-    with["status"] = json!({"restored": {"at": "2026-03-01T02:10:00Z"}});
-    assert_eq!(refusals("availabilitygroups", &without, Some(&with)), Vec::<String>::new());
+    for (status, may_go) in [
+        (json!({"restored": {"at": "2026-03-01T02:10:00Z"}}), true),
+        (json!({"twin": {"role": "follows orders-east"}}), true),
+        (json!({"twin": {"role": "leads orders-west"}}), false),
+    ] {
+        with["status"] = status;
+        assert_eq!(refusals("availabilitygroups", &without, Some(&with)).is_empty(), may_go, "{}", with["status"]);
+    }
     refused(&backed_up(&[("/spec/restoreFrom", json!({})), ("/spec/databases", json!([]))]), "needs spec.databases");
     refused(&from(json!({}))[1..], "needs a store");
     refused(&[("/spec/databases", json!([{"name": "old", "restoreFrom": {"database": "orders"}}]))], "set spec.backup");

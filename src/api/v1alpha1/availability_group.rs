@@ -39,7 +39,7 @@ use std::collections::BTreeMap;
     printcolumn(name = "Twin", type_ = "string", json_path = ".status.twin.role", priority = 1),
     printcolumn(name = "Image", type_ = "string", json_path = ".spec.image", priority = 1),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
-    validation = Rule::new("!has(oldSelf.spec.restoreFrom) || has(self.spec.restoreFrom) || (has(oldSelf.status) && has(oldSelf.status.restored))").message("spec.restoreFrom cannot be removed before the restore has ended: the databases would begin empty; to restore something else, delete the group and apply it again"),
+    validation = Rule::new("!has(oldSelf.spec.restoreFrom) || has(self.spec.restoreFrom) || (has(oldSelf.status) && (has(oldSelf.status.restored) || has(oldSelf.status.twin) && oldSelf.status.twin.role.startsWith('follows ')))").message("spec.restoreFrom cannot be removed before the restore has ended: the databases would begin empty; to restore something else, delete the group and apply it again"),
     validation = Rule::new("self.metadata.name.size() <= 40 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')").message("metadata.name must start with a letter, have at most 40 characters, and only lower-case letters, digits and '-': Services are named after it; choose such a name")
 )]
 #[x_kube(validation = Rule::new("self.synchronous.replicas >= 1").message("spec.synchronous.replicas must be at least 1: only a synchronous replica can be primary; set it to 3 for automatic failover without loss").field_path(".synchronous.replicas"))]

@@ -40,6 +40,7 @@ pub struct Twin {
 #[serde(rename_all = "camelCase")]
 pub struct TwinStatus {
     /// `leads <twin>`, `follows <twin>`, `superseded by <twin>`, or `alone` until the two have met.
+    #[schemars(length(max = 64))]
     pub role: String,
     /// Number of the present leadership. A forced `Failover` names it as `spec.expectedEra`.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -80,6 +80,14 @@ impl Memory {
         self.reading.is_due(self.pause)
     }
 
+    /// Whether a restore has failed, or has run for more than a minute. Its copies then wait for the store, not for a link.
+    pub fn is_restoring(&self) -> bool {
+        let job = self.jobs.get(&JobKind::Restore);
+        let runs =
+            matches!(job, Some((Some((_, JobState::Runs(_))), since)) if since.elapsed() > Duration::from_secs(60));
+        runs || self.restore_failure.is_some() && job.is_some_and(|(found, _)| found.is_some())
+    }
+
     /// The databases that are backed up.
     pub fn databases(&self) -> impl Iterator<Item = &DatabaseName> {
         self.subject.iter().flat_map(|(subject, _)| &subject.databases)

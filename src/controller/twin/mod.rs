@@ -109,7 +109,7 @@ pub async fn observe(
     seen.twin.given = known.given.clone();
     let wrong = known.probe(instances, seen, steady).await;
     seen.twin.instances = known.instances.clone();
-    let before = known.waiting.take();
+    let before = known.waiting.take().filter(|_| !memory.protection.is_restoring());
     known.waiting =
         twin::copies::waiting(seen).map(|now| before.filter(|(it, _)| *it == now).unwrap_or((now, seen.at / 1_000)));
     seen.twin.waiting_since = known.waiting.as_ref().map(|(_, since)| *since);

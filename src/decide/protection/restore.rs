@@ -37,6 +37,10 @@ fn has_arrived(seen: &Observation, name: &DatabaseName) -> bool {
 pub fn is_new(seen: &Observation) -> bool {
     let spec = &seen.group.protection;
     let Some(from) = spec.restore_from.as_ref().filter(|_| !seen.protection.was_restored) else { return false };
+    // A group that has followed this twin has its databases from there.
+    if twin::record(seen).is_some_and(|record| record.twin == from.group && record.era > 1) {
+        return false;
+    }
     // In a group that begins empty, a database with a source of its own needs the first backups of that group.
     managed(seen).any(|name| !(has_arrived(seen, name) || from.or_create && spec.sources.contains_key(name)))
 }
@@ -176,6 +180,12 @@ pub fn left_over(seen: &Observation) -> Option<String> {
         |name| seen.protection.reports.get(name).is_some_and(|row| matches!(row.report, Report::Restoring { .. }));
     let mut all = seen.facts(primary)?.databases.iter();
     let (name, _) = all.find(|(name, facts)| facts.state == "RESTORING" && is_ours(*name) && !awaits(seen, name))?;
+    if twin::record(seen).is_some_and(|record| record.era > 1) {
+        let recover = format!("RESTORE DATABASE {} WITH RECOVERY", name.quoted());
+        return Some(format!(
+            "{name} on {primary} is RESTORING; if it is the copy of a twin that is lost: {recover} there; else drop it"
+        ));
+    }
     Some(format!(
         "the half-restored {name} takes space on {primary}; to free it: DROP DATABASE {} there",
         name.quoted()

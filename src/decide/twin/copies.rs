@@ -111,13 +111,28 @@ pub fn joining<'a>(pair: &Pair<'a>) -> Vec<&'a DatabaseName> {
     own.into_iter().flat_map(outside).filter(|name| is_restored(pair, name)).collect()
 }
 
-/// A restored copy that keeps its database from being seeded.
-fn blocks_seeding(own: &Instance) -> impl Iterator<Item = &DatabaseName> {
-    outside(own).filter(|name| {
-        let last =
-            own.facts.seedings.iter().rfind(|it| !it.source && it.database.as_ref().is_none_or(|of| of == *name));
+/// Copies of the leader's databases that are in no group, and keep these from being seeded over the present link.
+fn blocks_seeding<'a>(pair: &Pair<'a>) -> Vec<&'a DatabaseName> {
+    let (Some(own), Some((link, _))) = (pair.own(), pair.link()) else { return vec![] };
+    let is_refused = |name: &&DatabaseName| {
+        let mut seedings = own.facts.seedings.iter().filter(|it| it.group.as_ref() == Some(link));
+        let last = seedings.rfind(|it| it.database.as_ref().is_none_or(|of| of == *name));
         last.and_then(|it| it.failure.as_ref()).is_some_and(|why| why.contains("Already Exists"))
-    })
+    };
+    outside(own).filter(|name| is_of_leader(pair, name)).filter(is_refused).collect()
+}
+
+fn is_of_leader(pair: &Pair<'_>, name: &DatabaseName) -> bool {
+    let news = pair.seen.twin.reading.as_ref().and_then(|reading| reading.news.as_ref());
+    news.map_or(pair.seen.known_databases.contains(name), |news| news.commits.contains_key(name))
+}
+
+/// The leader's databases that the primary has outside its group, in this state. A disaster may leave nothing else.
+pub fn not_joined<'a>(pair: &Pair<'a>, state: &str) -> Vec<&'a DatabaseName> {
+    let all = pair.own().into_iter().flat_map(|own| &own.facts.databases);
+    let is_wanted =
+        |name| is_of_leader(pair, name) || from_backups(pair.seen) && pair.seen.protection.reports.contains_key(name);
+    all.filter(|(name, it)| it.group.is_none() && it.state == state && is_wanted(name)).map(|(name, _)| name).collect()
 }
 
 /// The copies of a follower that undo their own commits, or have not joined, although the link is connected. The text
@@ -128,22 +143,23 @@ pub fn waiting(seen: &Observation) -> Option<String> {
     let copies = own.facts.databases.values().filter_map(|database| database.own.as_ref());
     let reverting: Vec<_> =
         copies.filter(|copy| copy.state == "REVERTING").map(|it| (it.hardened, it.redo_queue)).collect();
-    let outside: Vec<_> = blocks_seeding(own).collect();
+    let outside = blocks_seeding(&pair);
     (!reverting.is_empty() || !outside.is_empty()).then(|| format!("{} {reverting:?} {outside:?}", pair.record.link))
 }
 
 /// A sentence about copies that have made no progress for a while.
 pub fn stuck_in_words(pair: &Pair<'_>) -> Option<String> {
     let since = pair.seen.twin.waiting_since.filter(|since| pair.seen.since(*since) >= JOINS)?;
-    let what = match blocks_seeding(pair.own()?).next() {
-        Some(name) => format!("SQL Server does not let the restored copy of {name} join the link, see its error log"),
+    let what = match blocks_seeding(pair).first() {
+        Some(name) => {
+            format!("SQL Server does not let the copy of {name} that is here join the link, see its error log")
+        }
         None => "a copy makes no progress in undoing its own commits".into(),
     };
     Some(format!("{what}; unless that ends, all copies are made anew at {}", utc(since + STUCK.as_secs() as i64)))
 }
 
-/// Whether only a new link, with new copies, helps. A restored copy will never join once `spec.restoreFrom` is gone.
-pub fn is_stuck(pair: &Pair<'_>, own: &Instance) -> bool {
-    let is_given_up = !from_backups(pair.seen) && blocks_seeding(own).next().is_some();
-    pair.seen.twin.waiting_since.is_some_and(|since| is_given_up || pair.seen.since(since) >= STUCK)
+/// Whether only a new link, with new copies, helps.
+pub fn is_stuck(pair: &Pair<'_>) -> bool {
+    pair.seen.twin.waiting_since.is_some_and(|since| pair.seen.since(since) >= STUCK)
 }

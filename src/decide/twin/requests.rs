@@ -1,6 +1,7 @@
 //! `Failover` objects that ask for a leader. A person decides every change of the leader.
 
 use super::{
+    copies,
     eras::{HAND_OVER, hand_over_waits},
     facts::Request,
     lag,
@@ -9,7 +10,7 @@ use super::{
 use crate::{
     decide::{Reason, diagnose::View},
     model::{
-        Role,
+        DatabaseName, Role,
         twin::{Change, Record, State},
     },
 };
@@ -163,13 +164,22 @@ fn take(pair: &Pair<'_>, request: &Request) -> Verdict {
     }
     // The leader may have named a new link, while the copies still belong to the old one.
     let link = pair.links().find(|(.., link)| link.role != Role::Resolving).map(|(number, ..)| number);
-    let Some(link) = link.filter(|_| pair.databases().next().is_some()) else {
+    let has_data = link.is_some() && pair.databases().next().is_some();
+    if !has_data && copies::not_joined(pair, "ONLINE").is_empty() {
+        let names: Vec<_> = copies::not_joined(pair, "RESTORING").into_iter().map(DatabaseName::as_str).collect();
+        if !names.is_empty() {
+            let (names, primary) = (names.join(", "), pair.view.record.primary());
+            return illegal(format!(
+                "{names} on {primary} is RESTORING, and has not joined the link; to use what has arrived: RESTORE DATABASE .. WITH RECOVERY \
+                 there, then force {own} again"
+            ));
+        }
         return illegal(format!(
             "{own} has no complete copy of any database; delete it with its volumes, and apply it with restoreFrom and without spec.twin"
         ));
-    };
+    }
     let change = Some(Change { note: lag::evidence(pair).join("; "), ..change });
-    Verdict::Begin(Record { link, resumes: true, change, ..next })
+    Verdict::Begin(Record { link: link.unwrap_or(record.link), resumes: true, change, ..next })
 }
 
 /// A user tells this group that the twin was made the leader. It may have read that already.

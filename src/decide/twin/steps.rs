@@ -89,7 +89,7 @@ pub fn news(view: &View<'_>) -> Option<News> {
         commits: own.commits.clone(),
         barriers: pair.databases().filter_map(barrier).collect(),
         link: pair.link().map(|_| pair.record.link),
-        diverged: suspended(own, "SUSPEND_FROM_REVALIDATION").next().is_some() || copies::is_stuck(&pair, own),
+        diverged: suspended(own, "SUSPEND_FROM_REVALIDATION").next().is_some() || copies::is_stuck(&pair),
         heard: pair.theirs().map_or(0, |theirs| theirs.serial),
         imported: pair::reading(view.seen).filter(|it| trusts_all(view.seen, &it.row)).map(|it| certificates(&it.row)),
         upgrades: view.seen.twin.upgrades.clone(),
@@ -235,17 +235,22 @@ fn linking(pair: &Pair<'_>, name: &ReplicaName, instance: &Instance) -> Vec<deci
     let step = match pair.link() {
         _ if name != pair.view.record.primary() => None,
         None => define(pair).map(change),
-        Some((link, _)) => role(pair, link)
-            .or_else(|| settings(pair, link, instance))
-            .or_else(|| join_copy(pair, link))
-            .map(change)
-            .or_else(|| mode(pair)),
+        Some((link, _)) => {
+            role(pair, link).or_else(|| settings(pair, link, instance)).map(change).or_else(|| mode(pair))
+        }
     };
     // A local failover of the leader may suspend the copies here, and so does its promotion as the stage of an upgrade. They
     // hold nothing of their own.
     let resumed = suspended(instance, "SUSPEND_FROM_PARTNER").filter(|_| record.state == State::Following);
     let resume = |database: &DatabaseName| SqlStep::Resume { at: at(pair.seen, name), database: database.clone() };
-    step.into_iter().chain(resumed.map(resume).map(Step::Shared)).map(|step| on(name, step)).collect()
+    let link = pair.link().map(|(link, _)| link).filter(|_| name == pair.view.record.primary());
+    let join =
+        |database: &DatabaseName| Some(change(Change::JoinCopy { link: link?.clone(), database: database.clone() }));
+    step.into_iter()
+        .chain(copies::joining(pair).into_iter().filter_map(join))
+        .chain(resumed.map(resume).map(Step::Shared))
+        .map(|step| on(name, step))
+        .collect()
 }
 
 /// Drops older links, and on a follower the copies that came over them. A follower does so only while its leader is at
@@ -303,10 +308,6 @@ fn role(pair: &Pair<'_>, link: &GroupName) -> Option<Change> {
     }
     let waits = pair.theirs().is_some_and(|theirs| theirs.state == State::SteppingDown) && !pair.has_lasted(STEPS_DOWN);
     (!pair.has_role(Role::Primary) && !waits).then(|| Change::Promote(link.clone()))
-}
-
-fn join_copy(pair: &Pair<'_>, link: &GroupName) -> Option<Change> {
-    Some(Change::JoinCopy { link: link.clone(), database: copies::joining(pair).pop()?.clone() })
 }
 
 fn settings(pair: &Pair<'_>, link: &GroupName, own: &Instance) -> Option<Change> {

@@ -137,13 +137,13 @@ async fn a_cut_of_days_costs_no_new_copy() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_copy_that_the_new_link_refuses_is_restored_anew_after_ten_minutes_or_seeded_if_a_user_says_so() {
+async fn a_copy_that_the_new_link_refuses_is_restored_anew_after_ten_minutes_and_can_be_recovered_in_a_disaster() {
     let (regions, bucket) = restored(setup(1_363)).await;
     let Regions { east, west, .. } = &regions;
     let writers = regions.writers();
     cut_for_long(&regions, &bucket).await;
     regions
-        .until("it is told", 60, || west.message("Ready").contains("does not let the restored copy of orders join"))
+        .until("it is told", 60, || west.message("Ready").contains("does not let the copy of orders that is here join"))
         .await;
     for writer in writers {
         writer.stop().await;
@@ -152,13 +152,24 @@ async fn a_copy_that_the_new_link_refuses_is_restored_anew_after_ten_minutes_or_
     let is_anew = !seeded_over_the_link(east).await && restores(&regions, "full") == 2;
     regions.check(is_anew && took > seconds(500), &format!("after {took:?}"));
 
-    let writers = regions.writers();
+    let (writers, cut) = (regions.writers(), east.plane.clock.elapsed());
     cut_for_long(&regions, &bucket).await;
     regions
-        .until("it is told", 60, || west.message("Ready").contains("does not let the restored copy of orders join"))
+        .until("it is told", 60, || west.message("Ready").contains("does not let the copy of orders that is here join"))
         .await;
-    west.change(|spec| drop(spec.as_object_mut().unwrap().remove("restoreFrom")));
-    regions.follows(west).await;
-    regions.check(seeded_over_the_link(east).await, "it follows without a copy");
-    regions.nothing_is_lost(writers).await;
+    regions.power_off(east).await;
+    regions.force(west, "early", (WEST, 1), false);
+    let (succeeded, message) = regions.answer(west, "early").await;
+    regions.check(!succeeded && message.contains("WITH RECOVERY there, then force orders-west again"), &message);
+    let person = west.connection("person-orders-west", &direct(&west.primary())).in_master();
+    person.run("RESTORE DATABASE orders WITH RECOVERY").await.unwrap();
+    regions.force(west, "lead", (WEST, 1), false);
+    regions.succeeds(west, "lead").await;
+    regions.takes_writes(west).await;
+    regions.until("the west is in order", 120, || has(west, "Ready", "True", "Healthy")).await;
+    let rows = regions.rows_on(west, &west.primary()).await;
+    regions.check(regions.acknowledged(|row| row.at < cut).keys().all(|id| rows.contains(id)), "rows are missing");
+    for writer in writers {
+        writer.stop().await;
+    }
 }

@@ -19,7 +19,7 @@ use tokio::{
 };
 
 /// Time limit for reaching one partner.
-const DIAL: Duration = Duration::from_secs(2);
+pub(super) const DIAL: Duration = Duration::from_secs(2);
 /// Pause after a round of calls that found no primary.
 const ROUND: Duration = Duration::from_millis(100);
 /// The pause doubles up to this length.

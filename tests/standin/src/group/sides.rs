@@ -3,15 +3,18 @@
 
 use super::{
     config::{Config, Copy, Link},
+    dial::{DIAL, call},
     forward::change_hands,
     membership,
     roles::{Group, Role, State, keep_configuration},
+    transport::Frame,
 };
 use crate::{errors::SqlResult, instance::Shared, store::database::Database};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{Arc, atomic::Ordering},
 };
+use tokio::time::timeout;
 
 impl Group {
     /// Makes this side the primary one of the distributed group. This replica serves the other side.
@@ -138,6 +141,16 @@ pub fn align(shared: &Arc<Shared>, member: &Arc<Group>) {
     }
 }
 
+/// A secondary of the side that follows calls the other side, too: seen (W), sql-docs issues 7273 and 8069. Nobody has said
+/// what for, or what happens if it gets no answer, so nothing depends on it here.
+fn call_the_leader(shared: &Arc<Shared>, member: &Group, link: &Link) {
+    let others = link.config.replicas.iter().filter(|(name, _)| !link.primary && **name != member.name);
+    for (host, port) in others.filter_map(|(_, side)| side.address()) {
+        let caller = shared.clone();
+        shared.spawn(async move { drop(timeout(DIAL, call(&caller, &host, port, &Frame::Ping)).await) });
+    }
+}
+
 /// Takes over from the primary of which distributed groups this group is a member. A distributed group that was dropped
 /// on the primary stays here until it is dropped here, too, because no cluster removes it.
 pub fn learn(shared: &Arc<Shared>, member: &Arc<Group>, links: &BTreeMap<String, Link>) -> SqlResult<()> {
@@ -145,6 +158,7 @@ pub fn learn(shared: &Arc<Shared>, member: &Arc<Group>, links: &BTreeMap<String,
         let Some(known) = shared.group(name) else {
             let copy = Copy { member: Some(member.name.clone()), ..Copy::new(link.config.clone(), link.primary) };
             shared.add_group(name, copy)?;
+            call_the_leader(shared, member, link);
             continue;
         };
         let mut state = known.state();

@@ -31,7 +31,7 @@ pub(super) struct Fleet {
     disks: BTreeMap<String, Disk>,
     pub(super) servers: BTreeMap<String, Server>,
     sessions: BTreeMap<String, Session>,
-    listeners: Listeners,
+    pub listeners: Listeners,
 }
 
 fn members(first: &str, second: &str, mode: &str) -> String {

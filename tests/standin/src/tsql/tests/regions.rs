@@ -1,7 +1,11 @@
 //! What the documentation leaves open about distributed groups between regions. Each test turns one switch both ways.
 
 use super::distributed::{COPIES, FORCE, Fleet, ROWS, SIDES, STATE};
-use std::time::Duration;
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
 use tokio::time::sleep;
 
 const EXTERNAL: &str = "EXEC sp_set_session_context @key = N'external_cluster', @value = N'yes'";
@@ -25,6 +29,21 @@ async fn an_old_leader_with_commits_of_its_own_is_suspended_or_undoes_them() {
             fleet.until("p-1", IDS, &["1", "3"]).await;
         }
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_secondary_of_the_following_side_calls_the_leader_too() {
+    let mut fleet = Fleet::new(&[("ag1", ["p-0", "p-1"]), ("ag2", ["s-0", "s-1"])]).await;
+    let callers = Arc::new(Mutex::new(BTreeSet::new()));
+    let (known, listeners) = (callers.clone(), fleet.listeners.clone());
+    fleet.net.set_resolvers(move |from, name| {
+        let host = listeners.lock().unwrap().get(name).cloned();
+        known.lock().unwrap().extend(host.iter().filter(|host| *host == "p-0").map(|_| from.to_owned()));
+        host
+    });
+    fleet.link("dag", ("ag1", "p-0"), ("ag2", "s-0")).await;
+    fleet.until("s-1", ROWS, &["1"]).await;
+    assert_eq!(*callers.lock().unwrap(), ["s-0", "s-1"].map(String::from).into());
 }
 
 #[tokio::test(start_paused = true)]
