@@ -110,11 +110,14 @@ fn readiness(object: &AvailabilityGroup) -> (bool, String) {
 
 fn twin(object: &AvailabilityGroup) -> Option<Twin> {
     let (status, name) = (object.status.as_ref(), object.metadata.name.as_deref().unwrap_or_default());
-    let record =
-        status.and_then(|status| status.election.as_ref()?.twin.as_ref()).filter(|it| it.state != State::Alone);
-    let is_first = |spec: &_| status.and_then(|it| it.election.as_ref()?.twin.as_ref()).is_some() || *spec == name;
-    let leads =
-        record.map(|it| it.state.leads()).or_else(|| Some(is_first(&object.spec.twin.as_ref()?.first_leader)))?;
+    let stored = status.and_then(|status| status.election.as_ref()?.twin.as_ref());
+    let record = stored.filter(|record| record.state != State::Alone);
+    let leads = match (record, &object.spec.twin) {
+        (Some(record), _) => record.state.leads(),
+        // A group that has parted from a twin leads the next one.
+        (None, Some(spec)) => stored.is_some() || spec.first_leader == name,
+        (None, None) => return None,
+    };
     let follows = status.iter().flat_map(|status| &status.conditions).find(|condition| condition.type_ == FOLLOWS);
     let problem = match follows {
         Some(it) if it.reason == decide::twin::Reason::Synchronizing.as_str() => None,

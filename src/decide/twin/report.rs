@@ -166,7 +166,7 @@ fn unconnected(pair: &Pair<'_>) -> (Reason, String) {
             format!("{twin} runs another major version of SQL Server; to go on: give both groups the same image");
         return (Reason::Refused, message);
     }
-    if copies::to_restore(seen).flatten().is_some_and(|_| copies::from_backups(seen)) && pair.attended().is_some() {
+    if copies::from_backups(seen) && pair.attended().is_some() && copies::to_restore(seen).flatten().is_some() {
         return (Reason::Copying, format!("the copies are restored from the backups of {twin}"));
     }
     let has_not_joined =
@@ -221,7 +221,7 @@ fn connected(pair: &Pair<'_>) -> (Reason, String) {
             Some(copy) if copy.suspended => {
                 return (Reason::Suspended, format!("data movement of {name} to {follower} is suspended"));
             }
-            Some(copy) if ["SYNCHRONIZING", "SYNCHRONIZED"].contains(&copy.state.as_str()) => {}
+            Some(copy) if copy.follows() => {}
             _ => return (Reason::Copying, format!("{name} is on its way to {follower}")),
         }
     }

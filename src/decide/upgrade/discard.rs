@@ -2,7 +2,7 @@
 //! then. The stage stops accepting writes before production accepts them again, so that no two versions are written at once.
 
 use super::{
-    MARGIN, Observation, Plan, Reason, Record, SOON, Step, UpgradeStep, View, at, freeze, observation::Group,
+    MARGIN, Observation, Plan, Reason, Record, SOON, Step, UpgradeStep, View, freeze, observation::Group,
     preflight::databases, rollback, unfenced,
 };
 use crate::model::{FenceState, Slot};
@@ -79,17 +79,13 @@ pub fn closes(view: &View<'_>) -> Option<Plan> {
     let waits = |message: String, steps| Some(view.wait(Reason::RollingBack, message).recheck(SOON).wave(steps));
     // A fence that is about to open by itself does not count as closed.
     let closed = there.filter(|fence| fence.is_closed(now + MARGIN));
-    if let (Some((primary, _)), Some(closed)) = (stage.primary(), closed) {
+    if let (Some(_), Some(closed)) = (stage.primary(), closed) {
         let late = unfenced(stage, closed, &databases(stage));
         if !late.is_empty() {
             return waits(format!("waiting for the logon trigger on {}", late.join(", ")), None);
         }
-        // A session that rolls back can no longer get a commit acknowledged.
-        let mut foreign = freeze::foreign(view, stage);
-        foreign.retain(|_, session| !session.rolling_back);
-        let kill = freeze::kill(at(stage, primary), foreign.iter());
-        if kill.is_some() {
-            return waits(format!("{} sessions are left on {primary}", foreign.len()), kill);
+        if let Some((message, kill)) = freeze::kill_writers(view, stage) {
+            return waits(message, Some(kill));
         }
     } else if stage.primary().is_some() {
         // This fence opens by itself if no operator routes users back in time, because they are still on the stage until then.

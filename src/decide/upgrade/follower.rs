@@ -3,7 +3,7 @@
 
 use super::{
     Failure, Mark, Observation, Plan, Reason, Record, SOON, Step, UpgradeStep, freeze, link_name,
-    observation::{self, Group, Script},
+    observation::{self, Group},
     preflight, prepare,
     progress::{Following, Progress},
     record::Leading,
@@ -48,11 +48,9 @@ pub fn plan(seen: &Observation) -> Plan {
 
 /// The record that says where things stand.
 fn next(seen: &Observation) -> Record {
-    let mut record = seen.record.clone().unwrap_or_else(|| Record {
-        step: UpgradeStep::Preflight,
-        ..Record::first(1, preflight::inputs(seen), seen.at)
-    });
     let inputs = preflight::inputs(seen);
+    let first = || Record { step: UpgradeStep::Preflight, ..Record::first(1, inputs.clone(), seen.at) };
+    let mut record = seen.record.clone().unwrap_or_else(first);
     if !inputs.databases.is_empty() {
         record.inputs.databases = inputs.databases;
     }
@@ -187,9 +185,9 @@ fn problem(seen: &Observation, record: &Record) -> Option<String> {
 pub fn tells(seen: &Observation) -> Option<Following> {
     let record = seen.record.as_ref().filter(|record| record.leader.is_some())?;
     let marks = [Mark::Barrier, Mark::Completion, Mark::Superseded];
-    let [_, (stage, _)] = &seen.desired.slots;
+    let (stage, _) = seen.desired.slot(Slot::Stage);
     Some(Following {
-        script: if let Script::Ready(hash) = &seen.script { hash.clone() } else { String::new() },
+        script: preflight::inputs(seen).script,
         stage: stage.clone(),
         problem: problem(seen, record),
         token: record.token(),

@@ -83,9 +83,18 @@ pub fn fence(view: &View<'_>) -> Plan {
 }
 
 /// The step that ends these sessions of an instance. `None`: there are none.
-pub fn kill<'a>(at: Instance, sessions: impl Iterator<Item = (&'a i64, &'a &'a Session)>) -> Option<Step> {
+fn kill<'a>(at: Instance, sessions: impl Iterator<Item = (&'a i64, &'a &'a Session)>) -> Option<Step> {
     let sessions: BTreeMap<_, _> = sessions.map(|(id, session)| (*id, session.since.clone())).collect();
     (!sessions.is_empty()).then_some(Step::Sql(SqlStep::KillSessions { at, sessions }))
+}
+
+/// The step that ends the foreign sessions on a group's primary, and a sentence about them. `None`: none is left that could
+/// get a commit acknowledged. One that rolls back cannot.
+pub fn kill_writers(view: &View<'_>, group: &Group) -> Option<(String, Step)> {
+    let (primary, _) = group.primary()?;
+    let mut writers = foreign(view, group);
+    writers.retain(|_, session| !session.rolling_back);
+    Some((format!("{} sessions are left on {primary}", writers.len()), kill(at(group, primary), writers.iter())?))
 }
 
 fn list(names: &[&str]) -> String {

@@ -1,7 +1,7 @@
 //! What twins add to each step, in the cluster whose production leads (docs/design/upgrades.md, "Two regions").
 
 use super::{
-    Check, Facts, Mark, Observation, Plan, Reason, Record, Step, UpgradeStep, View, at, freeze,
+    Check, Facts, Mark, Observation, Plan, Reason, Record, Step, UpgradeStep, View, freeze,
     observation::{Group, Script},
     progress::{Following, Progress},
     rollback,
@@ -166,10 +166,8 @@ pub fn shuts_out(view: &View<'_>) -> Option<Plan> {
     if view.without_fence(FenceState::Kept).contains(&primary.as_str()) {
         return Some(view.wait(Reason::Switching, format!("waiting for the logon trigger on {primary}")));
     }
-    let mut foreign = freeze::foreign(view, view.production);
-    foreign.retain(|_, session| !session.rolling_back);
-    let kill = freeze::kill(at(view.production, primary), foreign.iter())?;
-    Some(view.wait(Reason::Switching, format!("{} sessions are left on {primary}", foreign.len())).wave([kill]))
+    let (message, kill) = freeze::kill_writers(view, view.production)?;
+    Some(view.wait(Reason::Switching, message).wave([kill]))
 }
 
 /// Ends the attempt if a person has made a twin the leader.
