@@ -5,6 +5,7 @@ use crate::{
     stage::{Setup, Stage, in_a_world_of_its_own, is_long, seconds},
     world::effects::EDGES,
 };
+use std::time::Duration;
 
 #[tokio::test(start_paused = true)]
 async fn the_lead_goes_to_the_twin_and_back_within_seconds_and_nothing_is_lost() {
@@ -38,6 +39,25 @@ async fn the_lead_goes_to_the_twin_and_back_within_seconds_and_nothing_is_lost()
         regions.check(first - last < seconds(12), &format!("no writes for {:?}", first - last));
     }
     assert_eq!(record(west)["link"], 1, "no database was copied again");
+    regions.nothing_is_lost(writers).await;
+}
+
+/// Commits are closer together than a packet takes, so the follower is never at the end of the log by itself.
+#[tokio::test(start_paused = true)]
+async fn a_busy_leader_hands_over_to_a_distant_twin() {
+    let regions = Regions::linked(Setup::new(1_323), "Asynchronous").await;
+    let Regions { east, west, .. } = &regions;
+    east.net.set_latency(Duration::from_millis(40), Duration::from_millis(41));
+    let mut writers = Vec::new();
+    for _ in 0..4 {
+        writers.push(regions.writer_with_pause(east, None, Duration::ZERO));
+        regions.takes_writes(east).await;
+        east.pass(Duration::from_millis(37)).await;
+    }
+    regions.hand_over(east, "west");
+    regions.succeeds(east, "west").await;
+    regions.follows(east).await;
+    assert_eq!(record(west)["era"], 2);
     regions.nothing_is_lost(writers).await;
 }
 

@@ -222,6 +222,10 @@ impl Regions {
 
     /// A client in one region. With a pod, it writes there instead of through the Service.
     pub fn writer(&self, stage: &Stage, pod: Option<&str>) -> Writer {
+        self.writer_with_pause(stage, pod, Duration::from_millis(500))
+    }
+
+    pub fn writer_with_pause(&self, stage: &Stage, pod: Option<&str>, pause: Duration) -> Writer {
         let (name, api, ledger) = (stage.name(), stage.plane.api.clone(), self.ledger.clone());
         let address = pod.map_or(format!("{name}-rw.shop.svc"), direct);
         let connection = stage.connection(&format!("client-{name}"), &address);
@@ -252,7 +256,7 @@ impl Regions {
                     }
                     ledger.insert(id, row);
                 }
-                sleep(Duration::from_millis(if is_taken { 500 } else { 1_000 })).await;
+                sleep(if is_taken { pause } else { seconds(1) }).await;
             }
         })
     }

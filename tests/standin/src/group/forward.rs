@@ -48,6 +48,7 @@ impl Following<'_> {
         let number = config.number;
         let me = &self.group.me;
         // A replica that has just become the forwarder has its copies from its own group. They are suspended, too.
+        // Nobody is known to have tried that. It is inferred from `forced_side_suspends`, and is the worse answer.
         let is_there = |name: &&String| self.shared.group_of(name).is_some_and(|group| group.name == *me);
         let pending = config.databases.iter().filter(|(_, database)| database.pending_suspend.contains(me));
         let pending: Vec<String> = pending.map(|(name, _)| name).filter(is_there).cloned().collect();

@@ -152,7 +152,8 @@ pub fn synchronized(state: &State, me: &str, database: &str) -> i64 {
 }
 
 /// Whether a record is acknowledged. Every replica that is marked SYNCHRONIZED in the committed or the pending
-/// configuration has to have hardened it, and these replicas have to be enough for the commit quorum.
+/// configuration has to have hardened it, and these replicas have to be enough for the commit quorum. So has every replica
+/// that is about to be marked.
 fn is_acknowledged(state: &State, me: &str, database: &str, lsn: u64) -> bool {
     if state.hold {
         return false;
@@ -166,7 +167,8 @@ fn is_acknowledged(state: &State, me: &str, database: &str, lsn: u64) -> bool {
     };
     let committed = state.committed.synchronized(database, me);
     let pending = state.pending.as_ref().map(|pending| pending.config.synchronized(database, me)).unwrap_or_default();
-    let everybody = committed.iter().chain(&pending).all(|name| has(name));
+    let throttled = state.partners.iter().filter(|(_, partner)| partner.throttled.contains_key(database));
+    let everybody = committed.iter().chain(&pending).copied().chain(throttled.map(|(name, _)| name.as_str())).all(has);
     let enough = committed.iter().filter(|name| has(name)).count() as i64;
     let proposed = state.pending.as_ref().map_or(0, |pending| pending.config.commit_quorum);
     everybody && enough >= state.committed.commit_quorum.max(proposed)

@@ -51,6 +51,9 @@ pub struct Partner {
     pub first: BTreeMap<String, u64>,
     /// Databases for which the partner lacked more log at that time than can be sent at once.
     pub behind: BTreeSet<String>,
+    /// Databases whose commits wait for the partner although it is not SYNCHRONIZED yet, with the end of the log at the
+    /// moment when they began to.
+    pub throttled: BTreeMap<String, u64>,
     /// Databases that are suspended on the partner, with the reason.
     pub suspended: BTreeMap<String, u8>,
     /// In a distributed group: the other side reports that it commits synchronously.
@@ -68,6 +71,7 @@ impl Partner {
     pub fn forget(&mut self, database: &str) {
         self.hardened.remove(database);
         self.redone.remove(database);
+        self.throttled.remove(database);
         self.suspended.remove(database);
         self.reseeding.remove(database);
     }

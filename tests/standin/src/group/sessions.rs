@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep};
 /// `failure_state` of a seeding whose session ended before the seeding did.
 const INTERRUPTED: i64 = 2;
 /// Number of bytes of log that every network transfers quickly, such as the rest that a switchover leaves to send.
-const LITTLE: u64 = 16_384;
+pub(super) const LITTLE: u64 = 16_384;
 
 impl Group {
     /// Ends all sessions.
@@ -53,6 +53,7 @@ impl Group {
         entry.redone.clear();
         entry.first.clear();
         entry.behind.clear();
+        entry.throttled.clear();
         entry.suspended.clear();
         entry.reseeding.clear();
         entry.synchronous = false;

@@ -2,8 +2,9 @@
 //! the facts.
 
 use super::{
-    config::{Config, DatabaseConfig},
-    roles::{Group, Pending, Role, State},
+    config::Config,
+    roles::{Group, Partner, Pending, Role, State},
+    sessions::LITTLE,
 };
 use crate::errors::SqlResult;
 use std::{collections::BTreeSet, sync::Arc};
@@ -68,6 +69,7 @@ impl Group {
     pub fn reconcile(self: &Arc<Self>) {
         {
             let mut state = self.state();
+            self.throttle(&mut state);
             while state.role == Role::Primary && state.pending.is_none() {
                 let Some(wanted) = self.wanted(&state) else { break };
                 let proposed = self.propose(&mut state, |config| {
@@ -92,9 +94,6 @@ impl Group {
             replica.joined = true;
         }
         let replicas = config.replicas.clone();
-        // An asynchronous primary waits for no secondary, whatever the modes of its secondaries are, and no secondary
-        // is ever marked SYNCHRONIZED with it (SQL Server docs, "Availability modes").
-        let synchronous = replicas.get(&self.me).is_some_and(|own| own.availability_mode == 1);
         match self.instance() {
             Ok(shared) if self.distributed => {
                 config.databases = shared.databases_of_member(&self.me, &config.databases);
@@ -104,11 +103,8 @@ impl Group {
         }
         for (name, database) in &mut config.databases {
             let mut synchronized = BTreeSet::from([self.me.clone()]);
-            let candidates = state.partners.keys().filter(|partner| {
-                let replica = replicas.get(*partner);
-                synchronous && replica.is_some_and(|replica| replica.availability_mode == 1 && replica.joined)
-            });
-            synchronized.extend(candidates.filter(|partner| self.caught_up(state, partner, name, database)).cloned());
+            let candidates = state.partners.keys().filter(|partner| replicas.get(*partner).is_some_and(|it| it.joined));
+            synchronized.extend(candidates.filter(|partner| self.caught_up(state, partner, name)).cloned());
             database.synchronized = synchronized;
             database.pending_suspend.retain(|partner| {
                 replicas.contains_key(partner)
@@ -121,31 +117,57 @@ impl Group {
         (config != state.committed).then_some(config)
     }
 
-    fn caught_up(&self, state: &State, partner: &str, name: &str, database: &DatabaseConfig) -> bool {
-        let Some(entry) = state.partners.get(partner).filter(|entry| entry.connected) else { return false };
-        if self.distributed && !entry.synchronous {
-            return false;
-        }
+    /// The partner, if commits in this database may wait for it.
+    fn synchronous<'a>(&self, state: &'a State, partner: &str, name: &str) -> Option<&'a Partner> {
+        let entry = state.partners.get(partner).filter(|entry| entry.connected)?;
+        // An asynchronous primary waits for no secondary, whatever the modes of its secondaries are, and no secondary
+        // is ever marked SYNCHRONIZED with it (SQL Server docs, "Availability modes").
+        let has_mode = |replica| state.committed.replicas.get(replica).is_some_and(|it| it.availability_mode == 1);
+        let both = has_mode(self.me.as_str()) && has_mode(partner) && (entry.synchronous || !self.distributed);
         let away = entry.suspended.contains_key(name)
             || entry.reseeding.contains(name)
-            || database.pending_suspend.contains(partner)
+            || state.committed.databases.get(name).is_some_and(|it| it.pending_suspend.contains(partner))
             || state.copy.suspended.contains_key(name);
-        if away {
-            return false;
+        (both && !away).then_some(entry)
+    }
+
+    /// The position that a copy has to reach, if it is near enough to the end of the log.
+    fn goal(&self, state: &State, partner: &str, name: &str) -> Option<u64> {
+        let (entry, shared) = (self.synchronous(state, partner, name)?, self.instance().ok()?);
+        let hardened = *entry.hardened.get(name)?;
+        if let Some(goal) = entry.throttled.get(name) {
+            return Some(*goal);
         }
-        if database.synchronized.contains(partner) {
+        // Commits wait for no other replica until the group owns the database.
+        let own = shared.database(name).filter(|own| own.is_owned())?;
+        let takes = shared.faults.get().catches_up_in;
+        let late = entry.behind.contains(name) && entry.since.is_some_and(|since| since.elapsed() < takes);
+        let end = own.end();
+        (!late && hardened <= end && own.log_bytes_after(hardened) <= LITTLE).then_some(end)
+    }
+
+    /// Makes commits wait for each synchronous copy that is catching up, so that it reaches the end of the log although
+    /// clients keep writing (SQL Server docs, `sys.dm_os_wait_stats`: `HADR_SYNCHRONIZING_THROTTLE`). The documentation
+    /// does not say how near the copy has to be. Here it may lack [`LITTLE`].
+    fn throttle(&self, state: &mut State) {
+        for partner in state.partners.keys().cloned().collect::<Vec<_>>() {
+            let unmarked = state.committed.databases.iter().filter(|(_, it)| !it.synchronized.contains(&partner));
+            let goals = unmarked.filter_map(|(name, _)| Some((name.clone(), self.goal(state, &partner, name)?)));
+            let goals = goals.collect();
+            state.partners.entry(partner).or_default().throttled = goals;
+        }
+    }
+
+    fn caught_up(&self, state: &State, partner: &str, name: &str) -> bool {
+        let Some(entry) = self.synchronous(state, partner, name) else { return false };
+        if state.committed.databases.get(name).is_some_and(|database| database.synchronized.contains(partner)) {
             // A replica that has only just connected has not reported its position yet. It stays synchronized until it
             // reports or disconnects.
             return true;
         }
-        // Commits wait for no other replica until the group owns the database.
-        let copy = self.instance().ok().and_then(|shared| shared.database(name)).filter(|copy| copy.is_owned());
-        let end = copy.map(|database| database.end());
-        let moved = entry.first.get(name).copied() != end;
-        let switches = self.instance().map(|shared| shared.faults.get()).unwrap_or_default();
-        let late =
-            entry.behind.contains(name) && entry.since.is_some_and(|since| since.elapsed() < switches.catches_up_in);
-        let idle = switches.idle_stays_synchronizing && !moved;
-        end.is_some() && entry.hardened.get(name).copied() == end && !idle && !late
+        let hardened = entry.hardened.get(name).copied();
+        let stays = self.instance().is_ok_and(|shared| shared.faults.get().idle_stays_synchronizing);
+        let idle = stays && entry.first.get(name).copied() == hardened;
+        self.goal(state, partner, name).is_some_and(|goal| hardened >= Some(goal)) && !idle
     }
 }
