@@ -14,7 +14,7 @@ use tokio::time::Instant;
 const KEPT: Duration = Duration::from_secs(15);
 
 /// By the key of production, and the name of the upgrade.
-type Letters = BTreeMap<(Key, String), (Instant, Progress)>;
+type Letters = BTreeMap<Key, BTreeMap<String, (Instant, Progress)>>;
 
 /// What upgrades tell the cluster of their production's twin, and what they hear from there.
 #[derive(Default)]
@@ -27,20 +27,55 @@ pub struct Mail {
 pub struct Mailbox(Mutex<Letters>);
 
 impl Mailbox {
-    fn recent(&self) -> MutexGuard<'_, Letters> {
-        let mut letters = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        letters.retain(|_, (at, _)| at.elapsed() < KEPT);
-        letters
+    fn lock(&self) -> MutexGuard<'_, Letters> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub fn put(&self, group: &Key, told: Told) {
-        let now = Instant::now();
-        self.recent().extend(told.into_iter().map(|(name, progress)| ((group.clone(), name), (now, progress))));
+    /// Adds what one upgrade tells to what the others of that group have told.
+    pub fn add(&self, group: Key, name: String, progress: Progress) {
+        let mut letters = self.lock();
+        forget_old(&mut letters);
+        let own = letters.entry(group).or_default();
+        own.retain(|_, (at, _)| at.elapsed() < KEPT);
+        own.insert(name, (Instant::now(), progress));
+    }
+
+    /// Takes the place of everything about a group, so that a twin cannot fill the memory with ever new names. An operator
+    /// that has just started tells nothing yet, and that changes nothing.
+    pub fn replace(&self, group: &Key, told: Told) {
+        let (mut letters, now) = (self.lock(), Instant::now());
+        forget_old(&mut letters);
+        if !told.is_empty() {
+            letters.insert(group.clone(), told.into_iter().map(|(name, progress)| (name, (now, progress))).collect());
+        }
     }
 
     pub fn get(&self, group: &Key) -> Told {
-        let letters = self.recent();
-        let own = letters.iter().filter(|((of, _), _)| of == group);
-        own.map(|((_, name), (_, progress))| (name.clone(), progress.clone())).collect()
+        let letters = self.lock();
+        let recent = letters.get(group).into_iter().flatten().filter(|(_, (at, _))| at.elapsed() < KEPT);
+        recent.map(|(name, (_, progress))| (name.clone(), progress.clone())).collect()
+    }
+}
+
+fn forget_old(letters: &mut Letters) {
+    letters.retain(|_, own| own.values().any(|(at, _)| at.elapsed() < KEPT));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::decide::upgrade::Reason;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_twin_that_tells_ever_new_names_takes_no_more_room_and_none_when_it_stops() {
+        let (inbox, group) = (Mailbox::default(), ("shop".to_owned(), "orders".to_owned()));
+        for name in ["one", "two"] {
+            inbox.replace(&group, [(name.into(), Progress::Leads(Default::default(), Reason::Starting))].into());
+        }
+        inbox.replace(&group, Told::new());
+        assert_eq!(inbox.get(&group).into_keys().collect::<Vec<_>>(), ["two"]);
+        tokio::time::advance(KEPT).await;
+        inbox.replace(&("other".into(), "group".into()), Told::new());
+        assert!(inbox.lock().is_empty());
     }
 }

@@ -75,7 +75,7 @@ pub fn keep(view: &View<'_>) -> Plan {
     // These steps are repeated from time to time. They do not count as work that speeds up the passes.
     let plan = plan.wave(membership::seeding_again(view)).wave(databases::checkpoints(view));
     let plan = plan.wave(late).wave(left_sessions(view));
-    let plan = if twin::is_changing(view.seen) { plan } else { update::go_on(view, plan) };
+    let plan = if twin::is_urgent(view.seen) { plan } else { update::go_on(view, plan) };
     twin::tell(view, protection::go_on(view, plan))
 }
 

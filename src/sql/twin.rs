@@ -26,7 +26,8 @@ SELECT g.name AS link, g.required_synchronized_secondaries_to_commit AS commit_q
 FROM sys.availability_groups AS g
 JOIN sys.availability_replicas AS r ON r.group_id = g.group_id
 WHERE g.is_distributed = 1;
-SELECT g.name AS group_name, d.name, CAST(ds.last_commit_lsn AS nvarchar(30)) AS lsn, ds.last_commit_time
+SELECT g.name AS group_name, d.name, CAST(ds.last_commit_lsn AS nvarchar(30)) AS lsn, ds.last_commit_time,
+       DATEDIFF(second, GETUTCDATE(), GETDATE()) AS ahead
 FROM sys.dm_hadr_database_replica_states AS ds
 JOIN sys.availability_groups AS g ON g.group_id = ds.group_id
 JOIN sys.databases AS d ON d.database_id = ds.database_id
@@ -72,6 +73,8 @@ fn read_own(group: &GroupName, sets: &[Vec<tiberius::Row>; 4], instance: &mut In
         let (Some(name), Some(of)) = (database(&row)?, group_in(&row, "group_name")?) else { continue };
         let Some(lsn) = row.text("lsn")?.and_then(|lsn| Lsn::new(&lsn).ok()) else { continue };
         let commit = Commit { lsn, at: row.millisecond("last_commit_time")?.unwrap_or_default().max(0) };
+        // The two clocks are read one after the other, so they may differ by a second.
+        instance.zone_ahead = (row.number("ahead")?.unwrap_or_default() + 30).div_euclid(60) * 60;
         if of == *group {
             instance.commits.insert(name, commit);
         } else if link_number(&of).is_some() {
@@ -105,6 +108,8 @@ pub struct Told {
     pub row: Row,
     /// The news, and how old they are.
     pub news: Option<(News, Duration)>,
+    /// Whether there are news that this operator cannot read. The row counts all the same, because it has the era.
+    pub unreadable: bool,
     pub logins: Vec<Carried>,
 }
 
@@ -134,8 +139,9 @@ pub fn read(twin: &GroupName, answer: &[Vec<tiberius::Row>]) -> Result<Told, Str
     if logins.len() > MOST_LOGINS {
         return Err(format!("it has more than {MOST_LOGINS} logins"));
     }
-    let news =
-        cells.text("news")?.filter(|news| news.len() <= MOST_NEWS).and_then(|news| serde_json::from_str(&news).ok());
+    let text = cells.text("news")?;
+    let news = text.as_ref().filter(|text| text.len() <= MOST_NEWS).and_then(|text| serde_json::from_str(text).ok());
+    let unreadable = text.is_some() && news.is_none();
     // News from the future are no fresh ones: the clock was set back since.
     let age = cells.number("age")?.map(|age| Duration::from_secs(age.unsigned_abs().min(u32::MAX.into())));
     let mut carried = Vec::new();
@@ -145,7 +151,7 @@ pub fn read(twin: &GroupName, answer: &[Vec<tiberius::Row>]) -> Result<Told, Str
         let found = read_logins(std::slice::from_ref(row))?.into_iter();
         carried.extend(found.map(|(name, facts)| Carried { name, facts, hash: hash.clone() }));
     }
-    Ok(Told { row, news: news.zip(age), logins: carried })
+    Ok(Told { row, news: news.zip(age), unreadable, logins: carried })
 }
 
 /// A text that changes with the logins, and tells nothing about their passwords.

@@ -41,7 +41,7 @@ pub struct Exchange {
     /// When the last exchange began.
     began: Option<Instant>,
     /// Whether the last pass has found a reason to exchange news often.
-    hurries: bool,
+    urgent: bool,
     offered: Option<Instant>,
     telling: Option<Task<Result<(), sql::Error>>>,
     untold: Option<String>,
@@ -58,7 +58,7 @@ impl Exchange {
     }
 
     fn is_time(&self) -> bool {
-        self.began.is_none_or(|began| began.elapsed() >= if self.hurries { EVERY.1 } else { EVERY.0 })
+        self.began.is_none_or(|began| began.elapsed() >= if self.urgent { EVERY.1 } else { EVERY.0 })
     }
 
     pub fn fails(&self) -> bool {
@@ -111,13 +111,14 @@ impl Exchange {
             Reading {
                 row: told.row.clone(),
                 news: told.news.as_ref().map(|(news, _)| news.clone()),
+                unreadable: told.unreadable,
                 told: asked_at.saturating_sub_unsigned(old.as_secs()),
                 age: began.elapsed(),
                 news_age: old + began.elapsed(),
                 logins: sql::twin::digest(&told.logins),
             }
         });
-        self.hurries = twin::is_changing(seen);
+        self.urgent = twin::is_urgent(seen);
     }
 
     fn tell(&mut self, shared: &Shared, instances: &Instances, seen: &Observation) {
@@ -125,8 +126,8 @@ impl Exchange {
             return;
         };
         let Some((record, told)) = twin::record(seen).zip(twin::news(&View { seen, record: election })) else { return };
-        let is_urgent = record.state.is_changing() || seen.upgrade.is_some() && !self.hurries;
-        let offers = record.state.leads() && self.offered.is_none_or(|at| at.elapsed() >= LOGINS || is_urgent);
+        let is_needed = record.state.is_changing() || seen.upgrade.is_some() && !self.urgent;
+        let offers = record.state.leads() && self.offered.is_none_or(|at| at.elapsed() >= LOGINS || is_needed);
         if offers {
             self.offered = Some(Instant::now());
         }

@@ -116,7 +116,7 @@ pub async fn observe(
     let key = (group.namespace.clone(), group.name.to_string());
     seen.twin.upgrades = shared.mail.outbox.get(&key);
     known.exchange.run(shared, instances, seen, steady).await;
-    shared.mail.inbox.put(&key, twin::upgrades(seen).cloned().unwrap_or_default());
+    shared.mail.inbox.replace(&key, twin::upgrades(seen).cloned().unwrap_or_default());
     ended(objects::TWIN, wrong.or_else(|| known.exchange.untold()));
     if let Some(is_linked) = twin::is_linked(seen) {
         known.unlinked_since = (!is_linked).then(|| known.unlinked_since.unwrap_or(seen.at / 1_000));

@@ -105,8 +105,9 @@ pub async fn pass(shared: &Shared, key: &Key, memory: &mut Memory) -> Next {
         }
     };
     let plan = upgrade::decide(&seen);
-    let told = upgrade::tells(&seen, &plan).map(|progress| (key.1.clone(), progress));
-    shared.mail.outbox.put(&(key.0.clone(), seen.production.group.clone()), told.into_iter().collect());
+    if let Some(progress) = upgrade::tells(&seen, &plan) {
+        shared.mail.outbox.add((key.0.clone(), seen.production.group.clone()), key.1.clone(), progress);
+    }
     let mut actor = act::Actor { shared, object, seen: &seen, memory, hashes: None };
     let done = act::act(&plan, &mut actor).await;
     let object = actor.object;

@@ -71,6 +71,9 @@ pub struct Instance {
     pub required: BTreeSet<GroupName>,
     /// The last commits of its own copies.
     pub commits: Commits,
+    /// Seconds by which its time zone is ahead of UTC. Commits have local time.
+    #[serde(default)]
+    pub zone_ahead: i64,
     /// The last commits of the twin's copies. Only the primary of the leader knows them.
     pub arrived: Commits,
     /// Databases whose log waits for a replica, with the percentage of its volume that is in use.
@@ -136,6 +139,9 @@ pub struct News {
 pub struct Reading {
     pub row: Row,
     pub news: Option<News>,
+    /// Whether it has written news that are too long, or of a form that this version does not know.
+    #[serde(default)]
+    pub unreadable: bool,
     /// When the news were written, in seconds since 1970 by the clock of this operator.
     pub told: i64,
     /// The time since it was read.

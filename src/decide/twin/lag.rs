@@ -43,18 +43,18 @@ pub fn evidence(pair: &Pair<'_>) -> Vec<String> {
     let (link, sql) = (since(facts.unlinked_since), since(facts.silence.as_ref().map(|silence| silence.since)));
     let mut lines = vec![format!("{twin} in era {}: port 5022 {link}, port 1433 {sql}", pair.record.era)];
     let told = facts.reading.as_ref().and_then(|reading| Some((utc(reading.told), &reading.news.as_ref()?.commits)));
+    let time = |commit: &Commit| utc(commit.at / 1_000 - own.zone_ahead);
     for (name, here) in &own.commits {
         let there = match told.as_ref().and_then(|(at, commits)| Some((at, commits.get(name)?))) {
             Some((at, there)) if there.lsn <= here.lsn => {
                 format!("; at {at} {twin} told its last commit, which is here")
             }
             Some((at, there)) => {
-                format!("; at {at} {twin} had commits up to {}: these are missing", utc(there.at / 1_000))
+                format!("; at {at} {twin} had commits up to {}: these are missing", time(there))
             }
             None => String::new(),
         };
-        let reach =
-            if here.at > 0 { format!("up to {}", utc(here.at / 1_000)) } else { "without a known commit".into() };
+        let reach = if here.at > 0 { format!("up to {}", time(here)) } else { "without a known commit".into() };
         lines.push(format!("{name} is here {reach}{there}"));
     }
     let all = told.iter().flat_map(|(_, commits)| commits.keys());

@@ -86,13 +86,13 @@ pub fn holds_update(view: &View<'_>, version: [u32; 3]) -> Option<String> {
 }
 
 /// Whether the leader is changing on either side, or an upgrade waits for the twin. The twin is read more often then.
-pub fn is_changing(seen: &Observation) -> bool {
+pub fn is_urgent(seen: &Observation) -> bool {
     let pair = seen.record.as_ref().and_then(|record| Pair::of(&View { seen, record }));
     pair.is_some_and(|pair| {
         let is_given = pair.record.state == State::Following && !pair.has_lasted(eras::HAND_OVER);
         let theirs = pair.attended().is_some_and(|(it, _)| it.state.is_changing() || is_given && !it.state.leads());
         let heard = pair.attended().into_iter().flat_map(|(_, news)| news.upgrades.values());
-        pair.record.state.is_changing() || theirs || seen.twin.upgrades.values().chain(heard).any(|it| it.hurries())
+        pair.record.state.is_changing() || theirs || seen.twin.upgrades.values().chain(heard).any(|it| it.is_urgent())
     })
 }
 
@@ -166,7 +166,7 @@ pub fn go_on(view: &View<'_>, mut plan: Plan) -> Plan {
             None => plan.waves.push(vec![answer]),
         }
     }
-    let recheck = if is_changing(view.seen) { plan.recheck.min(POLL) } else { plan.recheck };
+    let recheck = if is_urgent(view.seen) { plan.recheck.min(POLL) } else { plan.recheck };
     plan.recheck(recheck)
 }
 

@@ -150,7 +150,13 @@ pub fn unread(seen: &Observation) -> Option<String> {
     let Some(card) = pair::card(seen) else {
         return Some("the card of the twin is gone; to go on: apply it again".into());
     };
-    let (silence, own, name) = (seen.twin.silence.as_ref()?, &seen.group.name, &card.name);
+    let (own, name) = (&seen.group.name, &card.name);
+    if pair::reading(seen).is_some_and(|reading| reading.unreadable) {
+        return Some(format!(
+            "what the operator of {name} tells is too long, or cannot be read by this version; to go on: run the same version of Quorate in both clusters"
+        ));
+    }
+    let silence = seen.twin.silence.as_ref()?;
     Some(format!(
         "{name} cannot be read at {}, port 1433, since {}: {}; to go on: see that it runs, that the port is open, and that each cluster has the present card of the other group (kubectl quorate card {own})",
         card.address,

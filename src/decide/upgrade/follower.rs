@@ -35,7 +35,7 @@ pub fn plan(seen: &Observation) -> Plan {
     let record = next(seen);
     let (reason, message) = report(seen, &record);
     let pause = match &seen.heard {
-        Some(heard) if heard.hurries() => SOON,
+        Some(heard) if heard.is_urgent() => SOON,
         _ if record.step.is_last() => Duration::from_secs(10),
         _ => Duration::from_secs(1),
     };
@@ -192,7 +192,7 @@ pub fn tells(seen: &Observation) -> Option<Following> {
         problem: problem(seen, record),
         token: record.token(),
         marks: marks.into_iter().filter(|mark| has(seen, record, *mark)).collect(),
-        hurries: seen.heard.as_ref().is_some_and(|heard| matches!(heard, Progress::Leads(..)) && heard.hurries()),
+        urgent: seen.heard.as_ref().is_some_and(|heard| matches!(heard, Progress::Leads(..)) && heard.is_urgent()),
         switched: record.switching,
     })
 }

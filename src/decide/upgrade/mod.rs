@@ -88,7 +88,7 @@ fn plan(seen: &Observation) -> Plan {
         return follower::plan(seen);
     }
     let Some(record) = seen.own_record() else { return preflight::preflight(seen, 1) };
-    if let Some(plan) = twins::moved(seen, record) {
+    if let Some(plan) = twins::switched_by_twin(seen, record) {
         return plan;
     }
     if record.step.is_last() && !discard::is_wanted(seen, record) {

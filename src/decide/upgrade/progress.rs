@@ -29,18 +29,18 @@ pub struct Following {
     pub token: String,
     /// The marks of that attempt that have arrived in every database.
     pub marks: BTreeSet<Mark>,
-    /// Whether it has heard that the leader hurries.
-    pub hurries: bool,
+    /// Whether it has heard that the leader needs quick answers.
+    pub urgent: bool,
     /// Whether its users are on the new version.
     pub switched: bool,
 }
 
 impl Progress {
     /// Whether production is read-only, or about to be. The twins then exchange news four times a second.
-    pub fn hurries(&self) -> bool {
+    pub fn is_urgent(&self) -> bool {
         match self {
             Self::Leads(leading, reason) => leading.step.is_read_only() || *reason == Reason::Starting,
-            Self::Follows(following) => following.hurries,
+            Self::Follows(following) => following.urgent,
         }
     }
 }

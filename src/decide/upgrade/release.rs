@@ -289,7 +289,7 @@ pub fn soak(view: &View<'_>) -> Plan {
     }
     if !view.record.allows(Approval::Retire) && view.seen.production.found.is_some() {
         let hint = discard::hint(view.seen);
-        let front = match twins::has_moved(view) {
+        let front = match twins::was_switched_by_twin(view) {
             true => {
                 format!("{front}; {} may have taken writes that the new version lacks: save them", view.production.name)
             }

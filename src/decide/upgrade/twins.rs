@@ -81,8 +81,8 @@ pub fn late(view: &View<'_>) -> Option<String> {
 
 /// Waits until the other region looks often. Otherwise its pauses would be read-only time.
 pub fn start(view: &View<'_>) -> Option<Plan> {
-    let hurries = heard_of(view)?.is_ok_and(|there| there.hurries);
-    (!hurries).then(|| view.wait(Reason::Starting, "the other region is told that the upgrade starts"))
+    let urgent = heard_of(view)?.is_ok_and(|there| there.urgent);
+    (!urgent).then(|| view.wait(Reason::Starting, "the other region is told that the upgrade starts"))
 }
 
 /// Says that a mark has not arrived in the other region yet.
@@ -137,7 +137,7 @@ pub fn links(facts: &Facts) -> impl Iterator<Item = GroupName> {
 
 /// Follows a person who has gone on with the new version in the other region, while this one was away. That counts even if
 /// the attempt was rolled back here meanwhile: two versions must not take writes.
-pub fn moved(seen: &Observation, record: &Record) -> Option<Plan> {
+pub fn switched_by_twin(seen: &Observation, record: &Record) -> Option<Plan> {
     let there = heard(seen)?.ok().filter(|there| there.switched && there.token == record.token())?;
     // After a way back, the other region may just not have heard of it yet.
     let is_news = !record.switching || !record.is_switched() && seen.stage.found.as_ref().is_some_and(|it| !it.leads());
@@ -155,14 +155,14 @@ pub fn moved(seen: &Observation, record: &Record) -> Option<Plan> {
     Some(Plan::new(Reason::Switching, message).wave([Step::Record(Box::new(record))]).wave([announce]))
 }
 
-/// Whether users were switched by [`moved`].
-pub fn has_moved(view: &View<'_>) -> bool {
+/// Whether users were switched by [`switched_by_twin`].
+pub fn was_switched_by_twin(view: &View<'_>) -> bool {
     view.production.twin.is_some() && view.record.switching && !view.record.superseded
 }
 
-/// After [`moved`], production may have been open. A trigger keeps only new sessions out.
+/// After [`switched_by_twin`], production may have been open. A trigger keeps only new sessions out.
 pub fn shuts_out(view: &View<'_>) -> Option<Plan> {
-    let (primary, _) = view.production.primary().filter(|_| has_moved(view))?;
+    let (primary, _) = view.production.primary().filter(|_| was_switched_by_twin(view))?;
     if view.without_fence(FenceState::Kept).contains(&primary.as_str()) {
         return Some(view.wait(Reason::Switching, format!("waiting for the logon trigger on {primary}")));
     }

@@ -67,7 +67,7 @@ fn with_twins(mut seen: Observation) -> Observation {
         problem: None,
         token: "u/1".into(),
         marks: [Mark::Barrier, Mark::Completion, Mark::Superseded].into(),
-        hurries: true,
+        urgent: true,
         switched: false,
     }));
     seen

@@ -15,6 +15,7 @@ async fn the_leader_takes_the_backups_and_what_a_forced_change_lost_can_be_resto
     let Regions { east, west, .. } = &regions;
     let bucket = open_bucket(east);
     give_secret(west, Bucket::KEY, bucket.ca_pem());
+    west.change(|spec| spec["backup"]["store"]["path"] = "west".into());
     regions.start();
     regions.introduce().await;
     regions.follows(west).await;
@@ -51,7 +52,10 @@ async fn the_leader_takes_the_backups_and_what_a_forced_change_lost_can_be_resto
 
 /// Asks the leader for one more database from the backups of era 1, and finds these rows in it.
 async fn restores_era_1(regions: &Regions, leader: &Stage, name: &str, rows: &BTreeMap<i64, Row>) {
-    let database = json!({ "name": name, "restoreFrom": { "database": "orders", "era": 1 } });
+    let mut database = json!({ "name": name, "restoreFrom": { "database": "orders", "era": 1 } });
+    if leader.name() == WEST {
+        database["restoreFrom"]["store"] = regions.east.spec()["backup"]["store"].clone();
+    }
     leader.change(|spec| spec["databases"].as_array_mut().unwrap().push(database));
     let is_there = || {
         leader.group()["status"]["databases"].to_string().contains(name) && regions.is_following(regions.other(leader))
@@ -128,7 +132,8 @@ fn restores(regions: &Regions, kind: &str) -> usize {
 
 #[tokio::test(start_paused = true)]
 async fn a_cut_of_days_costs_no_new_copy() {
-    let (regions, bucket) = restored(setup(1_362).switch(|switches| switches.dropped_copies_join_links = true)).await;
+    let two = setup(1_362).spec(|spec| spec["databases"].as_array_mut().unwrap().push(json!({ "name": "billing" })));
+    let (regions, bucket) = restored(two.switch(|switches| switches.dropped_copies_join_links = true)).await;
     let writers = regions.writers();
     cut_for_long(&regions, &bucket).await;
     regions.follows(&regions.west).await;

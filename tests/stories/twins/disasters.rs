@@ -30,11 +30,12 @@ fn a_region_without_power_asks_before_it_leads_and_keeps_what_was_lost_until_a_p
         in_a_world_of_its_own(async {
             let setup =
                 Setup::new(1_340).switch(|it| (it.forwarder_ahead_is_stuck, it.side_keeps_its_role) = (worse, worse));
+            let setup = setup.switch(|it| it.zone_ahead = if worse { 9 * 3_600 } else { 0 });
             let regions = Regions::linked(setup, "Asynchronous").await;
             let Regions { east, west, .. } = &regions;
             let writers = regions.writers().into_iter().chain([regions.writer(east, Some(&east.primary()))]);
             regions.takes_writes(east).await;
-            let cut = east.plane.clock.elapsed();
+            let (cut, cut_at) = (east.plane.clock.elapsed(), east.plane.clock.now());
             regions.cut_link();
             east.pass(seconds(20)).await;
             regions.power_off(east).await;
@@ -54,6 +55,8 @@ fn a_region_without_power_asks_before_it_leads_and_keeps_what_was_lost_until_a_p
             );
             println!("{}", shown.borrow());
             assert!(shown.borrow().contains("these are missing"), "{shown:?}");
+            let here = shown.borrow().split("is here up to ").nth(1).unwrap()[..20].parse::<jiff::Timestamp>().unwrap();
+            assert!((0..3).contains(&(cut_at.as_second() - here.as_second())), "cut at {cut_at}: {shown:?}");
             regions.takes_writes(west).await;
 
             let before = regions.acknowledged(|row| row.by == EAST);

@@ -253,3 +253,27 @@ async fn a_service_for_the_twin_that_cannot_be_deleted_is_told() {
     stage.change(|spec| drop(spec.as_object_mut().unwrap().remove("twin")));
     stage.until("it is told", seconds(90), |stage| is_read(stage, FAILURES[0].says)).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn news_of_another_version_and_the_card_of_a_third_group_are_told_and_the_link_goes_on() {
+    let regions = Regions::linked(Setup::new(1_311), "Asynchronous").await;
+    let (Regions { east, west, .. }, writers) = (&regions, regions.writers());
+    west.crash(&operator(west)).await;
+    let person = west.connection("person-orders-west", &direct(&west.primary())).in_master();
+    person.run(r#"UPDATE master.dbo.quorate_twin SET news = N'{"upgrades": {"shop": "Flies"}}';"#).await.unwrap();
+    regions.until("it is told", 30, || east.message("TwinFollows").contains("the same version of Quorate")).await;
+    west.start(&operator(west));
+    regions.follows(west).await;
+
+    let card = String::from_utf8(east.host.secret("shop", "orders-west-card", "card.json").unwrap()).unwrap();
+    let mut third: Value = serde_json::from_str(&card).unwrap();
+    third["name"] = "orders-north".into();
+    secret(east, "orders-west-card", json!({ "card.json": third.to_string() }));
+    let told = "has the card of orders-north, and the twin is orders-west";
+    regions.until("it is refused", 60, || east.message("Ready").contains(told)).await;
+    regions.takes_writes(east).await;
+    secret(east, "orders-west-card", json!({ "card.json": card }));
+    regions.follows(west).await;
+    assert_eq!(record(west)["link"], 1, "a database was copied again");
+    regions.nothing_is_lost(writers).await;
+}

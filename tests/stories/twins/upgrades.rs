@@ -1,7 +1,10 @@
 //! Staged upgrades over twins (docs/design/upgrades.md, "Two regions").
 
 use super::{regions::*, versions::*};
-use crate::stage::{Setup, Stage, clients::direct, in_a_world_of_its_own, is_long, seconds, upgrade::SCRIPT};
+use crate::{
+    stage::{Setup, Stage, clients::direct, in_a_world_of_its_own, is_long, seconds, upgrade::SCRIPT},
+    world::effects::EDGES,
+};
 use serde_json::{Value, json};
 
 fn manual(spec: &mut Value) {
@@ -174,6 +177,40 @@ fn failovers_cuts_and_dead_operators_in_either_region_change_nothing_but_the_tim
                     }
                 }
             }
+            versions.ends_on(NEW).await;
+            versions.has_everything(NEW).await;
+        });
+    }
+}
+
+/// Each operator dies again and again in one upgrade, always after the same number of effects.
+#[test]
+fn an_upgrade_survives_crashes_of_both_operators_at_their_effects() {
+    for k in if is_long() { 9..=20 } else { 17..=17 } {
+        in_a_world_of_its_own(async {
+            let versions = Versions::staged(Setup::new(1_420), "Asynchronous", SCRIPT).await;
+            let regions @ Regions { east, west, .. } = &versions.regions;
+            versions.upgrade(|spec| spec["readOnly"]["maximumSeconds"] = 3_000.into());
+            let dies = async |stage: &Stage| {
+                let (operator, mut deaths) = (operator(stage), 0);
+                loop {
+                    let effects = stage.link(&operator).effects;
+                    // Leases and news are written all the time, whether the upgrade gets on or not.
+                    effects.count_only(|it| !it.contains(" leases ") && !it.contains("quorate_twin"));
+                    effects.stop_at(k, EDGES[deaths % 3]);
+                    let is_over = |stage: &Stage| ["Succeeded", "RolledBack"].contains(&stage.step().as_str());
+                    if !stage.dies_at_its_effect(&operator, seconds(300), is_over).await {
+                        effects.spare();
+                        return deaths;
+                    }
+                    deaths += 1;
+                    regions.check(deaths < 60, "the upgrade does not get on");
+                    stage.start(&operator);
+                }
+            };
+            let deaths = tokio::join!(dies(east), dies(west));
+            println!("every {k} effects: {deaths:?} deaths");
+            regions.check(deaths.0 >= 4 && deaths.1 >= 2, &format!("only {deaths:?} operators died"));
             versions.ends_on(NEW).await;
             versions.has_everything(NEW).await;
         });
