@@ -16,7 +16,7 @@ use std::{io, sync::Arc};
 const MISMATCH: u8 = 7;
 
 /// The hardened and the redone position of a database on this side. If this side commits synchronously, its hardened
-/// position is that of the slowest synchronized copy, in its own group and in the sides that follow it.
+/// position is that of the slowest copy that commits wait for, in its own group and in the sides that follow it.
 fn hardened(shared: &Arc<Shared>, link: &Arc<Group>, database: &Arc<Database>) -> (u64, u64) {
     let (end, applied) = database.positions();
     if !synchronous(link) {
@@ -24,9 +24,9 @@ fn hardened(shared: &Arc<Shared>, link: &Arc<Group>, database: &Arc<Database>) -
     }
     let of_others = |group: &Arc<Group>| {
         let state = group.state();
-        let marked = state.committed.synchronized(database.name(), &group.me);
+        let awaited = primary::awaited(&state, &group.me, database.name());
         let waits = state.role == Role::Primary;
-        let ends = marked.into_iter().filter(|_| waits).map(|name| {
+        let ends = awaited.into_iter().filter(|_| waits).map(|name| {
             let partner = state.partners.get(name);
             partner.and_then(|partner| partner.hardened.get(database.name())).copied().unwrap_or(0)
         });

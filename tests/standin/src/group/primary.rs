@@ -6,7 +6,7 @@ use crate::{
     store::{database::Owner, transaction::GIVEN_UP},
 };
 use futures::future::BoxFuture;
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 use tokio::time::Instant;
 
 struct GroupOwner(Arc<Group>);
@@ -151,9 +151,18 @@ pub fn synchronized(state: &State, me: &str, database: &str) -> i64 {
     marked.iter().filter(|name| state.partners.get(**name).is_some_and(|partner| partner.connected)).count() as i64
 }
 
-/// Whether a record is acknowledged. Every replica that is marked SYNCHRONIZED in the committed or the pending
-/// configuration has to have hardened it, and these replicas have to be enough for the commit quorum. So has every replica
-/// that is about to be marked.
+/// The replicas that a commit waits for: those that are marked SYNCHRONIZED in the committed or the pending configuration,
+/// and those that are about to be.
+pub(super) fn awaited<'a>(state: &'a State, me: &str, database: &str) -> BTreeSet<&'a str> {
+    let mut names = state.committed.synchronized(database, me);
+    names.extend(state.pending.iter().flat_map(|pending| pending.config.synchronized(database, me)));
+    let throttled = state.partners.iter().filter(|(_, partner)| partner.throttled.contains_key(database));
+    names.extend(throttled.map(|(name, _)| name.as_str()));
+    names
+}
+
+/// Whether a record is acknowledged. Every awaited replica has to have hardened it, and the marked ones have to be enough
+/// for the commit quorum.
 fn is_acknowledged(state: &State, me: &str, database: &str, lsn: u64) -> bool {
     if state.hold {
         return false;
@@ -165,11 +174,8 @@ fn is_acknowledged(state: &State, me: &str, database: &str, lsn: u64) -> bool {
             .and_then(|partner| partner.hardened.get(database))
             .is_some_and(|hardened| *hardened >= lsn)
     };
-    let committed = state.committed.synchronized(database, me);
-    let pending = state.pending.as_ref().map(|pending| pending.config.synchronized(database, me)).unwrap_or_default();
-    let throttled = state.partners.iter().filter(|(_, partner)| partner.throttled.contains_key(database));
-    let everybody = committed.iter().chain(&pending).copied().chain(throttled.map(|(name, _)| name.as_str())).all(has);
-    let enough = committed.iter().filter(|name| has(name)).count() as i64;
+    let everybody = awaited(state, me, database).into_iter().all(has);
+    let enough = state.committed.synchronized(database, me).iter().filter(|name| has(name)).count() as i64;
     let proposed = state.pending.as_ref().map_or(0, |pending| pending.config.commit_quorum);
     everybody && enough >= state.committed.commit_quorum.max(proposed)
 }

@@ -277,33 +277,6 @@ async fn a_commit_over_a_synchronous_link_waits_for_every_synchronized_copy_of_t
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_distant_copy_becomes_synchronized_while_clients_keep_writing_and_has_every_acknowledged_commit() {
-    let mut fleet = Fleet::linked().await;
-    fleet.net.set_latency(Duration::from_millis(40), Duration::from_millis(40));
-    let acknowledged = Arc::new(Mutex::new(1));
-    let mut writers = tokio::task::JoinSet::new();
-    for writer in 1..=3 {
-        let (mut session, count) = (login(&fleet.servers["p-0"], "sa", "").await.unwrap(), acknowledged.clone());
-        writers.spawn(async move {
-            tokio::time::sleep(Duration::from_millis(30 * writer)).await;
-            for id in writer * 1_000_000.. {
-                run(&mut session, &format!("INSERT INTO shop.dbo.t VALUES ({id})")).await.fine();
-                *count.lock().unwrap() += 1;
-            }
-        });
-    }
-    tokio::time::sleep(Duration::from_secs(3)).await;
-    fleet.mode("SYNCHRONOUS_COMMIT").await;
-    fleet.until("p-0", COPIES, &["SYNCHRONIZED"]).await;
-    let before = *acknowledged.lock().unwrap();
-    fleet.net.isolate("p-0");
-    fleet.fine("s-0", FORCE).await;
-    fleet.until("s-0", STATE, &["ONLINE", "READ_WRITE"]).await;
-    let rows: u64 = fleet.fine("s-0", ROWS).await.row()[0].parse().unwrap();
-    assert!(before > 20 && rows >= before, "{rows} of {before} rows");
-}
-
-#[tokio::test(start_paused = true)]
 async fn local_failovers_on_both_sides_leave_the_link_working() {
     let mut fleet = Fleet::linked().await;
     fleet.until("p-1", "SELECT COUNT(*) FROM sys.availability_groups", &["2"]).await;

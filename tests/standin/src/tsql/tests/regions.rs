@@ -1,6 +1,9 @@
-//! What the documentation leaves open about distributed groups between regions. Each test turns one switch both ways.
+//! Distributed groups between regions. Where the documentation leaves something open, a test turns its switch both ways.
 
-use super::distributed::{COPIES, FORCE, Fleet, ROWS, SIDES, STATE};
+use super::{
+    distributed::{COPIES, FORCE, Fleet, ROWS, SIDES, STATE},
+    login, run,
+};
 use std::{
     collections::BTreeSet,
     sync::{Arc, Mutex},
@@ -101,4 +104,31 @@ async fn a_copy_whose_link_was_dropped_joins_a_new_one_only_when_switched_so() {
     fleet.until("s-0", ROWS, &["2"]).await;
     let seeded = "SELECT COUNT(*) FROM sys.dm_hadr_physical_seeding_stats WHERE role_desc = N'Destination' AND failure_code IS NULL";
     fleet.until("s-0", seeded, &["0"]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_distant_copy_becomes_synchronized_while_clients_keep_writing_and_has_every_acknowledged_commit() {
+    let mut fleet = Fleet::linked().await;
+    fleet.net.set_latency(Duration::from_millis(40), Duration::from_millis(40));
+    let acknowledged = Arc::new(Mutex::new(1));
+    let mut writers = tokio::task::JoinSet::new();
+    for writer in 1..=3 {
+        let (mut session, count) = (login(&fleet.servers["p-0"], "sa", "").await.unwrap(), acknowledged.clone());
+        writers.spawn(async move {
+            sleep(Duration::from_millis(30 * writer)).await;
+            for id in writer * 1_000_000.. {
+                run(&mut session, &format!("INSERT INTO shop.dbo.t VALUES ({id})")).await.fine();
+                *count.lock().unwrap() += 1;
+            }
+        });
+    }
+    sleep(Duration::from_secs(3)).await;
+    fleet.mode("SYNCHRONOUS_COMMIT").await;
+    fleet.until("p-0", COPIES, &["SYNCHRONIZED"]).await;
+    let before = *acknowledged.lock().unwrap();
+    fleet.net.isolate("p-0");
+    fleet.fine("s-0", FORCE).await;
+    fleet.until("s-0", STATE, &["ONLINE", "READ_WRITE"]).await;
+    let rows: u64 = fleet.fine("s-0", ROWS).await.row()[0].parse().unwrap();
+    assert!(before > 20 && rows >= before, "{rows} of {before} rows");
 }
