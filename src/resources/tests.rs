@@ -134,6 +134,12 @@ fn whoever_may_connect_comes_beside_quorate_and_the_scripts_of_upgrades() {
     assert_eq!(clients[0]["namespaceSelector"]["matchLabels"]["kubernetes.io/metadata.name"], "system");
     assert_eq!(clients[1]["podSelector"]["matchExpressions"][0]["key"], upgrade::UPGRADE);
     assert_eq!(clients[2], shop);
+    let mirroring = |group: &Group| network_policy(group, "system").unwrap()["spec"]["ingress"][1]["from"][1].clone();
+    assert!(mirroring(&group).is_null(), "clients reach port 5022");
+    let twin =
+        json!({ "card": "west", "first_leader": "orders", "commit": "Required", "service": group.pods.read_write });
+    group.twin = Some(serde_json::from_value(twin).unwrap());
+    assert_eq!(mirroring(&group), shop, "a twin comes from there");
     group.pods.allow_from = Some(vec![]);
     assert_eq!(from(&group).as_array().unwrap().len(), 2, "an empty list is not everybody");
 }

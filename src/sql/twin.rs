@@ -15,6 +15,7 @@ use crate::{
         twin::{Commit, LOGIN, link_number},
     },
 };
+use serde_json::Value;
 use sha2::{Digest, Sha256, Sha512};
 use std::time::Duration;
 
@@ -108,7 +109,7 @@ pub struct Told {
     pub row: Row,
     /// The news, and how old they are.
     pub news: Option<(News, Duration)>,
-    /// Whether there are news that this operator cannot read. The row counts all the same, because it has the era.
+    /// Whether this operator cannot read all of the news. The row counts all the same, because it has the era.
     pub unreadable: bool,
     pub logins: Vec<Carried>,
 }
@@ -139,9 +140,7 @@ pub fn read(twin: &GroupName, answer: &[Vec<tiberius::Row>]) -> Result<Told, Str
     if logins.len() > MOST_LOGINS {
         return Err(format!("it has more than {MOST_LOGINS} logins"));
     }
-    let text = cells.text("news")?;
-    let news = text.as_ref().filter(|text| text.len() <= MOST_NEWS).and_then(|text| serde_json::from_str(text).ok());
-    let unreadable = text.is_some() && news.is_none();
+    let (news, unreadable) = cells.text("news")?.map_or((None, false), |text| read_news(&text));
     // News from the future are no fresh ones: the clock was set back since.
     let age = cells.number("age")?.map(|age| Duration::from_secs(age.unsigned_abs().min(u32::MAX.into())));
     let mut carried = Vec::new();
@@ -152,6 +151,18 @@ pub fn read(twin: &GroupName, answer: &[Vec<tiberius::Row>]) -> Result<Told, Str
         carried.extend(found.map(|(name, facts)| Carried { name, facts, hash: hash.clone() }));
     }
     Ok(Told { row, news: news.zip(age), unreadable, logins: carried })
+}
+
+/// The news, and whether anything of them cannot be read. A newer release may know more steps and reasons of upgrades. The
+/// last commits count all the same, because a disaster needs them.
+fn read_news(text: &str) -> (Option<News>, bool) {
+    let Some(Ok(Value::Object(mut fields))) = (text.len() <= MOST_NEWS).then(|| serde_json::from_str(text)) else {
+        return (None, true);
+    };
+    let upgrades = fields.remove("upgrades").map_or_else(|| Ok(Default::default()), serde_json::from_value);
+    let news: Option<News> = serde_json::from_value(fields.into()).ok();
+    let unreadable = news.is_none() || upgrades.is_err();
+    (news.map(|news| News { upgrades: upgrades.unwrap_or_default(), ..news }), unreadable)
 }
 
 /// A text that changes with the logins, and tells nothing about their passwords.

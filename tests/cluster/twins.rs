@@ -8,7 +8,9 @@ fn follows(follower: &[&str], era: u64) {
     wait_for(120, &format!("{} follows in era {era}", follower[3]), follower, |group| {
         (reason(group, "Ready") == "Following" && group["status"]["twin"]["era"] == era).then_some(())
     });
-    println!("{}", kubectl(&["get", "availabilitygroups", "-n", NAMESPACE, "-o", "wide"]));
+    let table = kubectl(&["get", "availabilitygroups", "-n", NAMESPACE, "-o", "wide"]);
+    println!("{table}");
+    assert!(table.contains(" TWIN ") && table.contains(" follows orders"), "{table}");
 }
 
 /// Applies a `Failover` that makes `leader` the leader, and waits for its success.

@@ -133,8 +133,8 @@ pub fn warnings(seen: &Observation, before: Before<'_>) -> Vec<Warning> {
 /// `status.backup`. Without current reports it stays as it was.
 pub fn backup(seen: &Observation, before: Before<'_>) -> Option<GroupBackupStatus> {
     seen.group.protection.backup.as_ref()?;
-    let was_switched_by_twin = recoverable::was_switched_by_twin(seen);
-    let before = before.filter(|_| !was_switched_by_twin).and_then(|status| status.backup.clone()).unwrap_or_default();
+    let has_moved = recoverable::has_moved(seen);
+    let before = before.filter(|_| !has_moved).and_then(|status| status.backup.clone()).unwrap_or_default();
     // The last reports of a silent pod still tell how far the backups reach.
     let to = |name| match &seen.protection.reports.get(name)?.report {
         Report::Protection(report) => report.to,
@@ -142,7 +142,7 @@ pub fn backup(seen: &Observation, before: Before<'_>) -> Option<GroupBackupStatu
     };
     let recoverable_to = match recoverable::condition(seen) {
         Some((Reason::Continuous, _)) => None,
-        Some(_) if !was_switched_by_twin && !seen.protection.reports.is_empty() => {
+        Some(_) if !has_moved && !seen.protection.reports.is_empty() => {
             recoverable::databases(seen).map(to).min().flatten().map(time)
         }
         _ => before.recoverable_to.clone(),

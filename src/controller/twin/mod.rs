@@ -24,7 +24,7 @@ use crate::{
     },
     k8s::{self, Kube},
     model::{
-        Group, ReplicaName,
+        DatabaseName, Group, ReplicaName,
         twin::{CARD, Card, LOGIN},
     },
     resources,
@@ -55,6 +55,7 @@ pub struct Memory {
     probes: BTreeMap<ReplicaName, Task<Result<Instance, Error>>>,
     exchange: Exchange,
     unlinked_since: Option<i64>,
+    level_at: BTreeMap<DatabaseName, i64>,
     /// The state of copies that cannot follow yet, and since when it is the same.
     waiting: Option<(String, i64)>,
 }
@@ -122,6 +123,9 @@ pub async fn observe(
         known.unlinked_since = (!is_linked).then(|| known.unlinked_since.unwrap_or(seen.at / 1_000));
     }
     seen.twin.unlinked_since = known.unlinked_since;
+    seen.twin.level_at = std::mem::take(&mut known.level_at);
+    known.level_at = twin::level_at(seen);
+    seen.twin.level_at.clone_from(&known.level_at);
 }
 
 impl Memory {

@@ -74,7 +74,7 @@ fn is_elsewhere(seen: &Observation, row: &Reported) -> bool {
 }
 
 /// Whether the spec names another store than the last reports do.
-pub fn was_switched_by_twin(seen: &Observation) -> bool {
+pub fn has_moved(seen: &Observation) -> bool {
     seen.protection.reports.values().any(|row| is_elsewhere(seen, row))
 }
 
@@ -114,7 +114,7 @@ fn without_reports(seen: &Observation) -> Option<(Reason, String)> {
         return Some((Reason::FirstBackup, "the group has no database yet".into()));
     }
     if facts.expected_for < SILENT {
-        let new = databases(seen).find(|name| was_switched_by_twin(seen) || !seen.known_databases.contains(*name))?;
+        let new = databases(seen).find(|name| has_moved(seen) || !seen.known_databases.contains(*name))?;
         return Some((Reason::FirstBackup, format!("{new} has no backup in this store yet")));
     }
     let is_reported = |name| facts.reports.get(name).is_some_and(|row| fresh(seen, row).is_some());

@@ -31,6 +31,9 @@ pub struct Facts {
     /// Since when copies that cannot follow yet have made no progress, in seconds since 1970.
     #[serde(default)]
     pub waiting_since: Option<i64>,
+    /// When the follower was last known to have the last commit of each database, in seconds since 1970.
+    #[serde(default)]
+    pub level_at: BTreeMap<DatabaseName, i64>,
     /// The `Failover` with `spec.leader` that is served now.
     pub request: Option<Request>,
     /// What the upgrades that have this group as production tell those of the twin.

@@ -2,7 +2,10 @@
 
 use super::pair::Pair;
 use crate::{
-    decide::diagnose::utc,
+    decide::{
+        Observation,
+        diagnose::{View, utc},
+    },
     model::{
         DatabaseName,
         twin::{Commit, State},
@@ -10,28 +13,48 @@ use crate::{
 };
 use std::collections::BTreeMap;
 
-/// Seconds between the last commit of the leader and that of the follower. 0 if that commit has arrived, so that an idle
-/// database does not look late.
-fn between(leader: &Commit, follower: &Commit) -> i64 {
-    if follower.lsn >= leader.lsn { 0 } else { (leader.at.saturating_sub(follower.at) / 1_000).max(0) }
+/// The last commit of a database at the leader and at the follower.
+fn last_commits<'a>(pair: &Pair<'a>, name: &DatabaseName) -> Option<(&'a Commit, &'a Commit)> {
+    let own = pair.own()?;
+    let told = pair.seen.twin.reading.as_ref().and_then(|reading| reading.news.as_ref()?.commits.get(name));
+    let here = own.commits.get(name)?;
+    match pair.record.state.leads() {
+        true => Some((here, own.arrived.get(name).into_iter().chain(told).max_by_key(|commit| commit.lsn)?)),
+        false => Some((told?, here)),
+    }
 }
 
-/// The lag of each database that both groups have, in seconds.
-pub fn seconds<'a>(pair: &Pair<'a>) -> BTreeMap<&'a DatabaseName, i64> {
-    let (Some(own), reading) = (pair.own(), pair.seen.twin.reading.as_ref()) else { return BTreeMap::new() };
-    let told = |name: &DatabaseName| reading?.news.as_ref()?.commits.get(name);
-    let lag = |name: &DatabaseName, here: &Commit| {
-        if pair.record.state.leads() {
-            let there = own.arrived.get(name).into_iter().chain(told(name)).max_by_key(|commit| commit.lsn)?;
-            return Some(between(here, there));
-        }
-        // What the leader has committed since it was last heard of is unknown.
-        let heard = reading.map(|reading| reading.told).or(pair.seen.twin.unlinked_since);
-        let unknown = heard.filter(|_| !pair.is_connected() && pair.attended().is_none());
-        let unknown = unknown.map(|heard| (pair.seen.at / 1_000).saturating_sub(heard));
-        told(name).map(|there| between(there, here)).max(unknown)
+/// What `level_at` is after this observation.
+pub fn level_at(seen: &Observation) -> BTreeMap<DatabaseName, i64> {
+    let pair = seen.record.as_ref().and_then(|record| Pair::of(&View { seen, record }));
+    let Some((pair, own)) = pair.and_then(|pair| Some((pair, pair.fresh()?))) else {
+        return seen.twin.level_at.clone();
     };
-    own.commits.iter().filter_map(|(name, here)| Some((name, lag(name, here)?))).collect()
+    let now =
+        if pair.record.state.leads() { Some(seen.at / 1_000) } else { seen.twin.reading.as_ref().map(|it| it.told) };
+    let at = |name| match last_commits(&pair, name) {
+        Some((leader, follower)) if follower.lsn >= leader.lsn => now,
+        _ => seen.twin.level_at.get(name).copied(),
+    };
+    own.commits.keys().filter_map(|name| Some((name.clone(), at(name)?))).collect()
+}
+
+/// The lag of each database that both groups have: the seconds between their last commits. It is at most the time since
+/// the follower last had everything, so that neither an idle database nor its next commit looks late.
+pub fn seconds<'a>(pair: &Pair<'a>) -> BTreeMap<&'a DatabaseName, i64> {
+    let (facts, since) = (&pair.seen.twin, |at| pair.seen.since(at).as_secs() as i64);
+    // What the leader has committed since it was last heard of is unknown.
+    let is_cut_off = !pair.record.state.leads() && !pair.is_connected() && pair.attended().is_none();
+    let heard = facts.reading.as_ref().map(|reading| reading.told).or(facts.unlinked_since);
+    let lag = |name| {
+        let known = last_commits(pair, name).map(|(leader, follower)| match follower.lsn >= leader.lsn {
+            true => 0,
+            false => (leader.at.saturating_sub(follower.at) / 1_000).max(0),
+        });
+        let most = facts.level_at.get(name).copied().map_or(i64::MAX, since);
+        known.map(|known| known.min(most)).max(heard.filter(|_| is_cut_off).map(since))
+    };
+    pair.own().into_iter().flat_map(|own| own.commits.keys()).filter_map(|name| Some((name, lag(name)?))).collect()
 }
 
 /// What a follower knows about a leader that is gone, in sentences. Empty while the leader runs.
@@ -42,6 +65,11 @@ pub fn evidence(pair: &Pair<'_>) -> Vec<String> {
     let since = |since: Option<i64>| since.map_or("answers".into(), |since| format!("is silent since {}", utc(since)));
     let (link, sql) = (since(facts.unlinked_since), since(facts.silence.as_ref().map(|silence| silence.since)));
     let mut lines = vec![format!("{twin} in era {}: port 5022 {link}, port 1433 {sql}", pair.record.era)];
+    if pair.theirs().is_some_and(|theirs| theirs.state.takes_writes()) {
+        lines.push(format!(
+            "{twin} answers and may take writes, but its operator is silent and will not shut writers out"
+        ));
+    }
     let told = facts.reading.as_ref().and_then(|reading| Some((utc(reading.told), &reading.news.as_ref()?.commits)));
     let time = |commit: &Commit| utc(commit.at / 1_000 - own.zone_ahead);
     for (name, here) in &own.commits {

@@ -22,6 +22,7 @@ pub mod step;
 mod steps;
 
 pub use facts::Facts;
+pub use lag::level_at;
 pub use pair::{card, is_involved, reading, record, takes_writes};
 pub use reason::Reason;
 pub use report::{Report, available, report};

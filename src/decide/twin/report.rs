@@ -153,7 +153,7 @@ pub fn unread(seen: &Observation) -> Option<String> {
     let (own, name) = (&seen.group.name, &card.name);
     if pair::reading(seen).is_some_and(|reading| reading.unreadable) {
         return Some(format!(
-            "what the operator of {name} tells is too long, or cannot be read by this version; to go on: run the same version of Quorate in both clusters"
+            "a part of what the operator of {name} tells is too long, or unknown to this version; to go on: run the same version of Quorate in both clusters"
         ));
     }
     let silence = seen.twin.silence.as_ref()?;

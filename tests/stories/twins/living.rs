@@ -50,11 +50,12 @@ async fn two_groups_meet_by_their_cards_alone_and_then_write_nothing_to_kubernet
         let merged = regions.merged.lock().unwrap().clone();
         for secret in stage.plane.api.all("secrets", "shop") {
             let name = secret["metadata"]["name"].as_str().unwrap();
-            let is_private =
-                |key: &&String| ["password", "look", "act", "admin", "tls.key", "ca.key"].contains(&key.as_str());
-            for key in secret["data"].as_object().unwrap().keys().filter(is_private) {
-                let value = String::from_utf8(stage.host.secret("shop", name, key).unwrap()).unwrap();
-                assert!(!merged.contains(value.lines().nth(1).unwrap_or(&value)), "{key} of {name} has crossed");
+            for key in secret["data"].as_object().into_iter().flat_map(|data| data.keys()) {
+                let value = String::from_utf8_lossy(&stage.host.secret("shop", name, key).unwrap()).into_owned();
+                let is_public = ["card.json", "names"].contains(&key.as_str())
+                    || value.contains("BEGIN CERTIFICATE") && !value.contains("PRIVATE");
+                let has_crossed = merged.contains(value.lines().nth(1).unwrap_or(&value));
+                assert!(is_public || !has_crossed, "{key} of {name} has crossed");
             }
         }
     }
@@ -258,10 +259,14 @@ async fn a_service_for_the_twin_that_cannot_be_deleted_is_told() {
 async fn news_of_another_version_and_the_card_of_a_third_group_are_told_and_the_link_goes_on() {
     let regions = Regions::linked(Setup::new(1_311), "Asynchronous").await;
     let (Regions { east, west, .. }, writers) = (&regions, regions.writers());
+    west.pass(seconds(10)).await;
     west.crash(&operator(west)).await;
     let person = west.connection("person-orders-west", &direct(&west.primary())).in_master();
-    person.run(r#"UPDATE master.dbo.quorate_twin SET news = N'{"upgrades": {"shop": "Flies"}}';"#).await.unwrap();
+    let newer =
+        r#"UPDATE master.dbo.quorate_twin SET news = REPLACE(news, N'"upgrades":{}', N'"upgrades":{"a":"Flies"}');"#;
+    person.run(newer).await.unwrap();
     regions.until("it is told", 30, || east.message("TwinFollows").contains("the same version of Quorate")).await;
+    assert!(super::told::observed(east).await.twin.reading.unwrap().news.is_some_and(|it| it.commits.len() == 1));
     west.start(&operator(west));
     regions.follows(west).await;
 

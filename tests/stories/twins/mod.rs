@@ -6,5 +6,6 @@ mod hand_overs;
 mod histories;
 mod living;
 mod regions;
+mod told;
 mod upgrades;
 mod versions;
