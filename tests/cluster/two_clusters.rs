@@ -1,6 +1,7 @@
 //! Twins in two real clusters, and the path between these. `cargo lab test --long` runs these tests; by hand they need
 //! `cargo lab up --twin`.
 
+mod required;
 mod upgrades;
 
 use std::process::Command;
@@ -67,13 +68,17 @@ impl Region {
 
     /// Makes the west the leader after era 1, with `more` in the spec of the request.
     fn force_the_west(self, more: &str) {
-        let (group, leader) = (self.group, self.group.replace("east", "west"));
+        self.force(&self.group.replace("east", "west"), 1, more);
+    }
+
+    fn force(self, leader: &str, era: u64, more: &str) {
+        let (group, name) = (self.group, format!("{leader}-after-{era}"));
         self.apply(&format!(
-            "{{apiVersion: quorate.dev/v1alpha1, kind: Failover, metadata: {{name: east-is-lost}}, spec: {{{more} \
-             availabilityGroup: {group}, mode: Forced, leader: {leader}, expectedEra: 1, \
+            "{{apiVersion: quorate.dev/v1alpha1, kind: Failover, metadata: {{name: {name}}}, spec: {{{more} \
+             availabilityGroup: {group}, mode: Forced, leader: {leader}, expectedEra: {era}, \
              acceptDataLoss: I accept data loss in {group}}}}}"
         ));
-        wait_for_condition(120, &self.with(&["failover", "east-is-lost"]), "Succeeded", "True");
+        wait_for_condition(120, &self.with(&["failover", &name]), "Succeeded", "True");
     }
 
     /// What a client needs for Service `rw` or `ro`. It goes by the address, because it can ask only one cluster for names.
