@@ -293,6 +293,10 @@ async fn query_of(
             // `expect` has at most 1024 characters, so a longer answer can never be equal to it.
             Answer::Value(value.chars().take(1_025).collect())
         }),
+        Err(error) if error.number() == Some(18_456) => Answer::Error(format!(
+            "{error} If the stage has failed over since the script ran, nothing is wrong with the script: its login exists \
+             only on the former primary"
+        )),
         Err(error) if error.number().is_some() && !error.is_transient() => Answer::Error(error.to_string()),
         Err(error) => Answer::Silent(error.to_string()),
     }
