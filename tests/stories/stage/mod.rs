@@ -146,6 +146,7 @@ impl Stage {
     /// A second cluster on the same network. Its operators draw other passwords and keys.
     pub fn beside(&self, setup: Setup) -> Self {
         let plane = ControlPlane::beside(self.plane.clock, self.plane.history.clone(), setup.seed);
+        plane.api.set_cluster(1);
         Self::on(plane, self.net.clone(), setup, 1_004)
     }
 

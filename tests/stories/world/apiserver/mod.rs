@@ -154,6 +154,11 @@ impl ApiServer {
         self.store().revision
     }
 
+    /// Real UIDs are random. Those of two servers with different numbers differ, too.
+    pub fn set_cluster(&self, number: u32) {
+        self.store().cluster = number;
+    }
+
     pub fn clock(&self) -> Clock {
         self.0.clock
     }

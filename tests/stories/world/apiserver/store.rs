@@ -70,6 +70,8 @@ pub struct Store {
     pub(super) compacted: u64,
     /// Whether any object was deleted, or is being deleted.
     pub(super) has_deleted: bool,
+    /// The first part of each UID.
+    pub(super) cluster: u32,
     serial: u64,
 }
 
@@ -83,6 +85,7 @@ impl Store {
             log: Vec::new(),
             compacted: 100,
             has_deleted: false,
+            cluster: 0,
             serial: 0,
         }
     }
@@ -125,7 +128,7 @@ impl Store {
 
     pub fn next_uid(&mut self) -> String {
         let serial = self.next_serial();
-        format!("00000000-0000-4000-8000-{serial:012x}")
+        format!("{:08x}-0000-4000-8000-{serial:012x}", self.cluster)
     }
 
     /// The objects of one kind, in the order of their names.
