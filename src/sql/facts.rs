@@ -115,6 +115,14 @@ fn read_stored(rows: &[Row]) -> Result<Stored, String> {
     Ok(Stored { epoch, follows, promoted_before, taken_offline, settled, passwords: row.text("passwords")? })
 }
 
+/// A column with the seconds by which the time zone of the instance is ahead of UTC.
+pub(super) const AHEAD: &str = "DATEDIFF(second, GETUTCDATE(), GETDATE()) AS ahead";
+
+/// Rounded to minutes, because the two clocks are not read at the same instant.
+pub(super) fn ahead(row: &Cells<'_>) -> Result<i64, String> {
+    Ok((row.number("ahead")?.unwrap_or_default().clamp(-86_400, 86_400) + 30).div_euclid(60) * 60)
+}
+
 fn read_setup(
     replica: &ReplicaName,
     certificates: &[Row],

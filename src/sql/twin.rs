@@ -2,7 +2,7 @@
 
 use super::{
     Error, Secret,
-    facts::{Cells, upper_hex},
+    facts::{AHEAD, Cells, ahead, upper_hex},
     hex, is_hex,
     statement::twin::Carried,
     upgrade::{ProbeQuery, read::read_logins},
@@ -28,7 +28,7 @@ FROM sys.availability_groups AS g
 JOIN sys.availability_replicas AS r ON r.group_id = g.group_id
 WHERE g.is_distributed = 1;
 SELECT g.name AS group_name, d.name, CAST(ds.last_commit_lsn AS nvarchar(30)) AS lsn, ds.last_commit_time,
-       DATEDIFF(second, GETUTCDATE(), GETDATE()) AS ahead
+       {AHEAD}
 FROM sys.dm_hadr_database_replica_states AS ds
 JOIN sys.availability_groups AS g ON g.group_id = ds.group_id
 JOIN sys.databases AS d ON d.database_id = ds.database_id
@@ -74,8 +74,7 @@ fn read_own(group: &GroupName, sets: &[Vec<tiberius::Row>; 4], instance: &mut In
         let (Some(name), Some(of)) = (database(&row)?, group_in(&row, "group_name")?) else { continue };
         let Some(lsn) = row.text("lsn")?.and_then(|lsn| Lsn::new(&lsn).ok()) else { continue };
         let commit = Commit { lsn, at: row.millisecond("last_commit_time")?.unwrap_or_default().max(0) };
-        // The two clocks are read one after the other, so they may differ by a second.
-        instance.zone_ahead = (row.number("ahead")?.unwrap_or_default() + 30).div_euclid(60) * 60;
+        instance.zone_ahead = ahead(&row)?;
         if of == *group {
             instance.commits.insert(name, commit);
         } else if link_number(&of).is_some() {

@@ -7,14 +7,13 @@ use crate::{
     sql::{
         Answer,
         error::guard::{NEWER_EPOCH, NOT_WRITABLE},
-        facts::Cells,
+        facts::{AHEAD, Cells, ahead},
     },
 };
 use jiff::{SignedDuration, Timestamp};
 
 /// From this size on, parts have 20 MB instead of 10: a file has at most 10,000 of them.
 const LARGE: u64 = 75_000_000_000;
-const AHEAD: &str = "DATEDIFF(second, GETUTCDATE(), GETDATE()) AS ahead";
 
 /// Takes a backup of about `bytes`, if the instance still is the primary of this epoch. The forwarder of a link calls itself
 /// primary, too, but cannot write: a log backup there would break the chain of the group that it follows.
@@ -74,11 +73,6 @@ pub fn read_header(answer: &Answer) -> Result<Header, String> {
         row.timestamp(column)?.checked_add(SignedDuration::from_secs(more - ahead)).map_err(|error| error.to_string())
     };
     described(&row, utc("BackupStartDate", 0)?, utc("BackupFinishDate", 1)?, ahead)
-}
-
-/// Rounded to minutes, because the two clocks are not read at the same instant.
-fn ahead(row: &Cells<'_>) -> Result<i64, String> {
-    Ok((row.number("ahead")?.unwrap_or_default().clamp(-86_400, 86_400) + 30).div_euclid(60) * 60)
 }
 
 fn described(row: &Cells<'_>, began: Timestamp, ended: Timestamp, ahead: i64) -> Result<Header, String> {
