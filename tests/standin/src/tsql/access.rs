@@ -78,8 +78,8 @@ impl Session {
         if database == "tempdb" || self.is_sysadmin() {
             return Ok(());
         }
-        let (security, user) = self.security(database)?;
-        if security.allows(user, permission, Some(table)) {
+        let security = &self.described(database)?.security;
+        if security.allows(self.user_in(database, security), permission, Some(table)) {
             return Ok(());
         }
         let (schema, name) = table.split_once('.').unwrap_or(("dbo", table));

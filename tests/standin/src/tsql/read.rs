@@ -294,9 +294,10 @@ impl Session {
         let (now, zone) = (self.server.now(), self.server.instance.shared().clock.zone());
         let times = [(NOW, now), (LOCAL, now + zone)].into_iter().filter(|(name, _)| emitted.sql.contains(name));
         parameters.extend(times.map(|(name, at)| (name.into(), Lite::Text(convert::moment_text(at)))));
+        let query = emitted.sql.to_ascii_lowercase();
         let set = self.on_connection(database, |connection| {
             let _asked = Asked::new(state);
-            let result = filled.iter().try_for_each(|view| view.fill(connection));
+            let result = filled.iter().try_for_each(|view| view.fill(connection, &query));
             let result = result.and_then(|()| rows(connection, &emitted.sql, &parameters));
             let cleared = filled.iter().try_for_each(|view| view.clear(connection));
             result

@@ -25,7 +25,7 @@ use crate::{
     tsql::{convert, emit::quote, kind, state::State},
     value::{SqlType, Value},
 };
-use rusqlite::{Connection, params_from_iter};
+use rusqlite::Connection;
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex, PoisonError},
@@ -179,8 +179,11 @@ fn failed(error: rusqlite::Error) -> Message {
 
 impl Filled {
     /// Fills the temporary table, which is empty. It creates the table when a connection uses the view for the first
-    /// time.
-    pub fn fill(&self, connection: &Connection) -> SqlResult<()> {
+    /// time. `query` is in lower case. Some views have a hundred columns, and those that it cannot read stay NULL.
+    pub fn fill(&self, connection: &Connection, query: &str) -> SqlResult<()> {
+        let needs_all = self.history.is_some() || query.matches('*').count() > query.matches("count(*)").count();
+        let is_read = |name: &str| needs_all || query.contains(&name.to_ascii_lowercase());
+        let read: Vec<_> = self.columns.iter().enumerate().filter(|(_, (_, name, _))| is_read(name)).collect();
         let marks = ",?".repeat(self.columns.len().saturating_sub(1));
         let insert = format!("INSERT INTO temp.{} VALUES (?{marks})", quote(self.key));
         let mut insert = match connection.prepare_cached(&insert) {
@@ -191,11 +194,11 @@ impl Filled {
             }
         };
         for row in self.rows.iter().chain(&self.new_backups(connection)?) {
-            let values = self
-                .columns
-                .iter()
-                .map(|(index, _, kind)| convert::to_lite(row.get(*index).unwrap_or(&Value::Null), *kind));
-            insert.execute(params_from_iter(values)).map_err(failed)?;
+            for (place, (index, _, kind)) in &read {
+                let value = convert::to_lite(row.get(*index).unwrap_or(&Value::Null), *kind);
+                insert.raw_bind_parameter(place + 1, value).map_err(failed)?;
+            }
+            insert.raw_execute().map_err(failed)?;
         }
         Ok(())
     }
