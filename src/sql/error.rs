@@ -84,6 +84,9 @@ const IN_UPGRADE: &[i32] = &[17_187, 18_401];
 /// lock timeout.
 const TRANSIENT: &[i32] = &[922, 927, 952, 1205, 1222, 17_187, 18_401, 41_163, 41_164, 41_165, 41_166];
 
+/// The database cannot be opened or written on this replica for now, as while it changes its role or lacks its commit quorum.
+const NOT_ACCESSIBLE: &[i32] = &[976, 978, 982, 983, 988];
+
 /// Errors after which the configuration may have changed all the same (sql-server-ha sources and `sys.messages`).
 /// 41131: bringing online timed out. 41149: cancelled or timed out. 41159: join not rolled back.
 /// 41160, 41181: did not become primary. 41189: updated, but not applied.
@@ -111,6 +114,11 @@ impl Error {
     /// Whether the operator can log in, but lacks the right to do what the batch asked for.
     pub fn is_right_missing(&self) -> bool {
         self.number().is_some_and(|number| RIGHT_MISSING.contains(&number))
+    }
+
+    /// Whether the state of the replica, and not the batch, is the cause.
+    pub fn is_not_accessible(&self) -> bool {
+        self.number().is_some_and(|number| NOT_ACCESSIBLE.contains(&number))
     }
 
     /// Whether the same batch may succeed a moment later.

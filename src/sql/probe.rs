@@ -239,7 +239,7 @@ pub fn read_users(answer: &[Vec<Row>]) -> Result<BTreeMap<String, DatabaseUser>,
 /// instance, and would need a user in msdb. The batch reads both clocks, because datetimes are local. It runs apart
 /// from the probe, because it reads logs.
 pub const LOG_BACKUPS: &str = "\
-SELECT d.name, d.create_date, l.log_backup_time, GETDATE() AS local_now, GETUTCDATE() AS utc_now
+SELECT d.name, d.create_date, l.log_backup_time, DATEDIFF(second, GETUTCDATE(), GETDATE()) AS ahead, GETUTCDATE() AS utc_now
 FROM sys.databases AS d
 CROSS APPLY sys.dm_db_log_stats(d.database_id) AS l
 WHERE d.database_id > 4 AND d.state = 0 AND d.recovery_model = 1;";
@@ -256,11 +256,9 @@ pub fn read_log_backups(answer: &[Vec<Row>]) -> Result<BTreeMap<DatabaseName, Lo
 }
 
 fn read_log_backup(row: &Cells<'_>) -> Result<Option<(DatabaseName, LogBackup)>, String> {
-    /// Time zones differ from UTC by multiples of 15 minutes. The two clocks were not read at the same instant.
-    const QUARTER: i64 = 900;
     let Some(name) = row.text("name")?.and_then(|name| DatabaseName::new(name).ok()) else { return Ok(None) };
-    let (Some(local), Some(utc)) = (row.second("local_now")?, row.second("utc_now")?) else { return Ok(None) };
-    let ahead = (local - utc + QUARTER / 2).div_euclid(QUARTER) * QUARTER;
+    let Some(utc) = row.second("utc_now")? else { return Ok(None) };
+    let ahead = facts::ahead(row)?;
     let last = row.second("log_backup_time")?.filter(|second| *second > 0).map(|second| second - ahead);
     let created = row.second("create_date")?.unwrap_or_default() - ahead;
     Ok(Some((name, LogBackup { last, created, read: utc })))

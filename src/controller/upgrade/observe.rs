@@ -297,8 +297,8 @@ async fn query_of(
             "{error} If the stage has failed over since the script ran, nothing is wrong with the script: its login exists \
              only on the former primary"
         )),
-        // The database changes its role or lacks its commit quorum. That says nothing about the script.
-        Err(error) if matches!(error.number(), Some(976 | 983 | 988)) => Answer::Silent(error.to_string()),
+        // That says nothing about the script.
+        Err(error) if error.is_not_accessible() => Answer::Silent(error.to_string()),
         Err(error) if error.number().is_some() && !error.is_transient() => Answer::Error(error.to_string()),
         Err(error) => Answer::Silent(error.to_string()),
     }
