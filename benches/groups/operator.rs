@@ -51,7 +51,8 @@ pub async fn run([api, instances, own]: [u16; 3]) {
     let listener = TcpListener::bind(("127.0.0.1", own)).await.unwrap();
     tokio::spawn(telemetry::serve(listener, health.clone(), std::future::pending()));
     let options = Options {
-        client: kube::Client::try_from(config).unwrap(),
+        client: kube::Client::try_from(config.clone()).unwrap(),
+        watch_client: kube::Client::try_from(config).unwrap(),
         dialer: Arc::new(Door(instances)),
         identity: format!("operator_{}", std::process::id()),
         namespace: None,

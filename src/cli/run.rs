@@ -77,8 +77,8 @@ async fn operate(arguments: Arguments) -> Exit {
     // Connections to the API server and to SQL Server share one TLS provider. An error means
     // that it is installed already.
     let _ = rustls::crypto::ring::default_provider().install_default();
-    let client = match client().await {
-        Ok(client) => client,
+    let (client, watch_client) = match tokio::try_join!(client(), client()) {
+        Ok(clients) => clients,
         Err(error) => return failed("no way to the API server", &error),
     };
     let image = match own_image(&arguments, &client).await {
@@ -100,6 +100,7 @@ async fn operate(arguments: Arguments) -> Exit {
     let life = hex_of(random());
     let options = Options {
         client,
+        watch_client,
         dialer: Arc::new(Tcp),
         identity: format!("{}_{}", arguments.identity, life.get(..8).unwrap_or("life")),
         namespace: arguments.namespace,

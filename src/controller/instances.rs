@@ -13,7 +13,7 @@ use sha2::{Digest, Sha256};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 /// The passwords and certificates with which the operator logs in to the instances of a group.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Access {
     /// PEM bundle of the authorities that sign server certificates of this group.
     pub authorities: Arc<[u8]>,
@@ -126,6 +126,18 @@ impl Instances {
         self.servers.run(&self.target(access, replica, login, Some(database), PROGRAM), text, within).await
     }
 
+    /// Gives up the connections that a group at rest does not need. The one that watches the primary is used each second.
+    /// The others then cost a login each half minute.
+    pub fn release(&self, primary: &ReplicaName) {
+        for replica in self.group.replicas.keys() {
+            self.servers.release(&self.key(replica), (replica == primary).then_some(Login::Look.name()));
+        }
+    }
+
+    fn key(&self, replica: &ReplicaName) -> String {
+        format!("{}/{replica}", self.group.namespace)
+    }
+
     fn target(
         &self,
         access: &Access,
@@ -135,7 +147,7 @@ impl Instances {
         program: &'static str,
     ) -> Target {
         Target {
-            key: format!("{}/{replica}", self.group.namespace),
+            key: self.key(replica),
             host: self.group.host(replica),
             address: self.addresses.get(replica).cloned(),
             port: SQL_PORT,

@@ -156,9 +156,9 @@ pub struct Memory {
     pub group: Option<Arc<Group>>,
     /// The revision of the pods that it asks for, by replica mode ([`crate::resources::revision`]).
     pub revisions: BTreeMap<Mode, String>,
-    /// The settings of the pods when all of them were in order and had the same ones.
-    pub settled_pods: Option<Box<Pods>>,
-    /// Whether this process has read them from the annotation that another one left.
+    /// The group when all its pods were in order and had the same settings. Usually it is the present one.
+    pub settled: Option<Arc<Group>>,
+    /// Whether this process has read these settings from the annotation that another one left.
     pub has_recalled: bool,
     /// Attempts to write the present ones into the annotation. `None`: they are there.
     pub unsaved: Option<Tries>,
@@ -213,6 +213,11 @@ impl Memory {
         Self { uid, ..Self::default() }
     }
 
+    /// The settings of the pods when all of them were in order and had the same ones.
+    pub fn settled_pods(&self) -> Option<&Pods> {
+        self.settled.as_ref().map(|group| &group.pods)
+    }
+
     /// What a replica answered to the last full probe that it has answered.
     pub fn facts(&self, replica: &ReplicaName) -> Option<&Facts> {
         self.earlier.get(replica).map(Box::as_ref).or_else(|| self.probes.get(replica)?.probe.facts())
@@ -235,7 +240,10 @@ impl Memory {
         if self.access.as_ref().is_none_or(|before| before.version != access.version) {
             self.admin_refused.clear();
         }
-        self.access = Some(Arc::new(access));
+        // Connections share the authorities with what was read before.
+        if self.access.as_deref() != Some(&access) {
+            self.access = Some(Arc::new(access));
+        }
         self.unpublished = true;
     }
 

@@ -36,6 +36,7 @@ mod update;
 mod upgrade;
 mod wakeups;
 mod watch;
+mod watched;
 mod writes;
 
 /// Generates the RSA key of a certificate.
@@ -78,6 +79,9 @@ const ANEW: Duration = Duration::from_secs(60);
 pub struct Options {
     /// The client for the API server.
     pub client: Client,
+    /// Another one, for watches. A connection that has delivered a list keeps a buffer of that size, and with one client all
+    /// connections would sooner or later.
+    pub watch_client: Client,
     /// Opens connections to the instances.
     pub dialer: Arc<dyn Dial>,
     /// Name of this process in the Lease. Each process has its own.
@@ -236,7 +240,7 @@ async fn lead(options: Options, mut permits: Permits) {
     tracing::info!(identity = options.identity, "leading");
     let (wakeups, mut appeared) = Wakeups::new();
     let (upgrades, mut upgrades_appeared) = wakeups.of_another_kind();
-    let (stores, watches) = watch::start(&options.client, options.namespace.as_deref(), &wakeups, &upgrades);
+    let (stores, watches) = watch::start(&options.watch_client, options.namespace.as_deref(), &wakeups, &upgrades);
     let shared = Arc::new(Shared {
         mail: mailbox::Mail::default(),
         kube,
@@ -319,7 +323,8 @@ async fn contained<T: Future<Output = ()>>(
 
 async fn run_group(shared: Arc<Shared>, wakeups: Wakeups, key: Key) {
     let wakeup = wakeups.wakeup(&key);
-    let (mut memory, mut turn) = (Memory::default(), reconcile::first_turn(&shared, &key, &wakeup).await);
+    let mut turn = reconcile::first_turn(&shared, &key, &wakeup).await;
+    let mut memory = Memory::default();
     loop {
         // In a box, the state of a pass takes memory only while the pass runs.
         let pass = Box::pin(reconcile::pass(&shared, &key, &wakeup, &mut memory));

@@ -52,11 +52,13 @@ pub fn has(node: &Node, labels: &Map<String, Value>) -> bool {
 
 /// Removes everything that this module does not read. A node has tens of KB, most of it names of images, and a
 /// cluster may have thousands of nodes.
-pub fn strip(node: &mut Node) {
-    let conditions = ready(node).cloned().map(|ready| vec![ready]);
+pub fn stripped(node: Node) -> Node {
+    let mut node = super::watched::stripped(node);
+    let conditions = ready(&node).cloned().map(|ready| vec![ready]);
     let unschedulable = node.spec.as_ref().and_then(|spec| spec.unschedulable);
     node.spec = Some(NodeSpec { unschedulable, ..NodeSpec::default() });
     node.status = Some(NodeStatus { conditions, ..NodeStatus::default() });
+    node
 }
 
 #[cfg(test)]
@@ -93,8 +95,7 @@ mod tests {
 
     #[test]
     fn what_is_kept_of_a_node_answers_every_question() {
-        let mut kept = node("Unknown");
-        strip(&mut kept);
+        let kept = stripped(node("Unknown"));
         assert_eq!((zone(&kept).unwrap().as_str(), is_cordoned(&kept), silent_since(&kept)), ("a", true, Some(60)));
         assert!(serde_json::to_string(&kept).unwrap().len() < 300);
         let has = |labels: Value| super::has(&kept, labels.as_object().unwrap());

@@ -2,6 +2,7 @@
 
 use super::{
     instances::{Access, password_on},
+    pod::WatchedPod,
     trust::{Held, Trust},
     update,
 };
@@ -13,7 +14,6 @@ use crate::{
     sql::Secret,
 };
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::Pod;
 use rcgen::KeyPair;
 use serde_json::Value;
 use std::{
@@ -266,7 +266,7 @@ pub async fn named(
 }
 
 type Data = BTreeMap<String, Vec<u8>>;
-type Pods = BTreeMap<ReplicaName, Arc<Pod>>;
+type Pods = BTreeMap<ReplicaName, Arc<WatchedPod>>;
 
 /// What the operator has read from the Secrets of a group.
 pub struct Read {

@@ -1,8 +1,15 @@
 //! Builds the observation of a pass from the watches, the probes, and the state kept between passes.
 
 use super::{
-    Shared, instances::Instances, memory::Memory, nodes, objects, pod, probes::WAIT, protection, twin, update,
+    Shared,
+    instances::Instances,
+    memory::Memory,
+    nodes, objects,
+    pod::{self, WatchedPod},
+    probes::WAIT,
+    protection, twin, update,
     watch::Stores,
+    watched::WatchedService,
 };
 use crate::{
     api::{self, AvailabilityGroup, Backup, Failover, v1alpha1::FailoverRequestMode},
@@ -16,11 +23,7 @@ use crate::{
     },
     resources,
 };
-use k8s_openapi::{
-    api::core::v1::{Node, Pod, Service},
-    jiff::Timestamp,
-};
-use kube::ResourceExt as _;
+use k8s_openapi::{api::core::v1::Node, jiff::Timestamp};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -29,15 +32,15 @@ use std::{
 
 /// Pods, Services and the oldest open `Failover` of a group, as the watches know them.
 pub struct Snapshot {
-    pub pods: BTreeMap<ReplicaName, Arc<Pod>>,
+    pub pods: BTreeMap<ReplicaName, Arc<WatchedPod>>,
     /// The Service for writes.
-    pub read_write: Option<Arc<Service>>,
+    pub read_write: Option<Arc<WatchedService>>,
     /// The Service for reads.
-    pub read_only: Option<Arc<Service>>,
+    pub read_only: Option<Arc<WatchedService>>,
     /// The Service for the primary's mirroring endpoint.
-    pub primary: Option<Arc<Service>>,
+    pub primary: Option<Arc<WatchedService>>,
     /// The Service for the twin.
-    pub twin: Option<Arc<Service>>,
+    pub twin: Option<Arc<WatchedService>>,
     /// The oldest unfinished `Failover` that asks for a primary.
     pub request: Option<Failover>,
     /// The same for a leader. A forced one comes first.
@@ -48,9 +51,9 @@ pub struct Snapshot {
 
 impl Snapshot {
     pub fn new(stores: &Stores, group: &Group) -> Self {
-        let is_ours = |pod: &Pod| pod.labels().get(resources::GROUP).is_some_and(|name| name == group.name.as_str());
+        let is_ours = |pod: &WatchedPod| pod.group.as_ref().is_some_and(|(_, name)| name == group.name.as_str());
         let pods = stores.pods.within(&group.namespace, is_ours).into_iter();
-        let named = pods.filter_map(|pod| Some((ReplicaName::new(pod.metadata.name.clone()?).ok()?, pod)));
+        let named = pods.filter_map(|pod| Some((ReplicaName::new(&pod.name).ok()?, pod)));
         let service = |name: String| stores.services.get(&group.namespace, &name);
         Self {
             pods: named.collect(),
@@ -64,10 +67,14 @@ impl Snapshot {
         }
     }
 
+    /// Whether the Service for writes leads to the readable secondaries.
+    pub fn selects_readers(&self) -> bool {
+        self.read_write.as_ref().is_some_and(|service| service.selects_readers)
+    }
+
     /// Addresses of the pods that have one.
     pub fn addresses(&self) -> BTreeMap<ReplicaName, String> {
-        let address = |pod: &Pod| pod.status.as_ref()?.pod_ip.clone().filter(|address| !address.is_empty());
-        self.pods.iter().filter_map(|(name, pod)| Some((name.clone(), address(pod)?))).collect()
+        self.pods.iter().filter_map(|(name, pod)| Some((name.clone(), pod.address.clone()?))).collect()
     }
 }
 
@@ -223,7 +230,7 @@ fn serves(record: Option<&Election>, memory: &Memory) -> bool {
 fn remember_containers(snapshot: &Snapshot, memory: &mut Memory) {
     for (name, probed) in &memory.probes {
         let answered = !matches!(probed.probe, Probe::Silent { .. }) && probed.at.elapsed() < WAIT;
-        let Some(id) = snapshot.pods.get(name).and_then(|found| pod::container(found)?.container_id.clone()) else {
+        let Some(id) = snapshot.pods.get(name).and_then(|found| found.container.clone()) else {
             continue;
         };
         if answered {
@@ -292,40 +299,25 @@ fn has_more_zones(group: &Group, replicas: &BTreeMap<ReplicaName, Replica>, stor
 }
 
 fn routed(snapshot: &Snapshot) -> Routed {
-    fn selector<'a>(service: Option<&'a Arc<Service>>, key: &str) -> Option<&'a String> {
-        service?.spec.as_ref()?.selector.as_ref()?.get(key)
-    }
-    let [read_write, primary, twin] = [&snapshot.read_write, &snapshot.primary, &snapshot.twin]
-        .map(|service| selector(service.as_ref(), resources::POD_NAME));
-    let writers = match selector(snapshot.read_write.as_ref(), resources::READABLE) {
-        Some(_) => Writers::Readers,
-        None if read_write.is_some_and(|pod| pod == resources::NOBODY) => Writers::Nobody,
-        None => Writers::Primary,
+    let [read_write, primary, twin] =
+        [&snapshot.read_write, &snapshot.primary, &snapshot.twin].map(|service| service.as_ref()?.pod.as_ref());
+    let writers = if snapshot.selects_readers() {
+        Writers::Readers
+    } else if read_write.is_some_and(|pod| pod == resources::NOBODY) {
+        Writers::Nobody
+    } else {
+        Writers::Primary
     };
-    let read_write = if writers == Writers::Primary { read_write } else { primary }.cloned();
-    let label = |pod: &Pod, key: &str| pod.metadata.labels.as_ref()?.get(key).cloned();
-    let roles = snapshot.pods.iter().filter_map(|(name, pod)| Some((name.clone(), label(pod, resources::ROLE)?)));
-    let readable = snapshot.pods.iter().filter(|(_, pod)| label(pod, resources::READABLE).as_deref() == Some("true"));
+    let read_write = if writers == Writers::Primary { read_write } else { primary };
+    let for_clients = [&snapshot.read_write, &snapshot.read_only].into_iter().flatten();
     Routed {
         read_write: read_write.and_then(|name| ReplicaName::new(name).ok()),
         writers,
         twin_differs: snapshot.twin.is_some() && twin != primary,
-        without_address: without_address(snapshot),
-        roles: roles.collect(),
-        readable: readable.map(|(name, _)| name.clone()).collect(),
+        without_address: for_clients.filter(|service| service.waits).map(|service| service.name.clone()).collect(),
+        roles: snapshot.pods.iter().filter_map(|(name, pod)| Some((name.clone(), pod.role.clone()?))).collect(),
+        readable: snapshot.pods.iter().filter(|(_, pod)| pod.readable).map(|(name, _)| name.clone()).collect(),
     }
-}
-
-/// Services of type LoadBalancer that have no address yet.
-fn without_address(snapshot: &Snapshot) -> BTreeSet<String> {
-    let waits = |service: &&Arc<Service>| {
-        let balancer = service.status.as_ref().and_then(|status| status.load_balancer.as_ref());
-        let kind = service.spec.as_ref().and_then(|spec| spec.type_.as_deref());
-        kind == Some("LoadBalancer")
-            && balancer.and_then(|balancer| balancer.ingress.as_ref()).is_none_or(Vec::is_empty)
-    };
-    let services = [&snapshot.read_write, &snapshot.read_only].into_iter().flatten().filter(waits);
-    services.filter_map(|service| service.metadata.name.clone()).collect()
 }
 
 fn known_databases(object: &AvailabilityGroup) -> BTreeSet<DatabaseName> {

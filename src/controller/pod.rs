@@ -1,23 +1,71 @@
 //! The pod of a replica, as the watches observed it.
 
-use super::{memory::Memory, nodes, trouble::trouble, watch::Stores};
+use super::{memory::Memory, nodes, trouble::trouble, wakeups::Key, watch::Stores, watched::group_of};
 use crate::{decide::observation::Pod as PodFacts, model::ReplicaName, resources};
 use k8s_openapi::{
-    api::core::v1::{Container, ContainerStatus, Pod, PodSpec},
+    api::core::v1::{ContainerStatus, Pod},
     jiff::Timestamp,
 };
+use kube::ResourceExt as _;
 
-/// Removes most of a pod's spec, and what its status repeats of it. This module reads only the node and the image of SQL
-/// Server. The rest takes 15 KiB of memory for each pod.
-pub fn strip(pod: &mut Pod) {
-    let lists = pod.status.iter_mut().flat_map(|it| [&mut it.container_statuses, &mut it.init_container_statuses]);
-    for status in lists.flatten().flatten() {
-        (status.resources, status.allocated_resources, status.volume_mounts) = (None, None, None);
+/// What the operator reads of a pod. The whole object takes 20 KiB.
+#[derive(Clone, Default)]
+pub struct WatchedPod {
+    pub name: String,
+    pub group: Option<Key>,
+    /// What the pod alone shows. [`facts`] adds what its node and earlier passes show.
+    pub facts: PodFacts,
+    pub address: Option<String>,
+    /// Whether Kubernetes takes it to be ready, and nobody is deleting it.
+    pub ready: bool,
+    /// Its label for the role.
+    pub role: Option<String>,
+    /// Whether it has the label that Service `-ro` selects.
+    pub readable: bool,
+    /// The ID of the container with SQL Server.
+    pub container: Option<String>,
+    /// When the pod was created and when that container started, in seconds since 1970. `None`: it does not run.
+    pub started: Option<(i64, i64)>,
+}
+
+impl WatchedPod {
+    pub fn new(pod: Pod) -> Self {
+        let status = container(&pod);
+        let state = status.and_then(|status| status.state.as_ref());
+        let running = state.and_then(|state| state.running.as_ref());
+        let holds = |kind: &str| {
+            let mut conditions = pod.status.iter().flat_map(|status| status.conditions.iter().flatten());
+            conditions.find(|condition| condition.type_ == kind).map(|condition| condition.status == "True")
+        };
+        let facts = PodFacts {
+            exists: true,
+            uid: pod.uid(),
+            ended: status.and_then(ended),
+            running: running.is_some(),
+            terminated: state.is_some_and(|state| state.terminated.is_some()),
+            deleting: pod.metadata.deletion_timestamp.is_some(),
+            gate: holds(resources::GATE),
+            node: pod.spec.as_ref().and_then(|spec| spec.node_name.clone()),
+            image: image(&pod).cloned(),
+            revision: pod.labels().get(resources::REVISION).cloned(),
+            unstarted: status.is_none_or(has_never_run),
+            restarts: status.map_or(0, |status| u32::try_from(status.restart_count).unwrap_or_default()),
+            trouble: if running.is_some() { String::new() } else { trouble(&pod, status) },
+            ..PodFacts::default()
+        };
+        let times = pod.creation_timestamp().zip(running.and_then(|running| running.started_at.as_ref()));
+        Self {
+            name: pod.name_any(),
+            group: group_of(&pod.metadata),
+            address: pod.status.as_ref().and_then(|it| it.pod_ip.clone()).filter(|address| !address.is_empty()),
+            ready: !facts.deleting && holds("Ready") == Some(true),
+            role: pod.labels().get(resources::ROLE).cloned(),
+            readable: pod.labels().get(resources::READABLE).is_some_and(|value| value == "true"),
+            container: status.and_then(|status| status.container_id.clone()),
+            started: times.map(|(made, started)| (made.0.as_second(), started.0.as_second())),
+            facts,
+        }
     }
-    let Some(spec) = pod.spec.take() else { return };
-    let own = spec.containers.into_iter().filter(|container| container.name == resources::CONTAINER);
-    let containers = own.map(|own| Container { name: own.name, image: own.image, ..Container::default() }).collect();
-    pod.spec = Some(PodSpec { node_name: spec.node_name, containers, ..PodSpec::default() });
 }
 
 /// The status of the container with SQL Server.
@@ -26,49 +74,22 @@ pub fn container(pod: &Pod) -> Option<&ContainerStatus> {
     statuses.iter().find(|status| status.name == resources::CONTAINER)
 }
 
-/// Whether Kubernetes takes a pod to be ready, and nobody is deleting it.
-pub fn is_ready(pod: &Pod) -> bool {
-    let mut conditions = pod.status.iter().flat_map(|status| status.conditions.iter().flatten());
-    pod.metadata.deletion_timestamp.is_none() && conditions.any(|it| it.type_ == "Ready" && it.status == "True")
-}
-
-/// What Kubernetes reports about the pod of a replica.
-pub fn facts(name: &ReplicaName, pod: &Pod, stores: &Stores, memory: &Memory, wall: Timestamp) -> PodFacts {
-    let status = container(pod);
-    let state = status.and_then(|status| status.state.as_ref());
-    let running = state.is_some_and(|state| state.running.is_some());
-    let stopped = state.is_some_and(|state| state.terminated.is_some());
-    let restarted = match (memory.answered.get(name), status.and_then(|status| status.container_id.as_ref())) {
-        (Some(before), Some(now)) => before != now,
-        _ => false,
-    };
-    let node = pod.spec.as_ref().and_then(|spec| spec.node_name.as_ref());
-    let seen = node.and_then(|node| stores.nodes.get("", node));
-    let mut conditions = pod.status.iter().flat_map(|status| status.conditions.iter().flatten());
-    let gate = conditions.find(|condition| condition.type_ == resources::GATE);
+/// What Kubernetes reports about the pod of a replica. `update::compare` sets `outdated` and `former`.
+pub fn facts(name: &ReplicaName, pod: &WatchedPod, stores: &Stores, memory: &Memory, wall: Timestamp) -> PodFacts {
+    let restarted = memory.answered.get(name).zip(pod.container.as_ref()).is_some_and(|(before, now)| before != now);
+    let (own, trust) = (&pod.facts, memory.access.as_ref().map(|access| &access.trust));
+    let node = own.node.as_ref().and_then(|node| stores.nodes.get("", node));
+    let node = node.as_deref();
     PodFacts {
-        exists: true,
-        uid: pod.metadata.uid.clone(),
-        ended: status.and_then(ended),
-        running,
-        terminated: seen.as_deref().is_some_and(nodes::is_heard_of) && (stopped || restarted),
-        deleting: pod.metadata.deletion_timestamp.is_some() || seen.as_deref().is_some_and(nodes::shuts_down),
-        gate: gate.map(|condition| condition.status == "True"),
-        node: node.cloned(),
-        zone: seen.as_deref().and_then(nodes::zone).cloned(),
-        cordoned: seen.as_deref().is_some_and(nodes::is_cordoned),
-        waits_for_node: node.is_none() && stores.nodes.any(|node| !nodes::takes_pods(node)),
-        node_silent_since: seen.as_deref().and_then(nodes::silent_since),
-        image: image(pod).cloned(),
-        revision: pod.metadata.labels.as_ref().and_then(|labels| labels.get(resources::REVISION)).cloned(),
-        old_certificate: memory.access.as_ref().is_some_and(|access| access.trust.is_outdated(pod, wall.as_second())),
-        certificate_ends: memory.access.as_ref().and_then(|access| access.trust.ends(pod)),
-        // `update::compare` sets these.
-        outdated: false,
-        former: false,
-        unstarted: status.is_none_or(has_never_run),
-        restarts: status.map_or(0, |status| u32::try_from(status.restart_count).unwrap_or_default()),
-        trouble: if running { String::new() } else { trouble(pod, status) },
+        terminated: node.is_some_and(nodes::is_heard_of) && (own.terminated || restarted),
+        deleting: own.deleting || node.is_some_and(nodes::shuts_down),
+        zone: node.and_then(nodes::zone).cloned(),
+        cordoned: node.is_some_and(nodes::is_cordoned),
+        waits_for_node: own.node.is_none() && stores.nodes.any(|node| !nodes::takes_pods(node)),
+        node_silent_since: node.and_then(nodes::silent_since),
+        old_certificate: trust.is_some_and(|trust| trust.is_outdated(pod, wall.as_second())),
+        certificate_ends: trust.and_then(|trust| trust.ends(pod)),
+        ..own.clone()
     }
 }
 

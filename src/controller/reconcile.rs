@@ -9,7 +9,6 @@ use super::{
     memory::Memory,
     objects,
     observe::{self, Snapshot},
-    pod,
     publish::{self, PassOutcome},
     spec,
     turns::{Turn, Turns},
@@ -107,7 +106,7 @@ pub async fn first_turn<'a>(shared: &'a Shared, key: &Key, wakeup: &Wakeup) -> T
     let record = shared.stores.group(key).and_then(|group| observe::record_of(group.0.as_ref().ok()?));
     let is_urgent = record.is_some_and(|record| {
         let primary = shared.stores.pods.get(&key.0, record.primary().as_str());
-        !record.is_settled() || !primary.is_some_and(|primary| pod::is_ready(&primary))
+        !record.is_settled() || !primary.is_some_and(|primary| primary.ready)
     });
     if is_urgent {
         return Turn::default();
@@ -122,6 +121,9 @@ pub async fn first_turn<'a>(shared: &'a Shared, key: &Key, wakeup: &Wakeup) -> T
 /// Waits until the next pass is due: after `pause`, or when something wakes the group up. While a group is at rest, a short
 /// probe of its primary keeps watch. A pass is due when that shows a change, and now and then.
 pub async fn rest<'a>(pause: Duration, wakeup: &Wakeup, turns: &'a Turns, memory: &mut Memory) -> Turn<'a> {
+    if let Some((instances, primary, _)) = memory.watched.as_ref().filter(|_| memory.at_rest) {
+        instances.release(primary);
+    }
     let (ended, mut turn, mut is_due) = (Instant::now(), pin!(turns.next()), false);
     loop {
         tokio::select! {

@@ -8,7 +8,7 @@ use super::{
     reconcile::{AGAIN, Next},
     status,
     wakeups::Key,
-    watch::Guarded,
+    watched::Guarded,
 };
 use crate::{
     api::{self, AvailabilityGroup, FieldErrors, condition::condition, v1alpha1::AvailabilityGroupStatus},
@@ -98,7 +98,7 @@ pub fn parse(
     }
     match desired(shared, object) {
         Ok(mut group) => {
-            group.pods.store_authorities = memory.protection.secrets.authorities(memory.settled_pods.as_deref());
+            group.pods.store_authorities = memory.protection.secrets.authorities(memory.settled_pods());
             memory.access_at = None;
             Ok((remember(group, memory), None))
         }
@@ -120,7 +120,7 @@ fn remember(group: Group, memory: &mut Memory) -> Arc<Group> {
 /// The group with the CAs that the Secrets of its stores have now. They are settings of pods like those in the spec.
 pub async fn with_authorities(shared: &Shared, group: Arc<Group>, memory: &mut Memory) -> Arc<Group> {
     memory.protection.secrets.read(&shared.kube, &group).await;
-    let authorities = memory.protection.secrets.authorities(memory.settled_pods.as_deref());
+    let authorities = memory.protection.secrets.authorities(memory.settled_pods());
     if authorities == group.pods.store_authorities {
         return group;
     }

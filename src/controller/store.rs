@@ -1,7 +1,7 @@
-//! The objects of one kind, as a watch has delivered them.
+//! What the operator keeps of the objects of one kind, as a watch has delivered them.
 //!
-//! The store of the crate `kube` keeps a second copy of every object during a list, and finds those of a namespace only by
-//! looking at all. With 1,000 groups that is much of the operator's memory and time.
+//! The store of the crate `kube` keeps whole objects, a second copy of each during a list, and finds those of a namespace only
+//! by looking at all. With 1,000 groups that is much of the operator's memory and time.
 
 use super::wakeups::Key;
 use kube::{Resource, ResourceExt as _, runtime::watcher::Event};
@@ -11,60 +11,77 @@ use std::{
 };
 use tokio::sync::watch;
 
-type Objects<K> = BTreeMap<Key, Arc<K>>;
+/// For each object, its resource version and what is kept of it.
+type Objects<V> = BTreeMap<Key, (Option<String>, Arc<V>)>;
 
 /// Clones show the same objects. Objects of the whole cluster have an empty namespace.
 #[derive(Clone)]
-pub struct Store<K> {
-    objects: Arc<RwLock<Objects<K>>>,
+pub struct Store<V> {
+    objects: Arc<RwLock<Objects<V>>>,
     listed: watch::Receiver<bool>,
 }
 
-/// Keeps a store up to date.
-pub struct Writer<K> {
-    store: Store<K>,
+/// Keeps a store up to date with objects of type `K`.
+pub struct Writer<K, V> {
+    store: Store<V>,
+    keep: fn(K) -> V,
     listed: watch::Sender<bool>,
     /// The objects that the running list has not named yet.
     unlisted: BTreeSet<Key>,
 }
 
-/// An object that is new or has changed, or its deletion.
-pub enum Change<'a, K> {
-    Present(&'a K),
-    Deleted(&'a K),
+/// An object that has changed.
+pub struct Change<'a, V> {
+    pub key: &'a Key,
+    /// `None`: it is new.
+    pub before: Option<&'a V>,
+    /// `None`: it was deleted.
+    pub now: Option<&'a V>,
 }
 
-pub fn key<K: Resource>(object: &K) -> Key {
+impl<'a, V> Change<'a, V> {
+    /// The object as it is now, or as it was before its deletion.
+    pub fn last(&self) -> Option<&'a V> {
+        self.now.or(self.before)
+    }
+
+    /// Whether this part of the object has changed. It has if the object is new or deleted.
+    pub fn affects<T: PartialEq>(&self, part: impl Fn(&'a V) -> T) -> bool {
+        self.before.map(&part) != self.now.map(&part)
+    }
+}
+
+fn key<K: Resource>(object: &K) -> Key {
     (object.namespace().unwrap_or_default(), object.name_any())
 }
 
-impl<K> Store<K> {
-    fn read(&self) -> RwLockReadGuard<'_, Objects<K>> {
+impl<V> Store<V> {
+    fn read(&self) -> RwLockReadGuard<'_, Objects<V>> {
         self.objects.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn write(&self) -> RwLockWriteGuard<'_, Objects<K>> {
+    fn write(&self) -> RwLockWriteGuard<'_, Objects<V>> {
         self.objects.write().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub fn get(&self, namespace: &str, name: &str) -> Option<Arc<K>> {
-        self.read().get(&(namespace.into(), name.into())).cloned()
+    pub fn get(&self, namespace: &str, name: &str) -> Option<Arc<V>> {
+        self.read().get(&(namespace.into(), name.into())).map(|(_, object)| object.clone())
     }
 
     /// The wanted objects of all namespaces.
-    pub fn all(&self, wanted: impl Fn(&K) -> bool) -> Vec<Arc<K>> {
-        self.read().values().filter(|object| wanted(object)).cloned().collect()
+    pub fn all(&self, wanted: impl Fn(&V) -> bool) -> Vec<Arc<V>> {
+        self.read().values().map(|(_, object)| object).filter(|object| wanted(object)).cloned().collect()
     }
 
     /// The wanted objects of one namespace.
-    pub fn within(&self, namespace: &str, wanted: impl Fn(&K) -> bool) -> Vec<Arc<K>> {
+    pub fn within(&self, namespace: &str, wanted: impl Fn(&V) -> bool) -> Vec<Arc<V>> {
         let objects = self.read();
         let own = objects.range((namespace.to_owned(), String::new())..).take_while(|(key, _)| key.0 == namespace);
-        own.filter(|(_, object)| wanted(object)).map(|(_, object)| object.clone()).collect()
+        own.map(|(_, (_, object))| object).filter(|object| wanted(object)).cloned().collect()
     }
 
-    pub fn any(&self, wanted: impl Fn(&K) -> bool) -> bool {
-        self.read().values().any(|object| wanted(object))
+    pub fn any(&self, wanted: impl Fn(&V) -> bool) -> bool {
+        self.read().values().any(|(_, object)| wanted(object))
     }
 
     /// Waits for the end of the first list. False: the watch has ended before that.
@@ -73,49 +90,50 @@ impl<K> Store<K> {
     }
 }
 
-impl<K: Resource + Clone> Writer<K> {
-    pub fn new() -> Self {
+impl<K: Resource, V: Clone> Writer<K, V> {
+    /// `keep` takes from an object what the operator reads.
+    pub fn new(keep: fn(K) -> V) -> Self {
         let (listed, seen) = watch::channel(false);
-        Self { store: Store { objects: Arc::default(), listed: seen }, listed, unlisted: BTreeSet::new() }
+        Self { store: Store { objects: Arc::default(), listed: seen }, keep, listed, unlisted: BTreeSet::new() }
     }
 
-    pub fn store(&self) -> Store<K> {
+    pub fn store(&self) -> Store<V> {
         self.store.clone()
     }
 
     /// Takes an event in. `tell` hears of each change, once the store shows it.
-    pub fn take(&mut self, event: Event<K>, tell: &mut impl FnMut(Change<'_, K>)) {
+    pub fn take(&mut self, event: Event<K>, tell: &mut impl FnMut(Change<'_, V>)) {
         match event {
-            Event::Apply(object) => self.put(&object, tell),
+            Event::Apply(object) | Event::InitApply(object) => self.put(object, tell),
             Event::Delete(object) => {
-                self.store.write().remove(&key(&object));
-                tell(Change::Deleted(&object));
+                // The store may not have it, if the event about its creation was lost.
+                let key = key(&object);
+                self.store.write().remove(&key);
+                tell(Change { key: &key, before: Some(&(self.keep)(object)), now: None });
             }
             Event::Init => self.unlisted = self.store.read().keys().cloned().collect(),
-            Event::InitApply(object) => {
-                let key = key(&object);
-                self.unlisted.remove(&key);
-                // Without this comparison, each list would wake up all groups.
-                let known = self.store.get(&key.0, &key.1);
-                if known.is_none_or(|known| known.meta().resource_version != object.meta().resource_version) {
-                    self.put(&object, tell);
-                }
-            }
             Event::InitDone => {
                 // A list does not name the objects that were deleted.
                 for key in std::mem::take(&mut self.unlisted) {
-                    let deleted = self.store.write().remove(&key);
-                    deleted.inspect(|object| tell(Change::Deleted(object)));
+                    let Some((_, before)) = self.store.write().remove(&key) else { continue };
+                    tell(Change { key: &key, before: Some(&before), now: None });
                 }
                 self.listed.send_replace(true);
             }
         }
     }
 
-    fn put(&self, object: &K, tell: &mut impl FnMut(Change<'_, K>)) {
-        // A clone takes less memory: its lists have no room to grow.
-        self.store.write().insert(key(object), Arc::new(object.clone()));
-        tell(Change::Present(object));
+    fn put(&mut self, object: K, tell: &mut impl FnMut(Change<'_, V>)) {
+        let (key, version) = (key(&object), object.resource_version());
+        self.unlisted.remove(&key);
+        // Without this comparison, each list would wake up all groups.
+        if self.store.read().get(&key).is_some_and(|(known, _)| *known == version) {
+            return;
+        }
+        // A clone takes less memory: its lists and texts have no room to grow.
+        let now = Arc::new((self.keep)(object).clone());
+        let before = self.store.write().insert(key.clone(), (version, now.clone()));
+        tell(Change { key: &key, before: before.as_ref().map(|(_, before)| &**before), now: Some(&now) });
     }
 }
 
@@ -133,12 +151,17 @@ mod tests {
         serde_json::from_value(json!({ "metadata": metadata })).unwrap()
     }
 
-    fn list(writer: &mut Writer<Pod>, pods: &[&str], ends: bool) -> Vec<String> {
+    fn writer() -> Writer<Pod, String> {
+        Writer::new(|pod: Pod| pod.name_any())
+    }
+
+    /// Returns the changes: `+` for a new pod, `~` for a changed one, `-` for a deleted one.
+    fn list(writer: &mut Writer<Pod, String>, pods: &[&str], ends: bool) -> Vec<String> {
         let (mut told, pods) = (Vec::new(), pods.iter().map(|words| Event::InitApply(pod(words))));
         for event in [Event::Init].into_iter().chain(pods).chain(ends.then_some(Event::InitDone)) {
-            writer.take(event, &mut |change| match change {
-                Change::Present(pod) => told.push(format!("+{}", pod.name_any())),
-                Change::Deleted(pod) => told.push(format!("-{}", pod.name_any())),
+            writer.take(event, &mut |change| {
+                let sign = change.before.map_or('+', |_| change.now.map_or('-', |_| '~'));
+                told.push(format!("{sign}{}", change.key.1));
             });
         }
         told
@@ -146,17 +169,17 @@ mod tests {
 
     #[test]
     fn another_list_tells_only_what_has_changed_and_keeps_no_second_copy() {
-        let mut writer = Writer::new();
+        let mut writer = writer();
         assert_eq!(list(&mut writer, &["shop/a/1", "shop/b/2", "shop/c/3"], true), ["+a", "+b", "+c"]);
         let before = writer.store().get("shop", "a").unwrap();
-        assert_eq!(list(&mut writer, &["shop/a/1", "shop/c/4", "shop/d/5"], true), ["+c", "+d", "-b"]);
+        assert_eq!(list(&mut writer, &["shop/a/1", "shop/c/4", "shop/d/5"], true), ["~c", "+d", "-b"]);
         assert!(Arc::ptr_eq(&before, &writer.store().get("shop", "a").unwrap()));
         assert!(writer.store().get("shop", "b").is_none());
     }
 
     #[test]
     fn a_list_that_breaks_off_deletes_nothing_and_does_not_count() {
-        let mut writer = Writer::new();
+        let mut writer = writer();
         list(&mut writer, &["shop/a/1", "shop/b/2"], false);
         assert!(list(&mut writer, &["shop/a/1"], false).is_empty());
         assert_eq!(writer.store().is_listed().now_or_never(), None);
@@ -166,9 +189,8 @@ mod tests {
 
     #[test]
     fn a_namespace_has_no_objects_of_one_whose_name_begins_alike() {
-        let mut writer = Writer::new();
+        let mut writer = writer();
         list(&mut writer, &["sho/a/1", "shop/b/1", "shop/c/1", "shop-2/d/1"], true);
-        let names: Vec<_> = writer.store().within("shop", |_| true).iter().map(|pod| pod.name_any()).collect();
-        assert_eq!(names, ["b", "c"]);
+        assert_eq!(writer.store().within("shop", |_| true), ["b", "c"].map(|name| Arc::new(name.to_owned())));
     }
 }

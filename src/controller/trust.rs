@@ -2,9 +2,8 @@
 //! group's Secret, and earlier ones as long as a pod may still serve a certificate from them. SQL Server reads its
 //! certificate only when it starts.
 
-use super::pod::container;
+use super::pod::WatchedPod;
 use crate::model::ReplicaName;
-use k8s_openapi::api::core::v1::Pod;
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -55,11 +54,8 @@ impl Trust {
     }
 
     /// The earlier certificates that a pod may still serve.
-    fn served_by(&self, pod: &Pod) -> Vec<&Held> {
-        let made = pod.metadata.creation_timestamp.as_ref().map(|made| made.0.as_second());
-        let state = container(pod).and_then(|status| status.state.as_ref()?.running.as_ref());
-        let started = state.and_then(|running| Some(running.started_at.as_ref()?.0.as_second()));
-        let Some((made, started)) = made.zip(started) else { return Vec::new() };
+    fn served_by(&self, pod: &WatchedPod) -> Vec<&Held> {
+        let Some((made, started)) = pod.started else { return Vec::new() };
         let replaced = self.0.iter().zip(self.0.iter().skip(1)).enumerate();
         replaced
             .filter(|(number, (held, next))| {
@@ -72,7 +68,7 @@ impl Trust {
     /// Whether a pod has to be re-created because it serves, or may serve, an earlier certificate. If the
     /// same authority renewed the certificate, the earlier one is good enough until shortly before it
     /// expires. `at` is in seconds since 1970.
-    pub fn is_outdated(&self, pod: &Pod, at: i64) -> bool {
+    pub fn is_outdated(&self, pod: &WatchedPod, at: i64) -> bool {
         let other = |held: &&Held| {
             let renewed = |now: &Held| now.authorities == held.authorities && at < held.ends - SOON;
             self.0.last().is_some_and(|now| now.certificate != held.certificate && !renewed(now))
@@ -81,13 +77,13 @@ impl Trust {
     }
 
     /// When the first of the certificates that a pod may serve expires, in seconds since 1970. `None`: none does.
-    pub fn ends(&self, pod: &Pod) -> Option<i64> {
+    pub fn ends(&self, pod: &WatchedPod) -> Option<i64> {
         self.served_by(pod).into_iter().chain(self.0.last()).map(|held| held.ends).filter(|ends| *ends > 0).min()
     }
 
     /// The authorities of all certificates that the pods may serve, which clients have to
     /// trust. The present ones come first.
-    pub fn authorities(&self, pods: &BTreeMap<ReplicaName, Arc<Pod>>) -> String {
+    pub fn authorities(&self, pods: &BTreeMap<ReplicaName, Arc<WatchedPod>>) -> String {
         let mut bundles: Vec<_> = self.0.last().map(|now| now.authorities.as_str()).into_iter().collect();
         for held in pods.values().flat_map(|pod| self.served_by(pod)) {
             if !bundles.contains(&held.authorities.as_str()) {
@@ -99,7 +95,7 @@ impl Trust {
 
     /// For each replica whose pod may serve a certificate of earlier authorities: these authorities and the present
     /// ones. No other replica may present such a certificate.
-    pub fn older(&self, pods: &BTreeMap<ReplicaName, Arc<Pod>>) -> BTreeMap<ReplicaName, Arc<[u8]>> {
+    pub fn older(&self, pods: &BTreeMap<ReplicaName, Arc<WatchedPod>>) -> BTreeMap<ReplicaName, Arc<[u8]>> {
         let Some(now) = self.0.last() else { return BTreeMap::new() };
         let all = pods.iter().filter_map(|(name, pod)| {
             let mut bundles: Vec<_> = self.served_by(pod).iter().map(|held| held.authorities.as_str()).collect();
@@ -126,7 +122,7 @@ mod tests {
     }
 
     /// A pod that was created in second `made`, and whose server started in second `started`.
-    fn pod(made: i64, started: i64) -> Pod {
+    fn pod(made: i64, started: i64) -> WatchedPod {
         let at = |second: i64| Timestamp::from_second(second).unwrap().to_string();
         let status = |name: &str, second: i64| {
             json!({ "name": name, "ready": true, "restartCount": 0, "image": "", "imageID": "",
@@ -134,7 +130,8 @@ mod tests {
         };
         let statuses = [status("sidecar", made), status(resources::CONTAINER, started)];
         let metadata = json!({ "creationTimestamp": at(made) });
-        serde_json::from_value(json!({ "metadata": metadata, "status": { "containerStatuses": statuses } })).unwrap()
+        let pod = json!({ "metadata": metadata, "status": { "containerStatuses": statuses } });
+        WatchedPod::new(serde_json::from_value(pod).unwrap())
     }
 
     #[test]

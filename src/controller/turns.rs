@@ -9,8 +9,9 @@ use tokio::{
 
 /// How many of these passes run at a time.
 const AT_ONCE: usize = 16;
-/// A pass that takes longer goes on without its turn, so that slow groups hold up no others.
-const LONGEST: Duration = Duration::from_millis(500);
+/// A pass that takes longer goes on without its turn, so that slow groups hold up no others. With half of this time, first
+/// passes began faster than a busy API server let them end, and hundreds of them held their memory at once.
+const LONGEST: Duration = Duration::from_secs(1);
 
 pub struct Turns(Semaphore);
 

@@ -24,7 +24,7 @@ use crate::{
 use k8s_openapi::jiff::Timestamp;
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Mutex, PoisonError},
+    sync::{Arc, Mutex, PoisonError},
     time::Duration,
 };
 
@@ -65,7 +65,7 @@ pub fn facts(object: &AvailabilityGroup, group: &Group, memory: &Memory, wall: T
     UpdateFacts {
         since: reported.map(|reported| reported.since.as_ref().map_or(0, |since| since.0.as_second())),
         failed,
-        former: memory.settled_pods.clone().filter(|former| differs(group, former)),
+        former: memory.settled_pods().filter(|former| differs(group, former)).cloned().map(Box::new),
         image: memory.images.facts(group),
         volumes: memory.volumes.read.as_ref().map(|(volumes, _)| volumes.clone()).unwrap_or_default(),
         opens: window.map(Timestamp::as_second),
@@ -137,7 +137,7 @@ pub fn compare(replicas: &mut BTreeMap<ReplicaName, Replica>, group: &Group, mem
         pod.outdated = differs || pod.old_certificate;
     }
     // At rest there is nothing to compare.
-    let former = memory.settled_pods.as_deref().filter(|_| replicas.values().any(|replica| replica.pod.outdated));
+    let former = memory.settled_pods().filter(|_| replicas.values().any(|replica| replica.pod.outdated));
     let former = former.map(|former| with_former(group, former));
     for replica in replicas.values_mut().filter(|replica| replica.pod.exists) {
         let own = former.as_ref().map(|former| resources::revision(&former.pods, replica.mode));
@@ -177,14 +177,15 @@ pub async fn recall(kube: &Kube, group: &Group, memory: &mut Memory) {
 async fn read(kube: &Kube, group: &Group, memory: &mut Memory) -> Result<(), k8s::Error> {
     let set = resources::stateful_set(group, Mode::Synchronous);
     let former = kube.annotation_of_set(&group.namespace, &set, resources::FORMER).await?;
-    memory.settled_pods = former.and_then(|former| serde_json::from_str(&former).ok());
+    let pods = former.and_then(|former| serde_json::from_str(&former).ok());
+    memory.settled = pods.map(|pods| Arc::new(Group { pods, ..group.clone() }));
     memory.has_recalled = true;
     Ok(())
 }
 
 async fn save(kube: &Kube, group: &Group, tries: Tries, memory: &mut Memory) -> Result<(), k8s::Error> {
     memory.unsaved = Some(tries.again());
-    let settled = serde_json::to_string(&memory.settled_pods).unwrap_or_default();
+    let settled = serde_json::to_string(&memory.settled_pods()).unwrap_or_default();
     if kube.apply_to_existing(&resources::former(group, &settled), manager::FORMER).await?.is_some() {
         memory.unsaved = None;
     }
@@ -194,18 +195,19 @@ async fn save(kube: &Kube, group: &Group, tries: Tries, memory: &mut Memory) -> 
 /// Remembers the settings of the pods while all of them have the same ones and are in order. During an update, the new ones
 /// take their place when the primary has them: an older version could not follow it.
 pub fn remember(seen: &Observation, memory: &mut Memory) {
-    let same = memory.settled_pods.as_deref() == Some(&seen.group.pods);
+    let same = memory.settled_pods() == Some(&seen.group.pods);
     let is_calm = !seen.update.in_order_for.is_zero();
     let is_done = is_calm && !seen.replicas.values().any(|replica| replica.pod.outdated);
     let primary = seen.record.as_ref().filter(|record| record.is_settled()).map(|record| record.primary());
     let primary = primary.and_then(|primary| seen.replicas.get(primary));
     let has_new = |primary: &Replica| primary.facts().is_some() && !primary.pod.outdated && !primary.pod.former;
-    if !same && (is_done || memory.settled_pods.is_some() && primary.is_some_and(has_new)) {
+    if same || is_done || memory.settled.is_some() && primary.is_some_and(has_new) {
         // Changed labels, for example, restart no pod.
-        if memory.settled_pods.as_ref().is_none_or(|former| differs(&seen.group, former)) {
+        if memory.settled_pods().is_none_or(|former| differs(&seen.group, former)) {
             memory.unsaved = Some(Tries::first());
         }
-        memory.settled_pods = Some(Box::new(seen.group.pods.clone()));
+        let shared = memory.group.clone().filter(|group| group.pods == seen.group.pods);
+        memory.settled = shared.or_else(|| Some(Arc::new(seen.group.clone())));
     }
 }
 

@@ -2,65 +2,63 @@
 
 use super::{
     backoff::Backoff,
-    nodes, pod,
-    store::{Change, Store, Writer, key},
+    nodes,
+    pod::WatchedPod,
+    store::{Change, Store, Writer},
     unwatched::Unwatched,
     wakeups::{Key, Wakeups},
+    watched::{Guarded, Owned, WatchedGroup, WatchedService, stripped},
 };
 use crate::{
     api::{AvailabilityGroup, Backup, Failover, RollingUpgrade},
     resources,
 };
 use futures::{Stream, StreamExt, future::BoxFuture};
-use k8s_openapi::{
-    api::{
-        apps::v1::{Deployment, StatefulSet},
-        core::v1::{Node, Pod, Service},
-        networking::v1::NetworkPolicy,
-        policy::v1::PodDisruptionBudget,
-    },
-    apimachinery::pkg::apis::meta::v1::ObjectMeta,
+use k8s_openapi::api::{
+    apps::v1::{Deployment, StatefulSet},
+    core::v1::Node,
+    networking::v1::NetworkPolicy,
+    policy::v1::PodDisruptionBudget,
 };
 use kube::{
-    Api, Client, Resource, ResourceExt,
-    core::{DeserializeGuard, PartialObjectMeta as Meta},
+    Api, Client, Resource,
+    core::{ApiResource, DeserializeGuard, PartialObjectMeta as Meta},
     runtime::{WatchStreamExt, utils::Backoff as WatchBackoff, watcher},
 };
 use serde::de::DeserializeOwned;
-use std::{any::Any, collections::BTreeMap, fmt::Debug, sync::Arc, time::Duration};
+use std::{fmt::Debug, sync::Arc, time::Duration};
 use tokio::{
     sync::Notify,
-    time::{sleep, timeout},
+    time::{Instant, sleep, timeout},
 };
 
 /// Every watch begins again after this many seconds. The operator notices a dead one five seconds later.
 const WATCH_SECONDS: u32 = 25;
 
-/// Objects in one page of a list. Each object may have 1.5 MB.
-const PAGE: u32 = 50;
+/// Objects in one page of a list. Each object may have 1.5 MB, and a usual one takes 30 to 100 KB while it is read.
+const PAGE: u32 = 25;
 
 /// How long the operator relies on events alone. After this time every watch begins with a list again, so that an event
 /// which was lost in a proxy or by a bug of a cache causes no longer delay.
 const LIST_AGAIN: Duration = Duration::from_secs(120);
-/// Loops that miss events get another list only this long after the last one began. If hundreds of them ask, no list would
-/// ever end otherwise.
+/// Loops that miss events get another list only this long after the last one began. The time doubles while they keep asking:
+/// events are also late when the API server is overloaded, and each list makes that worse.
 const LIST_SOONEST: Duration = Duration::from_secs(5);
+/// It doubles up to this time.
+const LIST_LATEST: Duration = Duration::from_secs(40);
 
 /// How long the start waits for the list of nodes.
 const NODES: Duration = Duration::from_secs(2);
-
-/// A group whose object may be unreadable.
-pub type Guarded = DeserializeGuard<AvailabilityGroup>;
 
 /// The objects that the watches have observed.
 pub struct Stores {
     /// Kinds of objects that the operator cannot watch.
     pub unwatched: Unwatched,
-    pub groups: Store<Guarded>,
+    pub groups: Store<WatchedGroup>,
     /// Pods of groups.
-    pub pods: Store<Pod>,
+    pub pods: Store<WatchedPod>,
     /// Services of groups.
-    pub services: Store<Service>,
+    pub services: Store<WatchedService>,
     pub failovers: Store<DeserializeGuard<Failover>>,
     pub backups: Store<DeserializeGuard<Backup>>,
     pub nodes: Store<Node>,
@@ -77,41 +75,34 @@ pub fn start(
     wakeups: &Wakeups,
     upgrades: &Wakeups,
 ) -> (Stores, BoxFuture<'static, ()>) {
-    let any = || watcher::Config::default().timeout(WATCH_SECONDS).page_size(PAGE);
-    let ours = || any().labels(resources::GROUP);
-    let watches = Watches { again: wakeups.again.clone(), unwatched: Unwatched::default() };
-    let (groups, groups_work) =
-        watches.follow(api(client, namespace), any(), on_group(wakeups.clone(), upgrades.clone()));
-    let (pods, pods_work) = watches.follow(api(client, namespace), ours(), on_pod(wakeups.clone()));
-    let (services, services_work) = watches.follow(api(client, namespace), ours(), on_owned(wakeups.clone()));
-    let (_, sets_work) = watches.follow(api(client, namespace), ours(), on_owned::<Meta<StatefulSet>>(wakeups.clone()));
-    let (_, budgets_work) =
-        watches.follow(api(client, namespace), ours(), on_owned::<Meta<PodDisruptionBudget>>(wakeups.clone()));
-    let (_, policies_work) =
-        watches.follow(api(client, namespace), ours(), on_owned::<Meta<NetworkPolicy>>(wakeups.clone()));
-    let (failovers, failovers_work) = watches.follow(
-        api(client, namespace),
-        any(),
-        on_request(wakeups.clone(), |it: &Failover| &it.spec.availability_group),
+    let (any, ours) = (watcher::Config::default(), watcher::Config::default().labels(resources::GROUP));
+    let (again, unwatched) = (wakeups.again.clone(), Unwatched::default());
+    let mut watches = Watches { client, namespace, again, unwatched, work: Vec::new() };
+    let kind = ApiResource::erase::<AvailabilityGroup>(&());
+    let groups = namespace.map_or_else(
+        || Api::all_with(client.clone(), &kind),
+        |namespace| Api::namespaced_with(client.clone(), namespace, &kind),
     );
-    let (backups, backups_work) = watches.follow(
-        api(client, namespace),
-        any(),
-        on_request(wakeups.clone(), |it: &Backup| &it.spec.availability_group),
-    );
-    let (_, deployments_work) =
-        watches.follow(api(client, namespace), ours(), on_owned::<Meta<Deployment>>(wakeups.clone()));
-    let (nodes, nodes_work) = watches.follow(Api::all(client.clone()), any(), on_node(wakeups.clone(), pods.clone()));
-    let (upgrades, upgrades_work) = watches.follow(api(client, namespace), any(), on_upgrade(upgrades.clone()));
-    let unwatched = watches.unwatched;
-    let stores = Stores { unwatched, groups, pods, services, failovers, backups, nodes, upgrades };
-    let of_groups = [groups_work, pods_work, services_work, sets_work, budgets_work, policies_work, deployments_work];
+    let groups = watches.follow(kind.kind, groups, &any, WatchedGroup::new, on_group(wakeups, upgrades));
+    let pods = watches.namespaced(&ours, WatchedPod::new, on_pod(wakeups));
+    let services = watches.namespaced(&ours, WatchedService::new, on_owned(wakeups, |it: &WatchedService| &it.owned));
+    watches.namespaced::<Meta<StatefulSet>, _>(&ours, Owned::new, on_owned(wakeups, |it| it));
+    watches.namespaced::<Meta<PodDisruptionBudget>, _>(&ours, Owned::new, on_owned(wakeups, |it| it));
+    watches.namespaced::<Meta<NetworkPolicy>, _>(&ours, Owned::new, on_owned(wakeups, |it| it));
+    watches.namespaced::<Meta<Deployment>, _>(&ours, Owned::new, on_owned(wakeups, |it| it));
+    let failovers =
+        watches.namespaced(&any, stripped, on_request(wakeups, |it: &Failover| &it.spec.availability_group));
+    let backups = watches.namespaced(&any, stripped, on_request(wakeups, |it: &Backup| &it.spec.availability_group));
+    let upgrades = watches.namespaced(&any, stripped, on_upgrade(upgrades));
+    let nodes = watches.follow("Node".into(), Api::all(client.clone()), &any, nodes::stripped, on_node(wakeups, &pods));
+    let Watches { unwatched, mut work, .. } = watches;
     // An operator for one namespace has no right to read nodes. There it notices only by the silence of an instance
     // that its container has ended.
-    let others =
-        [failovers_work, backups_work, upgrades_work].into_iter().chain(namespace.is_none().then_some(nodes_work));
-    let work = futures::future::join_all(of_groups.into_iter().chain(others));
-    (stores, Box::pin(async move { drop(work.await) }))
+    if namespace.is_some() {
+        work.pop();
+    }
+    let stores = Stores { unwatched, groups, pods, services, failovers, backups, nodes, upgrades };
+    (stores, Box::pin(async move { drop(futures::future::join_all(work).await) }))
 }
 
 impl Stores {
@@ -131,8 +122,8 @@ impl Stores {
     }
 
     /// A group as the watch delivered it last.
-    pub fn group(&self, key: &Key) -> Option<Arc<Guarded>> {
-        self.groups.get(&key.0, &key.1)
+    pub fn group(&self, key: &Key) -> Option<Guarded> {
+        self.groups.get(&key.0, &key.1)?.parse()
     }
 }
 
@@ -148,48 +139,54 @@ where
     }
 }
 
-/// Removes what nothing reads from a store: field managers, annotations, owners, and most of nodes and pods. It may be large.
-fn strip<K: Resource + 'static>(object: &mut K) {
-    let meta = object.meta_mut();
-    (meta.managed_fields, meta.annotations, meta.owner_references) = (None, None, None);
-    let object = object as &mut dyn Any;
-    if let Some(node) = object.downcast_mut::<Node>() {
-        nodes::strip(node);
-    } else if let Some(pod) = object.downcast_mut::<Pod>() {
-        pod::strip(pod);
-    }
-}
-
-/// Data that all watches share.
-struct Watches {
+/// The watches that were started so far, and what they share.
+struct Watches<'a> {
+    client: &'a Client,
+    namespace: Option<&'a str>,
     /// Makes every watch begin with a list again.
     again: Arc<Notify>,
     unwatched: Unwatched,
+    work: Vec<BoxFuture<'static, ()>>,
 }
 
-impl Watches {
-    fn follow<K>(
-        &self,
-        api: Api<K>,
-        config: watcher::Config,
-        mut tell: impl FnMut(Change<'_, K>) + Send + 'static,
-    ) -> (Store<K>, BoxFuture<'static, ()>)
+impl Watches<'_> {
+    /// Follows the objects of a kind in the operator's namespace, or in all.
+    fn namespaced<K, V: Clone + Send + Sync + 'static>(
+        &mut self,
+        config: &watcher::Config,
+        keep: fn(K) -> V,
+        tell: impl FnMut(Change<'_, V>) + Send + 'static,
+    ) -> Store<V>
     where
-        K: Resource + Clone + DeserializeOwned + Debug + Send + Sync + 'static,
-        K::DynamicType: Default,
+        K: Resource<Scope = k8s_openapi::NamespaceResourceScope, DynamicType = ()>,
+        K: Clone + DeserializeOwned + Debug + Send + 'static,
     {
-        let mut writer = Writer::new();
-        let store = writer.store();
-        let kind = K::kind(&K::DynamicType::default()).to_string();
+        self.follow(K::kind(&()).into(), api(self.client, self.namespace), config, keep, tell)
+    }
+
+    /// Returns a store with what `keep` takes from each object. `tell` hears of its changes.
+    fn follow<K: Resource + Clone + DeserializeOwned + Debug + Send + 'static, V: Clone + Send + Sync + 'static>(
+        &mut self,
+        kind: String,
+        api: Api<K>,
+        config: &watcher::Config,
+        keep: fn(K) -> V,
+        mut tell: impl FnMut(Change<'_, V>) + Send + 'static,
+    ) -> Store<V> {
+        let mut writer = Writer::new(keep);
+        let (store, config) = (writer.store(), config.clone().timeout(WATCH_SECONDS).page_size(PAGE));
         let (again, unwatched, begun, of) =
             (self.again.clone(), self.unwatched.clone(), self.unwatched.clone(), kind.clone());
+        let (mut last, mut soonest) = (None::<Instant>, LIST_SOONEST);
         let watches = futures::stream::repeat_with(move || {
             begun.begins(&of);
+            let was_asked = last.replace(Instant::now()).is_some_and(|last| last.elapsed() < LIST_AGAIN);
+            soonest = if was_asked { LIST_LATEST.min(soonest * 2) } else { LIST_SOONEST };
             let again = again.clone();
-            let lists = async move { tokio::join!(timeout(LIST_AGAIN, again.notified()), sleep(LIST_SOONEST)) };
+            let lists = async move { tokio::join!(timeout(LIST_AGAIN, again.notified()), sleep(soonest)) };
             watcher(api.clone(), config.clone()).take_until(lists)
         });
-        let events = watches.flatten().modify(strip).backoff(Pause::default());
+        let events = watches.flatten().backoff(Pause::default());
         let work = async move {
             let mut events: std::pin::Pin<Box<dyn Stream<Item = _> + Send>> = Box::pin(events);
             let mut failed = None;
@@ -215,7 +212,8 @@ impl Watches {
                 }
             }
         };
-        (store, Box::pin(work))
+        self.work.push(Box::pin(work));
+        store
     }
 }
 
@@ -236,112 +234,65 @@ impl WatchBackoff for Pause {
     }
 }
 
-/// The group to which one of Quorate's objects belongs.
-fn group_of(meta: &ObjectMeta) -> Option<Key> {
-    Some((meta.namespace.clone()?, meta.labels.as_ref()?.get(resources::GROUP)?.clone()))
-}
-
-/// Wakes up the loop of an object when the object appears, when its `version` changes, and when it is deleted.
-fn on_change<K: Resource, V: PartialEq + Clone + Send + 'static>(
-    wakeups: Wakeups,
-    mut version: impl FnMut(&K) -> V + Send + 'static,
-) -> impl FnMut(Change<'_, K>) + Send + 'static {
-    let mut seen = BTreeMap::new();
-    move |change| match change {
-        Change::Present(object) => {
-            let (key, now) = (key(object), version(object));
-            if seen.insert(key.clone(), now.clone()) != Some(now) {
-                wakeups.enqueue(key);
-            }
-        }
-        Change::Deleted(object) => {
-            let key = key(object);
-            seen.remove(&key);
-            wakeups.notify(&key);
-        }
+/// Starts the loop of a new object, and wakes up that of one whose `version` has changed or that was deleted.
+fn wake<'a, V, T: PartialEq>(wakeups: &Wakeups, change: &Change<'a, V>, version: impl Fn(&'a V) -> T) {
+    if change.now.is_none() {
+        wakeups.notify(change.key);
+    } else if change.affects(version) {
+        wakeups.enqueue(change.key.clone());
     }
 }
 
 /// A status that the operator itself writes wakes up no group. Only a new object, another spec, another upgrade or a
 /// deletion does. Upgrades are woken up by every event about a group that takes part in one.
-fn on_group(wakeups: Wakeups, upgrades: Wakeups) -> impl FnMut(Change<'_, Guarded>) + Send + 'static {
-    on_change(wakeups, move |object: &Guarded| {
-        let meta = object.meta();
-        let upgrade = object.0.as_ref().ok().and_then(|group| group.status.as_ref()?.upgrade.clone());
-        if upgrade.is_some() {
+fn on_group(wakeups: &Wakeups, upgrades: &Wakeups) -> impl FnMut(Change<'_, WatchedGroup>) + use<> {
+    let (wakeups, upgrades) = (wakeups.clone(), upgrades.clone());
+    move |change| {
+        if change.now.is_some_and(|group| group.upgrade.is_some()) {
             upgrades.notify_all();
         }
-        (meta.uid.clone(), meta.generation, meta.deletion_timestamp.is_some(), upgrade)
-    })
-}
-
-fn on_pod(wakeups: Wakeups) -> impl FnMut(Change<'_, Pod>) + Send + 'static {
-    move |change| {
-        let (Change::Present(pod) | Change::Deleted(pod)) = change;
-        if let Some(key) = group_of(&pod.metadata) {
-            wakeups.notify(&key);
-        }
+        wake(&wakeups, &change, |group| (&group.version, &group.upgrade));
     }
 }
 
-/// Makes the loop of a group apply its objects again when one of them was deleted, or when
-/// any client changed its content.
-fn on_owned<K: Resource>(wakeups: Wakeups) -> impl FnMut(Change<'_, K>) + Send + 'static {
-    let mut seen: BTreeMap<Key, (Option<String>, String)> = BTreeMap::new();
-    move |change| match change {
-        Change::Present(object) => {
-            let meta = object.meta();
-            let Some(group) = group_of(meta) else { return };
-            let version = match meta.generation {
-                Some(generation) => generation.to_string(),
-                None => meta.resource_version.clone().unwrap_or_default(),
-            };
-            let now = (meta.uid.clone(), version);
-            let before = seen.insert(key(object), now.clone());
-            if before.is_some_and(|before| before != now) {
-                wakeups.drift(&group);
-            }
-        }
-        Change::Deleted(object) => {
-            let Some(group) = group_of(object.meta()) else { return };
-            seen.remove(&key(object));
-            wakeups.drift(&group);
+/// Only a new upgrade, another spec or a deletion wakes up its loop. What the loop itself writes does not.
+fn on_upgrade(wakeups: &Wakeups) -> impl FnMut(Change<'_, Meta<RollingUpgrade>>) + use<> {
+    let wakeups = wakeups.clone();
+    move |change| wake(&wakeups, &change, |upgrade| (&upgrade.metadata.uid, upgrade.metadata.generation))
+}
+
+fn on_pod(wakeups: &Wakeups) -> impl FnMut(Change<'_, WatchedPod>) + use<> {
+    let wakeups = wakeups.clone();
+    move |change| change.last().iter().flat_map(|pod| &pod.group).for_each(|group| wakeups.notify(group))
+}
+
+/// Makes the loop of a group apply its objects again when one of them was deleted, or when any client changed its content.
+fn on_owned<V>(wakeups: &Wakeups, owned: fn(&V) -> &Owned) -> impl FnMut(Change<'_, V>) + use<V> {
+    let wakeups = wakeups.clone();
+    move |change| {
+        if change.before.is_some() && change.affects(|object| &owned(object).version) {
+            change.last().iter().flat_map(|object| &owned(object).group).for_each(|group| wakeups.drift(group));
         }
     }
 }
 
 /// Wakes up the group that a `Failover` or a `Backup` names.
-fn on_request<K: Resource + 'static>(
-    wakeups: Wakeups,
-    group: fn(&K) -> &String,
-) -> impl FnMut(Change<'_, DeserializeGuard<K>>) + Send + 'static {
+fn on_request<K>(wakeups: &Wakeups, group: fn(&K) -> &String) -> impl FnMut(Change<'_, DeserializeGuard<K>>) + use<K> {
+    let wakeups = wakeups.clone();
     move |change| {
-        let (Change::Present(object) | Change::Deleted(object)) = change;
-        if let (Ok(request), Some(namespace)) = (&object.0, object.meta().namespace.clone()) {
-            wakeups.notify(&(namespace, group(request).clone()));
+        if let Some(DeserializeGuard(Ok(request))) = change.last() {
+            wakeups.notify(&(change.key.0.clone(), group(request).clone()));
         }
     }
 }
 
-/// Only a new upgrade, another spec or a deletion wakes up its loop. What the loop itself writes does not.
-fn on_upgrade(wakeups: Wakeups) -> impl FnMut(Change<'_, Meta<RollingUpgrade>>) + Send + 'static {
-    on_change(wakeups, |object: &Meta<RollingUpgrade>| (object.meta().uid.clone(), object.meta().generation))
-}
-
 /// Wakes up the groups on a node when it stops reporting, reports again, shuts down, or has another zone.
-fn on_node(wakeups: Wakeups, pods: Store<Pod>) -> impl FnMut(Change<'_, Node>) + Send + 'static {
-    let mut seen = BTreeMap::new();
+fn on_node(wakeups: &Wakeups, pods: &Store<WatchedPod>) -> impl FnMut(Change<'_, Node>) + use<> {
+    let (wakeups, pods) = (wakeups.clone(), pods.clone());
     move |change| {
-        let (name, now) = match change {
-            Change::Present(node) => {
-                let zone = nodes::zone(node).cloned();
-                (node.name_any(), (nodes::is_heard_of(node), nodes::shuts_down(node), zone))
-            }
-            Change::Deleted(node) => (node.name_any(), (false, false, None)),
-        };
-        if seen.insert(name.clone(), now.clone()).unwrap_or_default() != now {
-            let here = pods.all(|pod| pod.spec.as_ref().is_some_and(|it| it.node_name.as_ref() == Some(&name)));
-            here.iter().filter_map(|pod| group_of(&pod.metadata)).for_each(|key| wakeups.notify(&key));
+        if change.affects(|node| (nodes::is_heard_of(node), nodes::shuts_down(node), nodes::zone(node))) {
+            let here = pods.all(|pod| pod.facts.node.as_ref() == Some(&change.key.1));
+            here.iter().flat_map(|pod| &pod.group).for_each(|group| wakeups.notify(group));
         }
     }
 }

@@ -103,7 +103,7 @@ fn left_behind<'a>(view: &View<'a>) -> impl Iterator<Item = (&'a ReplicaName, &'
     let followers = view.seen.members().filter(move |(_, _, group)| follows(group, primary));
     followers.flat_map(|(name, _, group)| {
         let copies = group.databases.iter().filter(|(_, copy)| copy.left_behind);
-        copies.map(move |(database, copy)| (name, database, copy))
+        copies.map(move |(database, copy)| (name, database, &**copy))
     })
 }
 
@@ -237,12 +237,12 @@ pub fn lacks_copy(view: &View<'_>, name: &ReplicaName) -> bool {
     let Some((facts, group)) = view.seen.facts(name).and_then(|facts| Some((facts, facts.group.as_ref()?))) else {
         return false;
     };
-    let absent = |(database, copy): (&DatabaseName, &GroupDatabase)| {
-        copy.local.is_none() || !facts.databases.contains_key(database)
-    };
     follows(group, view.record.primary())
         && view.mode_of(name).holds_data()
-        && group.databases.iter().any(absent)
+        && group
+            .databases
+            .iter()
+            .any(|(database, copy)| copy.local.is_none() || !facts.databases.contains_key(database))
         && copied_to(view, name).next().is_none()
 }
 
@@ -265,7 +265,7 @@ pub fn is_in_order(view: &View<'_>, name: &ReplicaName) -> bool {
         state == Some(SYNCHRONIZED) || state == Some(SYNCHRONIZING) && (mode == Mode::Asynchronous || !leads)
     };
     name == view.record.primary()
-        || view.is_following(name) && (!mode.holds_data() || own.databases.values().all(in_order))
+        || view.is_following(name) && (!mode.holds_data() || own.databases.values().all(|copy| in_order(copy)))
 }
 
 /// The end of a sentence about a replica whose copies are suspended. Empty if none is.

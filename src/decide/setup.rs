@@ -7,7 +7,7 @@ use super::{
     plan::{Plan, Reason, Step},
     twin,
 };
-use crate::model::ReplicaName;
+use crate::model::{ReplicaName, name::hash};
 use std::{collections::BTreeSet, time::Duration};
 
 /// Steps that prepare every answering instance for its membership. The operator uses them only while no election runs.
@@ -59,7 +59,7 @@ fn imports(seen: &Observation, name: &ReplicaName, facts: &Facts) -> Vec<Step> {
 fn import(seen: &Observation, name: &ReplicaName, facts: &Facts, partner: &ReplicaName) -> Option<Step> {
     let certificate = certificate_of(seen, partner)?;
     let entry = facts.setup.partners.get(partner);
-    let present = entry.and_then(|entry| entry.certificate.as_ref()) == Some(certificate);
+    let present = entry.and_then(|entry| entry.certificate.as_ref()) == Some(&hash(certificate));
     (!present && entry.is_none_or(|entry| entry.admitted)).then(|| Step::ImportPartner {
         replica: name.clone(),
         partner: partner.clone(),

@@ -126,10 +126,8 @@ type CachedSession = Arc<tokio::sync::Mutex<Option<Box<Session>>>>;
 const UNUSED: Duration = Duration::from_secs(90);
 /// Shortest time between two searches for unused connections.
 const SWEEP: Duration = Duration::from_secs(1);
-/// With more connections than this, which some 200 groups have, one is closed after [`BRIEFLY`] already. Those to primaries
-/// stay, because they are used each second. The others cost a login each half minute.
+/// From this number of connections on, which some 200 groups have, [`Servers::release`] closes some.
 const MANY: usize = 800;
-const BRIEFLY: Duration = Duration::from_secs(3);
 
 /// Connections with the time of their last use, and when unused connections were last closed.
 struct Sessions {
@@ -215,17 +213,29 @@ impl Servers {
         Ok(())
     }
 
+    /// Closes the connections to an instance ([`Target::key`]) if the process has many. That of login `but` to its default
+    /// database stays, and so does one on which a batch runs.
+    pub fn release(&self, instance: &str, but: Option<&str>) {
+        let all = &mut self.sessions.lock().unwrap_or_else(PoisonError::into_inner).all;
+        if all.len() < MANY {
+            return;
+        }
+        let first = |instance: String| (instance, String::new(), None, "");
+        let own = first(instance.into())..first(format!("{instance}\0"));
+        let stays = |(_, login, database, _): &Key| but == Some(login) && database.is_none();
+        all.extract_if(own, |key, (cached, _)| !stays(key) && Arc::strong_count(cached) == 1).for_each(drop);
+    }
+
     fn cached(&self, target: &Target) -> CachedSession {
         let key = (target.key.clone(), target.login.clone(), target.database.clone(), target.program);
         let now = Instant::now();
         let mut sessions = self.sessions.lock().unwrap_or_else(PoisonError::into_inner);
         if now.duration_since(sessions.swept) >= SWEEP {
             sessions.swept = now;
-            let unused = if sessions.all.len() > MANY { BRIEFLY } else { UNUSED };
             // A connection on which a batch runs has another owner.
             sessions
                 .all
-                .retain(|_, (cached, used)| now.duration_since(*used) < unused || Arc::strong_count(cached) > 1);
+                .retain(|_, (cached, used)| now.duration_since(*used) < UNUSED || Arc::strong_count(cached) > 1);
         }
         let (cached, used) = sessions.all.entry(key).or_insert_with(|| (CachedSession::default(), now));
         *used = now;
@@ -357,10 +367,14 @@ mod tests {
         open("there");
         tokio::time::advance(UNUSED / 2).await;
         assert_eq!(open("there"), ["there"]);
-        let _runs = servers.cached(&target("runs"));
+        servers.release("there", None);
+        assert_eq!(open("there-1"), ["there", "there-1"], "a few connections stay");
         (0..MANY).for_each(|number| drop(servers.cached(&target(&number.to_string()))));
-        tokio::time::advance(BRIEFLY).await;
-        assert_eq!(open("there"), ["runs", "there"], "of many connections, only those in use stay");
+        let _runs = servers.cached(&target("there-2"));
+        servers.release("there-2", None);
+        servers.release("there", Some("b"));
+        servers.release("there-1", Some("a"));
+        assert_eq!(open("0").split_off(MANY), ["there-1", "there-2"]);
     }
 
     #[tokio::test(start_paused = true)]

@@ -16,7 +16,7 @@ use crate::{
             Behind, DatabaseFacts, Facts, FenceFacts, GroupDatabase, GroupFacts, Member, Partner, Server, Setup, Stored,
         },
     },
-    model::{DatabaseName, LoginName, Mode, ReplicaName, Role, SecondaryConnections, SequenceNumber},
+    model::{DatabaseName, LoginName, Mode, ReplicaName, Role, SecondaryConnections, SequenceNumber, name::hash},
 };
 use std::{collections::BTreeMap, time::Duration};
 use tiberius::{ColumnData, Row};
@@ -142,7 +142,7 @@ fn read_setup(
                 setup.rotation = name::rotation_of(replica, &row.text("subject")?.unwrap_or_default());
             }
         } else if let (Some(partner), Some(encoded)) = (partner_of(&name), encoded) {
-            imported.insert(partner, encoded);
+            imported.insert(partner, hash(&encoded));
         }
     }
     read_endpoint(endpoints, &mut setup)?;
@@ -227,8 +227,11 @@ fn read_members(rows: &[Row]) -> Result<BTreeMap<ReplicaName, Member>, String> {
 /// numbers are reasons of SQL Server itself (SQL Server docs, `sys.dm_hadr_database_replica_states`).
 const FROM_PARTNER: i64 = 1;
 
-fn read_group_databases(replica: &ReplicaName, rows: &[Row]) -> Result<BTreeMap<DatabaseName, GroupDatabase>, String> {
-    let mut databases: BTreeMap<DatabaseName, GroupDatabase> = BTreeMap::new();
+fn read_group_databases(
+    replica: &ReplicaName,
+    rows: &[Row],
+) -> Result<BTreeMap<DatabaseName, Box<GroupDatabase>>, String> {
+    let mut databases: BTreeMap<DatabaseName, Box<GroupDatabase>> = BTreeMap::new();
     for row in rows.iter().map(Cells) {
         let Some(name) = row.text("database_name")?.and_then(|name| DatabaseName::new(name).ok()) else { continue };
         let Some(whose) = row.text("replica_server_name")?.and_then(|name| ReplicaName::new(name).ok()) else {

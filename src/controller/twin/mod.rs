@@ -36,7 +36,7 @@ use crate::{
 };
 use exchange::Exchange;
 use futures::future::join_all;
-use k8s_openapi::{api::core::v1::Service, jiff::Timestamp};
+use k8s_openapi::jiff::Timestamp;
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::Instant;
 
@@ -207,20 +207,11 @@ fn own_card(instances: &Instances, snapshot: &Snapshot, known: &Memory) -> Optio
     };
     Some(Card {
         name: group.name.clone(),
-        address: written.or_else(|| address_of(snapshot.twin.as_deref()?))?,
+        address: written.or_else(|| snapshot.twin.as_ref()?.address.clone())?,
         host: format!("{}.{}.svc", resources::read_write_service(group), group.namespace),
         authorities: access.trust.authorities(&snapshot.pods),
         password_hash: sql::twin::password_hash(&password(instances)?),
     })
-}
-
-/// The address of the load balancer of a Service, or its name in the cluster if it is of another type.
-fn address_of(service: &Service) -> Option<String> {
-    if service.spec.as_ref()?.type_.as_deref() != Some("LoadBalancer") {
-        return Some(format!("{}.{}.svc", service.metadata.name.as_ref()?, service.metadata.namespace.as_ref()?));
-    }
-    let first = service.status.as_ref()?.load_balancer.as_ref()?.ingress.as_ref()?.first()?;
-    first.hostname.clone().or_else(|| first.ip.clone())
 }
 
 fn request_of(request: &Failover, wall: Timestamp) -> Option<Request> {

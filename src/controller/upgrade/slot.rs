@@ -11,7 +11,6 @@ use crate::{
         probes::{PROBE_LIMIT, WAIT},
         spec,
         twin::status::FOLLOWS,
-        watch::Guarded,
     },
     decide::{
         self,
@@ -21,7 +20,6 @@ use crate::{
         },
     },
     model::{self, DatabaseName, GroupName, ReplicaName, twin::State},
-    resources::READABLE,
     sql::{Error, Login, statement::PROGRAM, upgrade::ProbeQuery},
 };
 use futures::future::join_all;
@@ -64,7 +62,7 @@ pub async fn observe(
     memory: &mut Memory,
 ) -> Option<Slot> {
     let guarded = shared.stores.group(&(namespace.into(), name.to_string()))?;
-    let Guarded { 0: Ok(object) } = &*guarded else { return None };
+    let object = guarded.0.as_ref().ok()?;
     if memory.group.uid != object.metadata.uid {
         *memory = Memory { group: memory::Memory::new(object.metadata.uid.clone()), ..Memory::default() };
     }
@@ -76,7 +74,6 @@ pub async fn observe(
     let instances = access::instances(shared, &desired, &snapshot, &mut memory.group).await;
     let instances = Instances { servers: shared.upgrade_servers.clone(), ..instances };
     let facts = look(&instances, databases, memory).await;
-    let selector = snapshot.read_write.as_ref().and_then(|service| service.spec.as_ref()?.selector.clone());
     let (ready, message) = readiness(object);
     let group = Group {
         name: name.clone(),
@@ -92,7 +89,7 @@ pub async fn observe(
         facts,
         silence: memory.silent.clone(),
         twin: twin(object),
-        readers: selector.unwrap_or_default().contains_key(READABLE),
+        readers: snapshot.selects_readers(),
     };
     Some(Slot { group, desired, instances })
 }

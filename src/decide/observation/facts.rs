@@ -88,7 +88,7 @@ pub struct Setup {
 /// What one instance has stored about another replica.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Partner {
-    /// The public certificate of the partner (DER, lower-case hex). `None`: not imported yet, or dropped.
+    /// The [`crate::model::name::hash`] of the partner's public certificate. `None`: not imported yet, or dropped.
     pub certificate: Option<String>,
     /// Whether the partner may connect to the endpoint: CONNECT is granted and not denied.
     pub admitted: bool,
@@ -142,7 +142,8 @@ pub struct GroupFacts {
     pub commit_pending_for: Duration,
     /// The members of the group, with what this instance knows about each.
     pub members: BTreeMap<ReplicaName, Member>,
-    pub databases: BTreeMap<DatabaseName, GroupDatabase>,
+    /// In boxes, because a map has room for eleven values from the first one on.
+    pub databases: BTreeMap<DatabaseName, Box<GroupDatabase>>,
 }
 
 /// A member of the group, as one instance knows it.

@@ -5,10 +5,12 @@ use super::*;
 impl World {
     pub(super) fn facts(&self, who: &ReplicaName) -> Facts {
         let instance = &self.instances[who];
-        let partners = instance
-            .partners
-            .iter()
-            .map(|(p, admitted)| (p.clone(), Partner { certificate: Some(format!("cert-{p}")), admitted: *admitted }));
+        let partners = instance.partners.iter().map(|(p, admitted)| {
+            (
+                p.clone(),
+                Partner { certificate: Some(quorate::model::name::hash(&format!("cert-{p}"))), admitted: *admitted },
+            )
+        });
         let databases = instance.databases.iter().map(|d| {
             let in_group = instance.copy.as_ref().is_some_and(|c| c.databases.contains(d));
             (
@@ -76,12 +78,12 @@ impl World {
             };
             (
                 d.clone(),
-                GroupDatabase {
+                Box::new(GroupDatabase {
                     failover_ready: copy.synchronized.contains(who),
                     local: Some(local.into()),
                     remote,
                     ..GroupDatabase::default()
-                },
+                }),
             )
         });
         GroupFacts {

@@ -52,6 +52,7 @@ impl Stage {
         let health = Arc::new(Health::default());
         let options = Options {
             client: self.plane.api.client(&identity),
+            watch_client: self.plane.api.client(&identity),
             dialer: Arc::new(Wire { net: self.net.host(name), effects: link.effects.clone() }),
             identity,
             namespace: None,
