@@ -32,6 +32,9 @@ const SETTLES: Duration = Duration::from_secs(90);
 const MEASURED: Duration = Duration::from_secs(60);
 /// Time limit for everything that is waited for.
 const LIMIT: Duration = Duration::from_secs(300);
+/// How long a killed instance takes to start. One that is back within the election may be elected again, and then the time
+/// until its endpoint has connections would be measured (5 to 10 s).
+const RESTART: Duration = Duration::from_secs(10);
 /// How many primaries are lost at once.
 const LOST: usize = 15;
 /// The number of the last group with stand-ins, which never loses its primary. Later groups repeat its answers ([`echo`]).
@@ -59,6 +62,7 @@ struct Bench {
 async fn measure(counts: &[usize]) -> Value {
     let setup = Setup::new(1).spec(|spec| spec["failover"] = json!({ "minimumIntervalSeconds": 0 }));
     let (manifest, stage) = (setup.desired.clone(), Stage::empty(setup));
+    stage.cluster.restarts_take(RESTART);
     let doors = doors::open(&stage.plane.api, &stage.net).await;
     let mut bench = Bench { stage, manifest, operator: Process::start(&doors) };
     let (mut there, mut first, mut report) = (0, None, json!({}));

@@ -68,6 +68,8 @@ struct Inner {
     nodes: BTreeMap<String, watch::Sender<bool>>,
     /// Channels to the workers of pods, by the pod's UID.
     workers: Mutex<BTreeMap<String, mpsc::UnboundedSender<Order>>>,
+    /// The shortest time from the end of a container until its next process runs.
+    restarts_take: Mutex<Duration>,
 }
 
 #[derive(Clone)]
@@ -90,6 +92,7 @@ impl Cluster {
             host,
             nodes: nodes.into(),
             workers: Mutex::default(),
+            restarts_take: Mutex::default(),
         }));
         for name in cluster.0.nodes.keys() {
             node::register(&cluster, name);
@@ -121,6 +124,12 @@ impl Cluster {
 
     pub fn api(&self) -> &ApiServer {
         &self.0.api
+    }
+
+    /// Without this, a container that has ended runs again within a second.
+    #[allow(dead_code, reason = "for the benchmark")]
+    pub fn restarts_take(&self, time: Duration) {
+        *self.0.restarts_take.lock().unwrap() = time;
     }
 
     pub fn nodes(&self) -> Vec<String> {

@@ -261,6 +261,7 @@ impl Worker {
         if wait >= Duration::from_secs(10) {
             report(self.cluster.api(), &self.container, &Phase::Waiting("CrashLoopBackOff".into()));
         }
+        let wait = wait.max(*self.cluster.0.restarts_take.lock().unwrap());
         self.pause(wait).await
     }
 
