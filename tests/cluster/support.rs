@@ -230,8 +230,10 @@ pub(crate) struct Healed;
 
 impl Drop for Healed {
     fn drop(&mut self) {
-        for node in ["n1", "n2", "n3"] {
-            let _ = attempt(Command::new("kubectl").args(["uncordon", node]), None);
+        let _ = try_kubectl(&["uncordon", "--selector=kubernetes.io/hostname"]);
+        // Only tests in the east cut paths and take the power from nodes, and one of them may be running.
+        if std::env::var("QUORATE_LAB_REGION").is_ok_and(|region| region == "west") {
+            return;
         }
         for arguments in [["heal", "", ""], ["node", "on", "n1"], ["node", "on", "n2"], ["node", "on", "n3"]] {
             let arguments = arguments.iter().filter(|argument| !argument.is_empty());

@@ -7,6 +7,6 @@ webhooks:
   sideEffects: None
   failurePolicy: Fail
   # An address of the lab's network that nobody has.
-  clientConfig: {url: "https://10.231.0.99/"}
+  clientConfig: {url: "https://@NOBODY@/"}
   rules:
   - {apiGroups: [""], apiVersions: [v1], operations: [UPDATE], resources: [services]}

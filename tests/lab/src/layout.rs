@@ -75,6 +75,11 @@ impl Region {
         self.address(1, "0.2")
     }
 
+    /// An address beside the machines at which nobody answers.
+    pub(crate) fn unused(self) -> String {
+        self.address(1, "0.99")
+    }
+
     pub(crate) fn pods(self) -> String {
         self.address(2, "0.0/16")
     }

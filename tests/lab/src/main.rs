@@ -77,6 +77,7 @@ mod progress;
 mod python;
 mod quirk;
 mod release;
+mod results;
 mod shell;
 mod shop;
 mod storage;

@@ -58,7 +58,7 @@ pub(crate) fn install(layout: &Layout, progress: Progress) -> Result<()> {
 }
 
 /// Applies `deploy/` and waits for the operator's pods.
-fn deploy(layout: &Layout, progress: Progress) -> Result<()> {
+pub(crate) fn deploy(layout: &Layout, progress: Progress) -> Result<()> {
     let deploy = binaries::workspace()?.join("deploy");
     if !deploy.join("kustomization.yaml").exists() {
         return Err(Error::refused(format!("{} has no kustomization.yaml", deploy.display())));

@@ -94,7 +94,10 @@ pub(crate) fn turn(layout: &Layout, quirk: Quirk, state: State, progress: Progre
             }
         }
         Quirk::DeniedTraffic => faults::refresh(layout)?,
-        Quirk::DeadWebhook => objects(layout, include_str!("../config/dead-webhook.yaml"), on)?,
+        Quirk::DeadWebhook => {
+            let webhook = include_str!("../config/dead-webhook.yaml").replace("@NOBODY@", &layout.region().unused());
+            objects(layout, &webhook, on)?;
+        }
         Quirk::ChangingPolicy => objects(layout, include_str!("../config/changing-policy.yaml"), on)?,
     }
     progress.say(if on { "on" } else { "off" });

@@ -11,9 +11,10 @@ use std::time::{Duration, Instant};
 use crate::binaries::{self, Binaries};
 use crate::cargo::{Build, TARGET, UNOPTIMIZED};
 use crate::error::{AtPath as _, Error, Result};
-use crate::layout::Layout;
+use crate::layout::{Layout, Region};
 use crate::progress::Progress;
 use crate::release::Release;
+use crate::results::{Tally, finished_in, story};
 use crate::{cgroups, cli, cluster, images, kubectl, mutants, packages, product, python, release, shell};
 
 /// The database driver reads the trust store of the machine for every connection. No test needs the trust store, so it is
@@ -29,52 +30,16 @@ const PROGRAMS: [&str; 2] = ["--bins", "--example=lab"];
 /// Cargo has no way to leave out one program of tests. These patterns together match every name.
 const STORIES: &str = "--test=st*";
 const NOT_STORIES: [&str; 2] = ["--test=[!s]*", "--test=s[!t]*"];
+/// Tests on a cluster mostly wait, so two clusters share them. Each part takes about ten minutes. Only the east's may cut
+/// paths, take the power from a node or load an image, because these commands touch the nodes of both.
+const EAST: [&str; 3] = ["backup::", "group::", "upgrade::"];
+const WEST: [&str; 3] = ["platforms::", "twins::", "updates::"];
+/// The folder beside the logs for the state of the clusters after a failure.
+const EVIDENCE: &str = "cluster-evidence";
 /// Time between two messages about the number of tests that have ended.
 const EVERY: Duration = Duration::from_secs(60);
 /// Parts that took less time are not listed at the end.
 const SHORT: Duration = Duration::from_secs(10);
-/// Number of lines that are repeated at the end for each failure.
-const SAID: usize = 4;
-
-#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
-struct Tally {
-    passed: u64,
-    failed: u64,
-}
-
-impl Tally {
-    /// Adds the numbers of a line such as `test result: ok. 5 passed; 0 failed; 1 ignored; ..`. Any other line changes
-    /// nothing.
-    fn add(&mut self, line: &str) {
-        let Some(rest) = line.trim_start().strip_prefix("test result: ") else { return };
-        let number = |word: &str| {
-            let part = rest.split(['.', ';']).map(str::trim).find_map(|part| part.strip_suffix(word));
-            part.and_then(|number| number.trim().parse::<u64>().ok()).unwrap_or_default()
-        };
-        self.passed += number("passed");
-        self.failed += number("failed");
-    }
-}
-
-/// How long the tests of a program took, from its last line: `test result: ..; finished in 1.05s`.
-fn finished_in(line: &str) -> Option<Duration> {
-    let seconds = line.rsplit_once("finished in ")?.1.strip_suffix('s')?;
-    Duration::try_from_secs_f64(seconds.parse().ok()?).ok()
-}
-
-/// Finds in the output why tests failed. That is the messages of the failed tests and the summary, or else the first
-/// error or warning of the compiler.
-fn story(text: &str) -> String {
-    let from =
-        ["\nfailures:\n", "\nerror", "\nwarning: "].into_iter().find_map(|begin| text.find(begin)).unwrap_or_default();
-    let (before, summary) = text.split_at(from);
-    let lines: Vec<_> = before.lines().collect();
-    let failed = lines.iter().enumerate().filter(|(_, line)| line.contains("panicked at"));
-    let said = failed.flat_map(|(at, _)| lines.iter().skip(at).take(SAID));
-    // A story prints its whole history first. The lines with the reason are therefore put before it.
-    let why = summary.lines().filter(|line| line.starts_with("failed: "));
-    said.copied().chain(why).chain(summary.lines().take(200)).collect::<Vec<_>>().join("\n")
-}
 
 #[derive(Clone)]
 struct Run<'a> {
@@ -82,7 +47,6 @@ struct Run<'a> {
     logs: PathBuf,
     /// Environment variables for the tests.
     settings: Vec<(&'static str, OsString)>,
-    long: bool,
     layout: &'a Layout,
     progress: Progress,
     tally: Tally,
@@ -103,21 +67,17 @@ pub(crate) fn run(layout: &Layout, long: bool, cluster_only: bool, progress: Pro
         // The Rust compiler leaves a processor idle for minutes while it waits for single crates. The programs of the
         // cluster and the release are built during that time.
         run.both(|run| if cluster_only { Ok(()) } else { run.compile() }, |run| run.write(&release))?;
-        if !cluster_only {
-            let command = run.cargo(&[TESTS.as_slice(), &PROGRAMS, &NOT_STORIES].concat());
-            run.step("tests without the cluster", |run| run.tests(command, "tests", false))?;
-        }
-        run.workflows(&binaries::ensure(progress)?)?;
         let images = run.images()?;
-        let on_the_lab = |run: &mut Run<'_>| {
-            run.try_release(&release, &images)?;
-            run.on_a_new_lab(&images, Run::with_cluster)
+        let in_real_time = |run: &mut Run<'_>| {
+            run.both(|run| run.without_cluster(cluster_only), |run| run.try_release(&release, &images))?;
+            run.on_a_new_lab(cluster::up_with_twin, &images, Run::on_both_clusters)?;
+            if long { run.on_a_new_lab(cluster::up, &images, Run::long_tests) } else { Ok(()) }
         };
-        // Tests on the cluster mostly wait. The stories have a simulated clock, so they can do with what is left.
+        // The stories have a simulated clock, so they can do with the processor time that the others leave.
         match cgroups::idle() {
-            _ if cluster_only => on_the_lab(run),
-            Some(idle) => run.both(on_the_lab, |run| run.stories(Some(&idle))),
-            None => run.stories(None).and_then(|()| on_the_lab(run)),
+            _ if cluster_only => in_real_time(run),
+            Some(idle) => run.both(in_real_time, |run| run.stories(Some(&idle))),
+            None => run.stories(None).and_then(|()| in_real_time(run)),
         }?;
         if long && !cluster_only { mutants::run(None, progress) } else { Ok(()) }
     })
@@ -143,7 +103,7 @@ fn counted(
     let (build, logs) = (Build::of_the_tree()?, binaries::cache()?.join("logs"));
     fs::create_dir_all(&logs).at(&logs)?;
     let settings = if long { vec![("QUORATE_LONG", "1".into())] } else { vec![] };
-    let mut run = Run { build, logs, settings, long, layout, progress, tally: Tally::default(), parts: vec![] };
+    let mut run = Run { build, logs, settings, layout, progress, tally: Tally::default(), parts: vec![] };
     let outcome = work(&mut run);
     for (what, took) in run.parts.iter().filter(|(_, took)| *took >= SHORT) {
         progress.say(format!("took {:>5} s: {what}", took.as_secs()));
@@ -202,10 +162,10 @@ impl Run<'_> {
         // The tests inside the libraries run for seconds, but their code takes minutes to optimize.
         let units = ["test", "--locked", "--lib", "--package=quorate", "--package=quorate-standin"];
         let command = self.cargo(&[units.as_slice(), &UNOPTIMIZED].concat());
-        self.step("unit tests", |run| run.tests(command, "unit-tests", false))?;
+        self.step("unit tests", |run| run.tests(command, "unit-tests", None))?;
         // The benchmark is compiled, so that it keeps working, and does not run.
         let compile = self.cargo(&[TESTS.as_slice(), &PROGRAMS, &["--test=*", "--bench=groups", "--no-run"]].concat());
-        self.step("compiling tests", |run| run.tests(compile, "build", false))
+        self.step("compiling tests", |run| run.tests(compile, "build", None))
     }
 
     /// Runs the stories, in a control group if its list of processes is given.
@@ -215,7 +175,15 @@ impl Run<'_> {
             let runner = format!(r#"['sh', '-c', 'echo 0 > "$0" && exec "$@"', '{}']"#, group.display());
             command.arg(format!("--config=target.{TARGET}.runner={runner}"));
         }
-        self.step("stories", |run| run.tests(command, "stories", false))
+        self.step("stories", |run| run.tests(command, "stories", None))
+    }
+
+    fn without_cluster(&mut self, cluster_only: bool) -> Result<()> {
+        if !cluster_only {
+            let command = self.cargo(&[TESTS.as_slice(), &PROGRAMS, &NOT_STORIES].concat());
+            self.step("tests without the cluster", |run| run.tests(command, "tests", None))?;
+        }
+        self.workflows(&binaries::ensure(self.progress)?)
     }
 
     /// Workflows cannot run here. They are checked in the way GitHub reads them.
@@ -226,7 +194,7 @@ impl Run<'_> {
         shell::output(Command::new(built.program("actionlint")).args(files))?;
         let mut chart = self.cargo(&["test", "--locked", "--workspace", "--test=generated", "--", "chart::"]);
         chart.env("QUORATE_HELM", built.program("helm")).env("QUORATE_KUBECTL", built.program("kubectl"));
-        self.step("the Helm chart", |run| run.tests(chart, "chart", false))
+        self.step("the Helm chart", |run| run.tests(chart, "chart", None))
     }
 
     fn write(&mut self, release: &Release) -> Result<()> {
@@ -240,58 +208,69 @@ impl Run<'_> {
 
     fn try_release(&mut self, release: &Release, images: &[PathBuf]) -> Result<()> {
         self.settings.push(("QUORATE_RELEASE", fs::canonicalize(&release.folder).at(&release.folder)?.into()));
-        self.on_a_new_lab(&[images, &[release.archive()]].concat(), |run| {
-            run.step("tests of the release", |run| run.cluster_tests("release", &["release::"]))
+        self.on_a_new_lab(cluster::up, &[images, &[release.archive()]].concat(), |run| {
+            run.step("tests of the release", |run| run.cluster_tests(Region::East, "release", &["release::"]))
         })
     }
 
-    fn on_a_new_lab(&mut self, images: &[PathBuf], tests: impl FnOnce(&mut Self) -> Result<()>) -> Result<()> {
+    fn on_a_new_lab(
+        &mut self,
+        up: fn(&Layout, Progress) -> Result<()>,
+        images: &[PathBuf],
+        tests: impl FnOnce(&mut Self) -> Result<()>,
+    ) -> Result<()> {
         cluster::down(self.layout, true, self.progress)?;
         let up = self.step("the cluster", |run| {
-            cluster::up(run.layout, run.progress)?;
+            up(run.layout, run.progress)?;
             images.iter().try_for_each(|image| cluster::load(run.layout, image, run.progress))
         });
         let outcome = up.and_then(|()| tests(self));
         if outcome.is_err() {
-            self.keep_evidence();
+            let _ = fs::remove_dir_all(self.logs.join(EVIDENCE));
+            cluster::running(self.layout).for_each(|layout| self.keep_evidence(&layout));
         }
         cluster::down(self.layout, true, self.progress)?;
         outcome
     }
 
-    fn with_cluster(&mut self) -> Result<()> {
-        let ground = if self.long { ["ground::", "manifests::"].as_slice() } else { &["manifests::"] };
-        self.step("tests of manifests", |run| run.cluster_tests("ground", ground))?;
-        product::install(self.layout, self.progress)?;
-        self.step("tests of Quorate on the lab", |run| {
-            run.cluster_tests(
-                "group",
-                &["backup::", "group::", "platforms::", "twins::", "updates::", "upgrade::", "verbs::"],
-            )
-        })?;
-        let long = ["long::", "tables::", "window::"];
-        if !self.long {
-            return Ok(());
-        }
-        self.step("long tests on the lab", |run| run.cluster_tests("long", &long))?;
-        cluster::up_with_twin(self.layout, self.progress)?;
-        product::install(self.layout, self.progress)?;
-        self.step("tests on two clusters", |run| run.cluster_tests("two-clusters", &["two_clusters::"]))
+    fn on_both_clusters(&mut self) -> Result<()> {
+        let with_quorate = |run: &mut Self, region: Region, modules: &[&str]| {
+            product::deploy(&run.layout.of(region), run.progress)?;
+            run.step(&format!("tests in the {region}"), |run| run.cluster_tests(region, region.name(), modules))
+        };
+        self.both(
+            |run| with_quorate(run, Region::East, &EAST),
+            |run| {
+                run.step("tests of manifests", |run| run.cluster_tests(Region::West, "manifests", &["manifests::"]))?;
+                with_quorate(run, Region::West, &WEST)
+            },
+        )?;
+        self.cluster_tests(Region::East, "verbs", &["verbs::"])
     }
 
-    fn cluster_tests(&mut self, name: &str, modules: &[&str]) -> Result<()> {
+    fn long_tests(&mut self) -> Result<()> {
+        self.step("tests of the lab itself", |run| run.cluster_tests(Region::East, "ground", &["ground::"]))?;
+        product::install(self.layout, self.progress)?;
+        let long = ["long::", "tables::", "window::"];
+        self.step("long tests on the lab", |run| run.cluster_tests(Region::East, "long", &long))?;
+        cluster::up_with_twin(self.layout, self.progress)?;
+        product::install(self.layout, self.progress)?;
+        self.step("tests on two clusters", |run| run.cluster_tests(Region::East, "two-clusters", &["two_clusters::"]))
+    }
+
+    fn cluster_tests(&mut self, region: Region, name: &str, modules: &[&str]) -> Result<()> {
         let line = "cargo test --locked --offline --workspace --test cluster --";
         let options = "--ignored --nocapture --test-threads=1";
         let words = line.split(' ').chain(options.split(' ')).chain(modules.iter().copied()).map(OsString::from);
-        let mut command = cli::inside(self.layout, &words.collect::<Vec<_>>())?;
+        let mut command = cli::inside(&self.layout.of(region), &words.collect::<Vec<_>>())?;
         self.build.environment(&mut command);
         command.envs(self.settings.clone());
-        self.tests(command, &format!("cluster-{name}"), true)
+        self.tests(command, &format!("cluster-{name}"), Some(region))
     }
 
-    /// Runs tests and counts them. Their output goes to a log, and also to the terminal if `shown` is true. A warning
-    /// of the compiler is a failure.
-    fn tests(&mut self, mut command: Command, name: &str, shown: bool) -> Result<()> {
+    /// Runs tests and counts them. Their output goes to a log, and also to the terminal if they run on the cluster of
+    /// a region. A warning of the compiler is a failure.
+    fn tests(&mut self, mut command: Command, name: &str, on: Option<Region>) -> Result<()> {
         let path = self.logs.join(format!("{name}.log"));
         let mut log = File::create(&path).at(&path)?;
         let (output, end) = io::pipe().at(&path)?;
@@ -315,8 +294,8 @@ impl Run<'_> {
             } else if let Some(took) = finished_in(&line).filter(|_| line.starts_with("test result: ")) {
                 self.parts.push((format!("  {program}"), took));
             }
-            if shown {
-                println!("           {line}");
+            if let Some(region) = on {
+                println!("{:>9}  {line}", region.name());
             } else if line.starts_with("test result: ") {
                 self.progress.say(&line);
             } else if let Some(all) = line.strip_prefix("running ") {
@@ -340,9 +319,8 @@ impl Run<'_> {
     }
 
     /// Saves what is needed to find the cause of a failure before the cluster is gone.
-    fn keep_evidence(&self) {
-        let directory = self.logs.join("cluster-evidence");
-        let _ = fs::remove_dir_all(&directory);
+    fn keep_evidence(&self, layout: &Layout) {
+        let directory = self.logs.join(EVIDENCE).join(layout.region().name());
         let _ = fs::create_dir_all(&directory);
         let kinds = "pods,pvc,services,statefulsets,deployments,jobs,quorate,leases";
         let objects = ["get", kinds, "-A", "-o", "yaml"];
@@ -358,49 +336,12 @@ impl Run<'_> {
         for (file, arguments) in
             [("objects.yaml", objects.as_slice()), ("events.txt", &events), ("operator.log", &operator)]
         {
-            let text = kubectl::output(self.layout, arguments).unwrap_or_else(|error| error.to_string());
+            let text = kubectl::output(layout, arguments).unwrap_or_else(|error| error.to_string());
             let _ = fs::write(directory.join(file), text);
         }
-        let copy = Command::new("cp").arg("--recursive").arg(self.layout.root().join("log")).arg(&directory).status();
+        let copy = Command::new("cp").arg("--recursive").arg(layout.root().join("log")).arg(&directory).status();
         if copy.is_ok() {
             self.progress.say(format!("objects, events and logs are kept in {}", directory.display()));
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn what_a_test_said_when_it_failed_stands_before_the_summary() {
-        let text = "running 1 test\ntest a ...    2.0 s  Ready\n\nthread 'a' panicked at tests/a.rs:1:2:\n3 acknowledged rows are lost\n\
-                    note: x\n\npods\nevents\nFAILED\n\nfailures:\n\nfailures:\n    a\n";
-        let told = story(text);
-        assert!(told.starts_with("thread 'a' panicked at tests/a.rs:1:2:\n3 acknowledged rows are lost\n"), "{told}");
-        assert!(told.ends_with("\nfailures:\n    a") && !told.contains("events"), "{told}");
-        assert!(story("   Compiling a\nerror[E0308]: mismatched types").contains("E0308"));
-        assert!(story("   Compiling a\nwarning: unused variable: `b`\n").starts_with("\nwarning: unused"));
-    }
-
-    #[test]
-    fn the_time_of_a_program_is_in_its_last_line() {
-        let line = "test result: ok. 3 passed; 0 failed; 1 ignored; 0 measured; 0 filtered out; finished in 61.25s";
-        assert_eq!(finished_in(line), Some(Duration::from_millis(61_250)));
-        assert_eq!(finished_in("test a ... ok"), None);
-    }
-
-    #[test]
-    fn results_of_all_binaries_are_summed() {
-        let mut tally = Tally::default();
-        for line in [
-            "running 3 tests",
-            "test result: ok. 3 passed; 0 failed; 1 ignored; 0 measured; 0 filtered out; finished in 0.01s",
-            "test a_test_that_says_test_result ... ok",
-            "test result: FAILED. 12 passed; 2 failed; 0 ignored; 0 measured; 0 filtered out; finished in 1.00s",
-        ] {
-            tally.add(line);
-        }
-        assert_eq!(tally, Tally { passed: 15, failed: 2 });
     }
 }
