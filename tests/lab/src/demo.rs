@@ -18,7 +18,7 @@ use crate::layout::Layout;
 use crate::product::{ORDERS, SHOP};
 use crate::progress::Progress;
 use crate::shell::{self, Look};
-use crate::{cli, cluster, kubectl, product};
+use crate::{cli, cluster, images, kubectl, product};
 
 pub(crate) fn run(layout: &Layout, progress: Progress) -> Result<()> {
     begun(layout, progress, story)
@@ -30,30 +30,24 @@ pub(crate) fn begun(
     progress: Progress,
     story: impl FnOnce(&Layout, Progress) -> Result<()>,
 ) -> Result<()> {
-    installed(layout, progress, |layout, progress| {
+    installed(layout, cluster::up, progress, |layout, progress| {
         product::example(layout, "")?;
         progress.say("applied deploy/examples/three-synchronous.yaml; from here on: kubectl get ag -w");
         story(layout, progress)
     })
 }
 
-/// The same without a group.
+/// Starts clusters with `up`, installs Quorate in them, and then runs a demo.
 pub(crate) fn installed(
     layout: &Layout,
+    up: impl FnOnce(&Layout, Progress) -> Result<()>,
     progress: Progress,
     story: impl FnOnce(&Layout, Progress) -> Result<()>,
 ) -> Result<()> {
-    cluster::up(layout, progress)?;
-    on_what_is_up(layout, progress, story)
-}
-
-/// Installs Quorate in the clusters that are up, and then runs a demo on them.
-pub(crate) fn on_what_is_up(
-    layout: &Layout,
-    progress: Progress,
-    story: impl FnOnce(&Layout, Progress) -> Result<()>,
-) -> Result<()> {
-    product::load_images(layout, progress)?;
+    cluster::must_be_root()?;
+    let archives = images::workspace(progress)?;
+    up(layout, progress)?;
+    archives.iter().try_for_each(|archive| cluster::load(layout, archive, progress))?;
     product::install(layout, progress)?;
     // An earlier demo may have left objects that are in the way. The old version of a successful upgrade, for example,
     // stays read-only for good.

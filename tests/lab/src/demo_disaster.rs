@@ -9,10 +9,10 @@ use crate::layout::Layout;
 use crate::product::{ORDERS, SHOP};
 use crate::progress::Progress;
 use crate::shell::{self, Look};
-use crate::{kubectl, product, store};
+use crate::{cluster, kubectl, product, store};
 
 pub(crate) fn run(layout: &Layout, progress: Progress) -> Result<()> {
-    installed(layout, progress, story)
+    installed(layout, cluster::up, progress, story)
 }
 
 fn story(layout: &Layout, progress: Progress) -> Result<()> {

@@ -1,7 +1,7 @@
 //! A demo on one screen, with two clusters: orders are taken in the east, the east loses its power, and one manifest later
 //! they are taken in the west. The east returns and follows.
 
-use crate::demo::{check, on_what_is_up, outage, rows, watched, write};
+use crate::demo::{check, installed, outage, rows, watched, write};
 use crate::error::{Error, Result};
 use crate::layout::{Layout, Region};
 use crate::product::SHOP;
@@ -15,9 +15,11 @@ const WEST: &str = "orders-west";
 
 pub(crate) fn run(layout: &Layout, progress: Progress) -> Result<()> {
     let [east, west] = &Region::ALL.map(|region| layout.of(region));
-    cluster::up_with_twin(layout, progress)?;
-    wan::act(layout, Wan::Heal, progress)?;
-    on_what_is_up(east, progress, |_, progress| {
+    let up = |layout: &Layout, progress| {
+        cluster::up_with_twin(layout, progress)?;
+        wan::act(layout, Wan::Heal, progress)
+    };
+    installed(east, up, progress, |_, progress| {
         watched(west, progress, |_, progress| {
             watched(east, progress, |_, progress| meet(east, west, progress))?;
             write(east, EAST, progress, |_| cluster::power_off(east, progress))?;

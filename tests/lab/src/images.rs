@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
+use std::thread;
 
 use serde_json::json;
 
@@ -97,12 +98,22 @@ fn programs(arguments: &[&str], progress: Progress) -> Result<Vec<PathBuf>> {
     progress.say(what);
     let directory = cache.join("programs");
     fs::create_dir_all(&directory).at(&directory)?;
-    shell::long_job(&mut build.command(arguments), &directory.join("build.log"), what, progress)?;
+    let (compiled, others) = thread::scope(|scope| {
+        let others = scope.spawn(|| {
+            // Quorate itself takes one processor for minutes, and the programs of the cluster are built on the other one. On
+            // Linux the priority is that of this thread, and of the processes that it starts.
+            let _ = rustix::process::nice(19);
+            binaries::ensure(progress)
+        });
+        (shell::long_job(&mut build.command(arguments), &directory.join("build.log"), what, progress), others.join())
+    });
+    compiled?;
+    let others = others.map_err(|_| Error::refused("building the programs of the cluster ended without a word"))??;
     let built = |name: &str| build.program(name, &directory);
     let (quorate, standin, lab) = (built("debug/quorate")?, built("debug/sqlservr")?, built("debug/examples/lab")?);
     // SQL Server's own image has these, too. sqlcmd needs the loader, but no library.
     let loader = "lib64/ld-linux-x86-64.so.2";
-    let sqlcmd = binaries::ensure(progress)?.program("sqlcmd");
+    let sqlcmd = others.program("sqlcmd");
     let tools = [
         ("bin/sh", packages::busybox(&cache)?),
         ("opt/mssql-tools18/bin/sqlcmd", sqlcmd),
