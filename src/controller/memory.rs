@@ -240,7 +240,7 @@ impl Memory {
         if self.access.as_ref().is_none_or(|before| before.version != access.version) {
             self.admin_refused.clear();
         }
-        // Connections share the authorities with what was read before.
+        // If nothing has changed, the old value stays. Open connections refer to it, so a new one would be a second copy.
         if self.access.as_deref() != Some(&access) {
             self.access = Some(Arc::new(access));
         }

@@ -79,8 +79,8 @@ const ANEW: Duration = Duration::from_secs(60);
 pub struct Options {
     /// The client for the API server.
     pub client: Client,
-    /// Another one, for watches. A connection that has delivered a list keeps a buffer of that size, and with one client all
-    /// connections would sooner or later.
+    /// A second client, for watches only. A connection keeps a buffer as large as the largest answer that it has read. With
+    /// one client, every connection would sooner or later read a list and keep that much memory.
     pub watch_client: Client,
     /// Opens connections to the instances.
     pub dialer: Arc<dyn Dial>,

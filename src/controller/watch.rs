@@ -97,7 +97,7 @@ pub fn start(
     let nodes = watches.follow("Node".into(), Api::all(client.clone()), &any, nodes::stripped, on_node(wakeups, &pods));
     let Watches { unwatched, mut work, .. } = watches;
     // An operator for one namespace has no right to read nodes. There it notices only by the silence of an instance
-    // that its container has ended.
+    // that its container has ended. The watch of nodes is the one that was added last.
     if namespace.is_some() {
         work.pop();
     }

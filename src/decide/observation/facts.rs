@@ -142,7 +142,7 @@ pub struct GroupFacts {
     pub commit_pending_for: Duration,
     /// The members of the group, with what this instance knows about each.
     pub members: BTreeMap<ReplicaName, Member>,
-    /// In boxes, because a map has room for eleven values from the first one on.
+    /// The values are boxed to save memory: a `BTreeMap` reserves room for eleven of them, even if it holds one.
     pub databases: BTreeMap<DatabaseName, Box<GroupDatabase>>,
 }
 
