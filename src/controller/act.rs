@@ -1,57 +1,33 @@
-//! The steps of a group: how they are sent, and what their answers mean for the next passes. `execute.rs` executes them.
+//! The third stage of a pass: applies the objects of a group, and takes the steps of its plan. `execute.rs` runs the waves.
 
 use super::{
-    background::{Ended, Running},
-    execute::{self, Answer, Done, Executor, PATIENCE, late_answers, words},
+    execute::{self, Answer, Done, Ended, Executor, PATIENCE, Running, late_answers, words},
+    in_flight::shows_early,
     instances::Instances,
-    memory::Memory,
-    objects,
+    shared::Shared,
+    state::State,
+    update,
+    wakeups::Wakeup,
     writes::Writes,
 };
 use crate::{
-    decide::{
-        Observation, Plan, Step,
-        observation::{FailoverAnswer, FailoverMemo, QuorumRefused},
-    },
+    decide::{self, Observation, Plan, Reason, Step, observation::Failing},
     k8s,
     leader::Permits,
-    model::ReplicaName,
+    model::{ReplicaName, Writers},
+    resources,
     sql::{
-        Batch, Context, Error, Login, Secret,
+        Batch, Context, Error, Login,
         error::{COMMIT_QUORUM, guard},
-        statement::{self, Unbuildable},
+        statement,
     },
     telemetry::Health,
 };
 use futures::future::join_all;
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
-use tokio::time::Instant;
+use std::{collections::BTreeSet, time::Duration};
 
 /// How long a pass waits for FAILOVER. It is short, because the passes that follow probe the role meanwhile.
 const FAILOVER_PATIENCE: Duration = Duration::from_millis(200);
-
-/// How long the operator waits before it repeats a step that succeeded, or that was refused and is still in the plan.
-/// The effect of these steps shows later than their statement returns. Zero means no pause.
-const fn pause_after(step: &Step) -> Duration {
-    match step {
-        // A role changes moments after the statement has returned. Training courses and tools that run on real engines
-        // repeat SET (ROLE = SECONDARY) in the same way.
-        Step::Offline { .. } | Step::Follow { .. } | Step::StartEndpoint { .. } | Step::EndSessions { .. } => {
-            Duration::from_secs(3)
-        }
-        Step::StopEndpoint { .. } | Step::Resume { .. } => Duration::from_secs(2),
-        Step::RestartEndpoint { .. } | Step::DeletePod(_) => Duration::from_secs(20),
-        Step::Checkpoint { .. } => Duration::from_secs(30),
-        // A member joins again because it still waits for a database, and seeding may take long.
-        Step::Join { .. } | Step::SetSeeding { automatic: false, .. } => Duration::from_secs(60),
-        _ => Duration::ZERO,
-    }
-}
-
-/// Whether the plan contains a step only for a moment, and then again after minutes.
-const fn is_seldom(step: &Step) -> bool {
-    matches!(step, Step::RestartEndpoint { .. } | Step::Leave { .. } | Step::DeletePod(_))
-}
 
 /// Whether a step that keeps failing may be tried less and less often. No role and no route to
 /// the primary may depend on it.
@@ -59,14 +35,17 @@ const fn may_rest(step: &Step) -> bool {
     !step.is_of_elections() && !matches!(step, Step::Record(_) | Step::SetUpgrade(_) | Step::Route(_))
 }
 
-/// Whether the short probe for elections shows the effect of the step.
-const fn shows_early(step: &Step) -> bool {
-    step.is_of_elections() || matches!(step, Step::StoreSettled { .. } | Step::SetCommitQuorum { .. })
-}
-
 impl execute::Step for Step {
     fn word(&self) -> &'static str {
         self.word()
+    }
+
+    fn title(&self) -> String {
+        self.title()
+    }
+
+    fn is_seldom(&self) -> bool {
+        matches!(self, Self::RestartEndpoint { .. } | Self::Leave { .. } | Self::DeletePod(_))
     }
 
     fn instance(&self) -> Option<&ReplicaName> {
@@ -78,34 +57,74 @@ impl execute::Step for Step {
     }
 }
 
+/// What a pass did.
+pub struct Executed {
+    /// The plan that the pass reports. If a new group lacks its objects, that is a plan that says so.
+    pub plan: Plan,
+    pub done: Done,
+    /// The replica to which the pass routed writers.
+    pub routed: Option<ReplicaName>,
+}
+
 /// Everything that the operator needs to take a step.
 pub struct Actor<'a> {
+    pub shared: &'a Shared,
     pub instances: &'a Instances,
     pub writes: &'a mut Writes,
     /// The observation from which the plan was decided.
     pub seen: &'a Observation,
-    /// Generates passwords.
-    pub random: Arc<dyn Fn() -> Secret + Send + Sync>,
-    pub memory: &'a mut Memory,
-    /// The replica to which this pass routed writers.
+    pub state: &'a mut State,
+    /// The replica to which this pass has routed writers.
     pub routed: Option<ReplicaName>,
 }
 
-/// Takes the steps of a plan.
-pub async fn act(plan: &Plan, actor: &mut Actor<'_>) -> Done {
-    let (memory, group) = (&mut *actor.memory, &actor.seen.group.name);
-    memory.accepted.retain(|(step, at)| at.elapsed() < pause_after(step));
-    // A step that is no longer in the plan no longer counts as failing.
-    let steps = plan.steps().chain(memory.running.iter().map(|running| &running.step));
-    let wanted: BTreeSet<_> = steps.map(|step| (place(step, group.as_str()).to_string(), step.title())).collect();
-    let calm = plan.reason.is_rest();
-    memory.failing.retain(calm, |key| objects::BACKGROUND.contains(&key.1.as_str()) || wanted.contains(key));
-    execute::execute(&plan.waves, actor).await
-}
+impl Actor<'_> {
+    /// Applies the objects of the group, then takes the steps of the plan.
+    pub async fn execute(mut self, plan: Plan, wakeup: &Wakeup) -> Executed {
+        if let Some(refusal) = self.apply(wakeup.take_drift()).await {
+            self.state.repeats.count([].iter(), wakeup);
+            return Executed { plan: refusal, done: Done { failed: true, ..Done::default() }, routed: None };
+        }
+        let State { failures, in_flight, .. } = &mut *self.state;
+        let plan =
+            if failures.all().iter().any(Failing::is_of_objects) { update::without_restarts(plan) } else { plan };
+        in_flight.expire();
+        failures
+            .retain(plan.steps().chain(in_flight.running().iter().map(|running| &running.step)), plan.reason.is_rest());
+        let done = execute::execute(&plan.waves, &mut self).await;
+        self.state.repeats.count(plan.steps().filter(|_| !done.failed && !done.rests), wakeup);
+        if let Some(to) = &self.routed {
+            let service = resources::read_write_service(&self.seen.group);
+            let whom = match decide::writers(self.seen) {
+                Writers::Primary => to.as_str(),
+                Writers::Readers => "readable secondaries: the group is read-only",
+                Writers::Nobody => "no pod: the group does not lead its twin",
+            };
+            self.writes.announce(Reason::Rerouted, &format!("{service} selects {whom}"));
+        }
+        Executed { plan, done, routed: self.routed }
+    }
 
-/// Where a step takes effect: the name of a replica, or of the group.
-fn place<'a>(step: &'a Step, group: &'a str) -> &'a str {
-    step.instance().map_or(group, ReplicaName::as_str)
+    /// Applies the objects if something about them has changed. Returns a plan if the group has to wait for them.
+    async fn apply(&mut self, has_drifted: bool) -> Option<Plan> {
+        let State { applied, failures, credentials, spec, update, .. } = &mut *self.state;
+        if self.seen.group.paused {
+            failures.work(Failing::APPLYING, None);
+            return None;
+        }
+        if has_drifted || applied.is_due(self.seen) {
+            // Pods that are created may have to get the settings that all of them had last.
+            if !update.has_recalled() {
+                failures.work(Failing::APPLYING, Some("nobody knows yet which settings its pods had last".into()));
+                return None;
+            }
+            failures.work(Failing::APPLYING, applied.apply(self.shared, self.seen, spec.group()).await);
+            if applied.refusal().is_none() {
+                credentials.expire();
+            }
+        }
+        applied.refusal().cloned()
+    }
 }
 
 impl Executor for Actor<'_> {
@@ -116,37 +135,33 @@ impl Executor for Actor<'_> {
     }
 
     fn permits(&self) -> &Permits {
-        &self.writes.permits
+        &self.shared.permits
     }
 
     fn running(&mut self) -> &mut Vec<Running<Step>> {
-        &mut self.memory.running
+        self.state.in_flight.running()
     }
 
     fn rests(&self, step: &Step) -> bool {
-        may_rest(step) && self.memory.failing.rests(place(step, self.seen.group.name.as_str()), &step.title())
+        may_rest(step) && self.state.failures.rests(step)
     }
 
     fn is_due(&self, step: &Step) -> bool {
         let Some(replica) = step.instance() else { return true };
         // The last full probe of a busy instance may be older than the last statement that it got. The operator must not
         // repeat that statement because of outdated facts.
-        let is_outdated = !shows_early(step) && self.memory.unseen.contains(replica);
+        let is_outdated = !shows_early(step) && self.state.probes.is_outdated(replica);
         // A replica that is no longer a member has lost the effect of an earlier join, and has to join again.
         let is_lost = matches!(step, Step::Join { .. }) && self.seen.member(replica).is_none();
-        let was_accepted = self.memory.accepted.iter().any(|(accepted, _)| accepted == step);
+        let was_accepted = self.state.in_flight.accepted().any(|accepted| accepted == step);
         !is_outdated && (is_lost || !was_accepted)
     }
 
     async fn batches(&mut self, step: &Step) -> Result<(Instances, Vec<Batch>), Error> {
-        if let Step::Failover { epoch, .. } = step {
-            self.memory.failover = Some(FailoverMemo { epoch: *epoch, answer: FailoverAnswer::Unknown, over: false });
-            self.memory.pending = None;
-        }
+        self.state.in_flight.sending(step);
         let Some(replica) = step.instance() else { return Err(Error::Retry("it is a step in Kubernetes".into())) };
-        self.memory.touched(replica);
-        let batches = self.statements(step, replica).map_err(|error| Error::Retry(error.to_string()))?;
-        Ok((self.instances.clone(), batches))
+        self.state.touched(replica);
+        Ok((self.instances.clone(), self.statements(step, replica)?))
     }
 
     async fn write(&mut self, steps: &[&Step]) -> Vec<Result<(), k8s::Error>> {
@@ -168,18 +183,13 @@ impl Executor for Actor<'_> {
 
     fn ended(&mut self, step: &Step, answer: Answer) -> Ended {
         let answer = match answer {
-            Answer::Instance(answer) => {
-                if let Some(replica) = step.instance() {
-                    self.memory.touched(replica);
-                }
-                return ended(step, answer, self.memory);
-            }
+            Answer::Instance(answer) => return answered(step, answer, self.state),
             Answer::Kubernetes(answer) => answer,
         };
         match step {
-            Step::KeepCertificate { .. } => self.memory.kept = None,
-            Step::StartJob(job) => self.memory.protection.forget(job.kind, &answer),
-            Step::DeleteJob(kind) => self.memory.protection.forget(*kind, &answer),
+            Step::KeepCertificate { .. } => self.state.credentials.forget_endpoint_certificates(),
+            Step::StartJob(job) => self.state.protection.forget(job.kind, &answer),
+            Step::DeleteJob(kind) => self.state.protection.forget(*kind, &answer),
             Step::Route(to) if answer.is_ok() => self.routed.clone_from(to),
             Step::CheckImage(replica) => {
                 let node = self.seen.replicas.get(replica).and_then(|replica| replica.pod.node.as_ref());
@@ -188,25 +198,25 @@ impl Executor for Actor<'_> {
                     _ => None,
                 };
                 if let Some(node) = node.filter(|_| answer.is_ok() || refused.is_some()) {
-                    self.memory.images.began(node, refused);
+                    self.state.update.images().began(node, refused);
                 }
             }
             _ => {}
         }
         let ended = Ended::from(answer);
-        remember(step, self.seen.group.name.as_str(), ended.why.clone(), self.memory);
+        self.state.failures.step(step, ended.why.clone());
         ended
     }
 }
 
 impl Actor<'_> {
-    fn statements(&self, step: &Step, replica: &ReplicaName) -> Result<Vec<Batch>, Unbuildable> {
-        let Some(access) = &self.instances.access else { return Ok(Vec::new()) };
+    fn statements(&self, step: &Step, replica: &ReplicaName) -> Result<Vec<Batch>, Error> {
+        let access = self.instances.access()?;
         let facts = self.seen.facts(replica);
         let imported = facts.into_iter().flat_map(|facts| facts.setup.partners.keys());
         let recorded = self.seen.record.iter().flat_map(|record| &record.voters);
         let partners: BTreeSet<_> = imported.chain(recorded).chain(self.seen.group.replicas.keys()).cloned().collect();
-        let random = || (self.random)();
+        let random = self.shared.password();
         let context = Context {
             group: &self.seen.group,
             partners,
@@ -216,116 +226,45 @@ impl Actor<'_> {
             admin: &access.password(Login::Admin, replica),
             sa: &access.sa,
             logins: &access.logins,
-            carried: self.memory.twin.as_ref().map(|twin| twin.logins()).unwrap_or_default(),
-            random: &random,
+            carried: self.state.twin.as_ref().map(|twin| twin.logins()).unwrap_or_default(),
+            random: &*random,
         };
-        statement::batches(step, &context)
+        statement::batches(step, &context).map_err(|error| Error::Retry(error.to_string()))
     }
 }
 
 /// Takes the answers of batches that ran longer than the pass that sent them.
-pub async fn collect(memory: &mut Memory) {
-    for (step, answer) in late_answers(&mut memory.running).await {
-        if let Some(replica) = step.instance() {
-            memory.touched(replica);
-        }
-        let ended = ended(&step, answer, memory);
+pub async fn collect(state: &mut State) {
+    for (step, answer) in late_answers(state.in_flight.running()).await {
+        let ended = answered(&step, answer, state);
         tracing::info!(step = words(&step), %ended, "late answer");
     }
 }
 
-fn ended(step: &Step, answer: Result<(), Error>, memory: &mut Memory) -> Ended {
-    // Error 41104 disappears by itself, or lasts for minutes. Error 988 lasts until a copy is synchronized again.
-    let refused_for_long =
-        matches!((step, &answer), (Step::Follow { .. } | Step::Checkpoint { .. }, Err(Error::Refused(_))));
-    let patient = answer.is_ok() || refused_for_long;
-    if patient && !pause_after(step).is_zero() {
-        memory.accepted.push((step.clone(), Instant::now()));
-    }
+/// Stores the answer of an instance.
+fn answered(step: &Step, answer: Result<(), Error>, state: &mut State) -> Ended {
     if let Some(replica) = step.instance() {
+        state.touched(replica);
         if !shows_early(step) {
-            memory.unseen.insert(replica.clone());
+            state.probes.outdate(replica);
         }
-        remember_failure(step, replica, &answer, memory);
-        let sets_them_up = matches!(step, Step::Provision(_) | Step::SetPasswords { .. });
-        // An administrator has every right. If a step of an administrator lacks one, the object does not exist.
-        let helpless = |error: &Error| error.is_login_refused() || error.is_right_missing() && step.is_of_elections();
-        if answer.as_ref().is_err_and(helpless) {
-            let now = Instant::now();
-            memory.admin_refused.entry(replica.clone()).or_insert((now, now)).1 = now;
-        } else if answer.is_ok() && sets_them_up {
-            memory.admin_refused.remove(replica);
+        if !answer.as_ref().is_err_and(|error| has_own_reason(step, error)) {
+            state.failures.step(step, answer.as_ref().err().map(ToString::to_string));
         }
-    }
-    match step {
-        Step::Failover { epoch, .. } => remember_failover(*epoch, &answer, memory),
-        Step::SetCommitQuorum { replica, value, .. } => remember_commit_quorum(replica, *value, &answer, memory),
-        Step::EndSessions { replica } => {
-            // An instance that is primary again keeps its sessions, because they belong there.
-            if answer.is_ok() || answer.as_ref().is_err_and(|error| error.number() == Some(guard::CHANGED)) {
-                memory.staying.remove(replica);
-            } else {
-                memory.staying.insert(replica.clone());
-            }
-        }
-        _ => {}
+        state.in_flight.answered(step, replica, &answer, state.probes.facts(replica));
     }
     answer.into()
 }
 
-/// Stores how a step ended, for the status.
-fn remember(step: &Step, of: &str, wrong: Option<String>, memory: &mut Memory) {
-    memory.failing.ended(of, step.title(), wrong);
-    if is_seldom(step) {
-        memory.failing.remember_until_calm(of, &step.title());
-    }
-}
-
-/// Stores the error of a step, which the status reports if it lasts. Errors for which the status has
-/// words of its own are left out.
-fn remember_failure(step: &Step, replica: &ReplicaName, answer: &Result<(), Error>, memory: &mut Memory) {
+/// Whether the status explains an error in words of its own. Other errors are reported as they are, if they last.
+fn has_own_reason(step: &Step, error: &Error) -> bool {
     /// 41104: the replica is not accepted back yet. 988: too few copies are synchronized for a CHECKPOINT.
     const WAITS: [i32; 2] = [41_104, 988];
-    match answer {
-        Ok(()) => remember(step, replica.as_str(), None, memory),
-        Err(error) => {
-            let number = error.number().unwrap_or_default();
-            let is_taken = number == guard::TAKEN && matches!(step, Step::Twin { .. });
-            let told = error.is_login_refused()
-                || guard::ALL.contains(&number) && number != guard::BUSY && !is_taken
-                || WAITS.contains(&number)
-                || COMMIT_QUORUM.contains(&number)
-                || matches!(step, Step::Failover { .. });
-            if !told {
-                remember(step, replica.as_str(), Some(error.to_string()), memory);
-            }
-        }
-    }
-}
-
-/// Stores a commit quorum that SQL Server refuses for good. The operator does not ask for it
-/// again while nothing else changes.
-fn remember_commit_quorum(primary: &ReplicaName, value: u32, answer: &Result<(), Error>, memory: &mut Memory) {
-    let why = match answer {
-        Err(error) if error.number().is_some_and(|number| COMMIT_QUORUM.contains(&number)) => error.to_string(),
-        _ => return memory.commit_quorum_refused = None,
-    };
-    let own = memory.facts(primary).and_then(|facts| facts.group.as_ref());
-    let members = own.map(|own| own.members.keys().cloned().collect()).unwrap_or_default();
-    memory.commit_quorum_refused = Some(QuorumRefused { value, primary: primary.clone(), members, why });
-}
-
-/// Stores what is known of a FAILOVER. If the answer is in doubt or lost, the outcome stays unknown.
-fn remember_failover(epoch: u64, answer: &Result<(), Error>, memory: &mut Memory) {
-    if memory.failover.is_some_and(|memo| memo.epoch != epoch) {
-        return;
-    }
-    let over = memory.failover.is_some_and(|memo| memo.over);
-    let answer = match answer {
-        Ok(()) => FailoverAnswer::Accepted,
-        Err(error) if error.is_transient() => return memory.failover = None,
-        Err(error) if error.is_doubtful() => FailoverAnswer::Unknown,
-        Err(error) => error.number().map_or(FailoverAnswer::Unknown, FailoverAnswer::Refused),
-    };
-    memory.failover = Some(FailoverMemo { epoch, answer, over });
+    let number = error.number().unwrap_or_default();
+    let is_taken = number == guard::TAKEN && matches!(step, Step::Twin { .. });
+    error.is_login_refused()
+        || guard::ALL.contains(&number) && number != guard::BUSY && !is_taken
+        || WAITS.contains(&number)
+        || COMMIT_QUORUM.contains(&number)
+        || matches!(step, Step::Failover { .. })
 }

@@ -1,59 +1,81 @@
 //! Applies the Kubernetes objects of a group when something about them has changed.
 
-use super::{Shared, backoff::Tries, memory::Memory, objects, wakeups::Wakeup};
+use super::{backoff::Tries, objects, shared::Shared};
 use crate::{
-    decide::{Observation, Plan, Reason, observation::Failing, report},
+    api::AvailabilityGroup,
+    decide::{Observation, Plan, Reason, report},
     k8s,
+    model::Group,
 };
-use std::{collections::BTreeSet, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 /// A volume that has not grown after this time will hardly grow any more.
 const GROWS: Duration = Duration::from_secs(600);
 
-/// Creates and updates the Kubernetes objects of the group. If something prevents that, the
-/// error is a plan that says so.
-pub async fn if_changed(shared: &Shared, seen: &Observation, wakeup: &Wakeup, memory: &mut Memory) -> Result<(), Plan> {
-    let members: BTreeSet<_> = seen.replicas.keys().cloned().collect();
-    let wanted = objects::fingerprint(seen, &members);
-    let drifted = wakeup.take_drift();
-    if seen.group.paused {
-        memory.failing.ended(seen.group.name.as_str(), Failing::APPLYING.into(), None);
-        return Ok(());
+/// What this process has applied.
+#[derive(Default)]
+pub struct Applied {
+    /// Fingerprint of the objects that were applied last, successfully or not.
+    fingerprint: Option<String>,
+    /// The spec whose objects were applied last, all of them successfully.
+    group: Option<Arc<Group>>,
+    /// Attempts in a row after which an object was still not as the spec asks.
+    tries: Option<Tries>,
+    refusal: Option<Plan>,
+}
+
+impl Applied {
+    /// A changed spec is applied at once. What was refused is repeated after pauses that grow.
+    pub fn is_due(&self, seen: &Observation) -> bool {
+        self.fingerprint != Some(objects::fingerprint(seen)) || self.tries.is_some_and(Tries::is_due)
     }
-    let changed = memory.applied.as_ref() != Some(&wanted);
-    let tried = memory.unapplied.filter(|_| !changed);
-    if !changed && !drifted && !tried.is_some_and(Tries::is_due) {
-        return memory.refused.clone().map_or(Ok(()), Err);
+
+    /// Makes the next pass apply the objects.
+    pub fn expire(&mut self) {
+        self.fingerprint = None;
     }
-    // Pods that are created may have to get the settings that all of them had last.
-    if !memory.has_recalled {
-        let wrong = Some("nobody knows yet which settings its pods had last".into());
-        memory.failing.ended(seen.group.name.as_str(), Failing::APPLYING.into(), wrong);
-        return Ok(());
+
+    /// A plan that says what prevents the creation of a new group's objects. A group that already serves goes on.
+    pub fn refusal(&self) -> Option<&Plan> {
+        self.refusal.as_ref()
     }
-    let outcome = objects::apply(&shared.kube, seen, &shared.namespace, &members, &*shared.random, &shared.keys).await;
-    let (refused, growing) = match &outcome {
-        Ok(volumes) => (volumes.refused.clone(), volumes.growing.clone()),
-        Err(error) => (Some(error.to_string()), None),
-    };
-    // The operator tries a changed spec at once. It repeats what was refused after pauses that grow.
-    let again = refused.is_some() || growing.is_some();
-    memory.unapplied = again.then(|| tried.map_or_else(Tries::first, Tries::again));
-    let late = growing.filter(|_| memory.unapplied.is_some_and(|tries| tries.lasting() > GROWS));
-    let wrong = refused.or(late);
-    if wrong.is_none() {
-        memory.applied_group.clone_from(&memory.group);
+
+    /// Creates and updates the objects. Returns why one of them is not as the spec asks.
+    pub async fn apply(&mut self, shared: &Shared, seen: &Observation, spec: Option<&Arc<Group>>) -> Option<String> {
+        let wanted = Some(objects::fingerprint(seen));
+        let tried = self.tries.filter(|_| self.fingerprint == wanted);
+        let outcome = objects::apply(&shared.kube, seen, &shared.namespace, &*shared.random, &shared.keys).await;
+        let (refused, growing) = match &outcome {
+            Ok(volumes) => (volumes.refused.clone(), volumes.growing.clone()),
+            Err(error) => (Some(error.to_string()), None),
+        };
+        self.tries = (refused.is_some() || growing.is_some()).then(|| tried.map_or_else(Tries::first, Tries::again));
+        let error = refused.or(growing.filter(|_| self.tries.is_some_and(|tries| tries.lasting() > GROWS)));
+        if error.is_none() {
+            self.group = spec.cloned();
+        }
+        self.fingerprint = wanted;
+        self.refusal = outcome.err().and_then(|error| {
+            tracing::warn!(group = %seen.group.name, namespace = seen.group.namespace, %error, "objects not applied");
+            let reason =
+                if matches!(error, k8s::Error::NameTaken(_)) { Reason::NameTaken } else { Reason::WaitingForPods };
+            (!report::served(seen)).then(|| Plan::new(reason, error.to_string()))
+        });
+        error
     }
-    memory.failing.ended(seen.group.name.as_str(), Failing::APPLYING.into(), wrong);
-    memory.applied = Some(wanted);
-    // Only a new group waits for its objects. A group that already serves goes on.
-    memory.refused = outcome.err().and_then(|error| {
-        tracing::warn!(group = %seen.group.name, namespace = seen.group.namespace, %error, "objects not applied");
-        let reason = if matches!(error, k8s::Error::NameTaken(_)) { Reason::NameTaken } else { Reason::WaitingForPods };
-        (!report::served(seen)).then(|| Plan::new(reason, error.to_string()))
-    });
-    if memory.refused.is_none() {
-        memory.access_at = None;
+
+    /// Whether a spec that says `paused` has other changes, too, which the operator does not carry out. It is
+    /// compared with the spec for which this process last applied objects, or else with the generation that an
+    /// earlier operator reported as observed.
+    pub fn is_postponed(&self, object: &AvailabilityGroup, group: &Group) -> bool {
+        if !group.paused {
+            return false;
+        }
+        let Some(applied) = &self.group else {
+            let observed = object.status.as_ref().and_then(|status| status.observed_generation);
+            return observed.is_some_and(|observed| observed != group.generation);
+        };
+        let but_paused = |group: &Group| Group { paused: false, generation: 0, ..group.clone() };
+        but_paused(applied) != but_paused(group)
     }
-    memory.refused.clone().map_or(Ok(()), Err)
 }

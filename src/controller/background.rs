@@ -1,19 +1,16 @@
 //! Work in the background. A pass waits a moment for it, and goes on without it if it takes longer.
 
-use super::instances::Instances;
-use crate::{
-    k8s,
-    leader::Permits,
-    model::ReplicaName,
-    sql::{Batch, Error},
-    telemetry::metrics::Outcome,
-};
-use std::{fmt, time::Duration};
+use std::time::Duration;
 use tokio::{
     task::{JoinError, JoinHandle},
-    time::timeout,
+    time::{Instant, timeout},
 };
 use tracing::Instrument as _;
+
+/// How long a pass waits for work that it does not need at once.
+pub const PENDING: Duration = Duration::from_millis(1);
+/// How often the operator reads what changes rarely. It may notice a minute late that a backup is overdue after a day.
+pub const SELDOM: Duration = Duration::from_secs(60);
 
 /// A task that is aborted when it is dropped.
 pub struct Task<T>(JoinHandle<T>);
@@ -39,86 +36,75 @@ impl<T> Drop for Task<T> {
     }
 }
 
-/// The batches of a step while they run. The caller first checks whether the same step runs already,
-/// so that it is not sent twice.
-pub struct Running<S> {
-    /// The step to which the batches belong.
-    pub step: S,
-    task: Task<Result<(), Error>>,
+/// Data that is read in the background, so that nothing important waits for it.
+pub struct Background<T> {
+    /// The last answer.
+    read: Option<T>,
+    /// When the last query was started.
+    at: Option<Instant>,
+    /// The query that is still running.
+    task: Option<Task<Option<T>>>,
 }
 
-impl<S> Running<S> {
-    /// Sends batches to a replica, one after the other. If `batches` is an error, that error becomes the answer.
-    pub fn send(
-        step: S,
-        replica: &ReplicaName,
-        batches: Result<(Instances, Vec<Batch>), Error>,
-        permits: &Permits,
-    ) -> Self {
-        let (replica, permits) = (replica.clone(), permits.clone());
-        let work = async move {
-            let (instances, batches) = batches?;
-            for batch in &batches {
-                instances.servers.find(&batch.names).await?;
-                // The permit is checked at the last moment. Once a batch was sent, its own conditions
-                // protect against a late effect.
-                if permits.permit().is_none() {
-                    return Err(Error::Retry("this process does not lead any more".into()));
-                }
-                instances.send(&replica, batch).await?;
+impl<T> Default for Background<T> {
+    fn default() -> Self {
+        Self { read: None, at: None, task: None }
+    }
+}
+
+impl<T: Send + 'static> Background<T> {
+    /// Begins with an answer. The next query is due at once.
+    pub fn with(read: Option<T>) -> Self {
+        Self { read, ..Self::default() }
+    }
+
+    /// The last answer.
+    pub fn get(&self) -> Option<&T> {
+        self.read.as_ref()
+    }
+
+    pub fn get_mut(&mut self) -> Option<&mut T> {
+        self.read.as_mut()
+    }
+
+    pub fn take(&mut self) -> Option<T> {
+        self.read.take()
+    }
+
+    /// Makes the next query due at once.
+    pub fn expire(&mut self) {
+        self.at = None;
+    }
+
+    /// Ends the query that is still running.
+    pub fn cancel(&mut self) {
+        self.task = None;
+    }
+
+    /// Whether the next pass has an answer to take, or has to repeat a query that is older than `every`.
+    pub fn is_due(&self, every: Duration) -> bool {
+        self.task.is_some() || self.at.is_some_and(|at| at.elapsed() >= every)
+    }
+
+    /// Starts a new query when the last one is older than `every`, and takes the answer once it is there. No pass waits
+    /// for it. If a query gives no answer, the previous one stays.
+    pub async fn ask<F>(&mut self, every: Duration, question: impl FnOnce() -> F)
+    where
+        F: Future<Output = Option<T>> + Send + 'static,
+    {
+        if self.task.is_none() {
+            if self.at.is_some_and(|at| at.elapsed() < every) {
+                return;
             }
-            Ok(())
-        };
-        Self { step, task: Task::spawn(work) }
-    }
-
-    /// Waits at most `patience` for the answer. If the batches still run, they are returned as the error.
-    pub async fn within(mut self, patience: Duration) -> Result<(S, Result<(), Error>), Self> {
-        match self.task.within(patience).await {
-            Some(answer) => {
-                let lost = |_| Err(Error::Lost("the work ended without an answer".into()));
-                Ok((self.step, answer.unwrap_or_else(lost)))
-            }
-            None => Err(self),
+            self.at = Some(Instant::now());
+            self.task = Some(Task::spawn(question()));
         }
-    }
-}
-
-/// How a step ended, and why it failed if it did.
-pub struct Ended {
-    pub outcome: Outcome,
-    pub why: Option<String>,
-}
-
-impl fmt::Display for Ended {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.why {
-            Some(why) => write!(f, "{}: {why}", self.outcome.as_str()),
-            None => f.write_str(self.outcome.as_str()),
+        let Some(task) = &mut self.task else { return };
+        match task.within(PENDING).await {
+            Some(Ok(Some(read))) => self.read = Some(read),
+            Some(_) => {}
+            None => return,
         }
-    }
-}
-
-impl From<Result<(), Error>> for Ended {
-    fn from(answer: Result<(), Error>) -> Self {
-        let outcome = match &answer {
-            Ok(()) => Outcome::Done,
-            Err(Error::Retry(_)) => Outcome::NotSent,
-            Err(error) if error.is_doubtful() => Outcome::Lost,
-            Err(_) => Outcome::Refused,
-        };
-        Self { outcome, why: answer.err().map(|error| error.to_string()) }
-    }
-}
-
-impl From<Result<(), k8s::Error>> for Ended {
-    fn from(answer: Result<(), k8s::Error>) -> Self {
-        let outcome = match &answer {
-            Ok(()) => Outcome::Done,
-            Err(k8s::Error::Retry(_) | k8s::Error::NotLeader) => Outcome::NotSent,
-            Err(k8s::Error::Refused(_) | k8s::Error::NameTaken(_)) => Outcome::Refused,
-            Err(k8s::Error::Lost(_) | k8s::Error::Unreadable(_)) => Outcome::Lost,
-        };
-        Self { outcome, why: answer.err().map(|error| error.to_string()) }
+        self.task = None;
     }
 }

@@ -1,12 +1,9 @@
 //! Executes the plans of groups and of upgrades. Waves run in order, and the steps of one wave run at the same time. If a
 //! step of a wave does not succeed in this pass, no later wave begins.
 //!
-//! Batches for instances run in the background: see `background.rs`.
+//! Batches for instances run in the background, and may outlive their pass: see [`Running`].
 
-use super::{
-    background::{Ended, Running},
-    instances::Instances,
-};
+use super::{background::Task, instances::Instances};
 use crate::{
     k8s,
     leader::Permits,
@@ -15,7 +12,7 @@ use crate::{
     telemetry::{Health, metrics::Outcome},
 };
 use futures::future::join_all;
-use std::time::Duration;
+use std::{fmt, time::Duration};
 
 /// How long a pass usually waits for the answer of an instance.
 pub const PATIENCE: Duration = Duration::from_secs(1);
@@ -24,11 +21,17 @@ pub const PATIENCE: Duration = Duration::from_secs(1);
 pub trait Step: Clone + PartialEq + Send + Sync {
     /// Its name, for metrics and logs.
     fn word(&self) -> &'static str;
+    /// What it does, in words that may stand before "fails".
+    fn title(&self) -> String;
     /// The replica whose instance executes the step. `None`: it is a step in Kubernetes.
     fn instance(&self) -> Option<&ReplicaName>;
     /// How long a pass waits for the answer of the instance.
     fn patience(&self) -> Duration {
         PATIENCE
+    }
+    /// Whether a plan contains the step only for a moment, and then again after minutes.
+    fn is_seldom(&self) -> bool {
+        false
     }
 }
 
@@ -159,5 +162,89 @@ pub fn words(step: &impl Step) -> String {
     match step.instance() {
         Some(replica) => format!("{} {replica}", step.word()),
         None => step.word().to_string(),
+    }
+}
+
+/// The batches of a step while they run. The caller first checks whether the same step runs already,
+/// so that it is not sent twice.
+pub struct Running<S> {
+    /// The step to which the batches belong.
+    pub step: S,
+    task: Task<Result<(), Error>>,
+}
+
+impl<S> Running<S> {
+    /// Sends batches to a replica, one after the other. If `batches` is an error, that error becomes the answer.
+    pub fn send(
+        step: S,
+        replica: &ReplicaName,
+        batches: Result<(Instances, Vec<Batch>), Error>,
+        permits: &Permits,
+    ) -> Self {
+        let (replica, permits) = (replica.clone(), permits.clone());
+        let work = async move {
+            let (instances, batches) = batches?;
+            for batch in &batches {
+                instances.servers.find(&batch.names).await?;
+                // The permit is checked at the last moment. Once a batch was sent, its own conditions
+                // protect against a late effect.
+                if permits.permit().is_none() {
+                    return Err(Error::Retry("this process does not lead any more".into()));
+                }
+                instances.send(&replica, batch).await?;
+            }
+            Ok(())
+        };
+        Self { step, task: Task::spawn(work) }
+    }
+
+    /// Waits at most `patience` for the answer. If the batches still run, they are returned as the error.
+    pub async fn within(mut self, patience: Duration) -> Result<(S, Result<(), Error>), Self> {
+        match self.task.within(patience).await {
+            Some(answer) => {
+                let lost = |_| Err(Error::Lost("the work ended without an answer".into()));
+                Ok((self.step, answer.unwrap_or_else(lost)))
+            }
+            None => Err(self),
+        }
+    }
+}
+
+/// How a step ended, and why it failed if it did.
+pub struct Ended {
+    pub outcome: Outcome,
+    pub why: Option<String>,
+}
+
+impl fmt::Display for Ended {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.why {
+            Some(why) => write!(f, "{}: {why}", self.outcome.as_str()),
+            None => f.write_str(self.outcome.as_str()),
+        }
+    }
+}
+
+impl From<Result<(), Error>> for Ended {
+    fn from(answer: Result<(), Error>) -> Self {
+        let outcome = match &answer {
+            Ok(()) => Outcome::Done,
+            Err(Error::Retry(_)) => Outcome::NotSent,
+            Err(error) if error.is_doubtful() => Outcome::Lost,
+            Err(_) => Outcome::Refused,
+        };
+        Self { outcome, why: answer.err().map(|error| error.to_string()) }
+    }
+}
+
+impl From<Result<(), k8s::Error>> for Ended {
+    fn from(answer: Result<(), k8s::Error>) -> Self {
+        let outcome = match &answer {
+            Ok(()) => Outcome::Done,
+            Err(k8s::Error::Retry(_) | k8s::Error::NotLeader) => Outcome::NotSent,
+            Err(k8s::Error::Refused(_) | k8s::Error::NameTaken(_)) => Outcome::Refused,
+            Err(k8s::Error::Lost(_) | k8s::Error::Unreadable(_)) => Outcome::Lost,
+        };
+        Self { outcome, why: answer.err().map(|error| error.to_string()) }
     }
 }

@@ -1,60 +1,85 @@
-//! Steps that fail again and again. They are listed here until they succeed or are no longer in the plan.
+//! Work that fails again and again. It is listed here until it succeeds or is no longer needed.
 
-use super::backoff::Tries;
+use super::{backoff::Tries, execute::Step};
 use crate::decide::observation::Failing;
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 /// A step that has failed for this long needs a person. Before that it may only be waiting for SQL Server, because
 /// connections between replicas take up to two minutes.
 const LONG: Duration = Duration::from_secs(300);
 
-/// A step that keeps failing.
+/// What ends the report of a failure, besides a success.
+#[derive(PartialEq)]
+enum Until {
+    /// The step is no longer in the plan.
+    Unplanned,
+    /// Nothing is wrong with the whole group. The plan contains the step in one pass, and no longer in the next.
+    Healthy,
+    /// Nothing: the work is no step of a plan.
+    Success,
+}
+
 struct Failure {
     tries: Tries,
     why: String,
-    /// The plan contains the step in one pass, and no longer in the next.
-    is_seldom: bool,
+    until: Until,
 }
 
-/// The failures, by the place where the step takes effect and by what it does.
+/// Where work takes effect, and what it does.
+type Key = (String, String);
+
 #[derive(Default)]
-pub struct Failures(BTreeMap<(String, String), Failure>);
+pub struct Failures {
+    /// What messages name as the place of work that runs on no replica.
+    owner: String,
+    all: BTreeMap<Key, Failure>,
+}
 
 impl Failures {
+    pub fn new(owner: &str) -> Self {
+        Self { owner: owner.into(), all: BTreeMap::new() }
+    }
+
+    fn key(&self, step: &impl Step) -> Key {
+        (step.instance().map_or_else(|| self.owner.clone(), ToString::to_string), step.title())
+    }
+
+    fn store(&mut self, key: Key, error: Option<String>, until: Until) {
+        let Some(why) = error else { return drop(self.all.remove(&key)) };
+        let tries = self.all.get(&key).map_or_else(Tries::first, |known| known.tries.again());
+        self.all.insert(key, Failure { tries, why, until });
+    }
+
     /// Stores how a step ended. A success removes its earlier failures.
-    pub fn ended(&mut self, of: &str, step: String, error: Option<String>) {
-        let key = (of.to_string(), step);
-        let Some(why) = error else { return drop(self.0.remove(&key)) };
-        let tries = self.0.get(&key).map_or_else(Tries::first, |known| known.tries.again());
-        self.0.insert(key, Failure { tries, why, is_seldom: false });
+    pub fn step(&mut self, step: &impl Step, error: Option<String>) {
+        self.store(self.key(step), error, if step.is_seldom() { Until::Healthy } else { Until::Unplanned });
     }
 
-    /// Marks a step that the plan contains only now and then. Its error is reported until the whole group is healthy.
-    pub fn remember_until_calm(&mut self, of: &str, step: &str) {
-        if let Some(failure) = self.0.get_mut(&(of.to_string(), step.to_string())) {
-            failure.is_seldom = true;
-        }
-    }
-
-    /// Whether the last attempt of a step failed.
-    pub fn has(&self, of: &str, step: &str) -> bool {
-        self.0.contains_key(&(of.to_string(), step.to_string()))
+    /// The same for work that is no step of a plan. `title` may stand before "fails".
+    pub fn work(&mut self, title: &str, error: Option<String>) {
+        self.store((self.owner.clone(), title.into()), error, Until::Success);
     }
 
     /// Whether a step has failed for so long that its next attempt is not due yet.
-    pub fn rests(&self, of: &str, step: &str) -> bool {
-        let failure = self.0.get(&(of.to_string(), step.to_string()));
+    pub fn rests(&self, step: &impl Step) -> bool {
+        let failure = self.all.get(&self.key(step));
         failure.is_some_and(|failure| failure.tries.lasting() >= LONG && !failure.tries.is_due())
     }
 
-    /// Removes steps that are no longer in the plan. `calm` means that nothing is wrong with the whole group.
-    pub fn retain(&mut self, calm: bool, wanted: impl Fn(&(String, String)) -> bool) {
-        self.0.retain(|key, failure| wanted(key) || failure.is_seldom && !calm);
+    /// Removes steps that are no longer planned.
+    pub fn retain<'a, S: Step + 'a>(&mut self, planned: impl Iterator<Item = &'a S>, is_healthy: bool) {
+        let planned: BTreeSet<_> = planned.map(|step| self.key(step)).collect();
+        self.all.retain(|key, Failure { until, .. }| {
+            planned.contains(key) || *until == Until::Success || *until == Until::Healthy && !is_healthy
+        });
     }
 
-    /// All steps that have failed at each attempt since the first.
+    /// Everything that has failed at each attempt since the first.
     pub fn all(&self) -> Vec<Failing> {
-        let failing = self.0.iter().map(|((of, step), failure)| Failing {
+        let failing = self.all.iter().map(|((of, step), failure)| Failing {
             of: of.clone(),
             step: step.clone(),
             why: failure.why.clone(),
@@ -69,15 +94,21 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn what_is_seldom_tried_is_told_until_nothing_is_wrong() {
-        let mut failures = Failures::default();
-        for step in ["becoming secondary", "restarting the endpoint"] {
-            failures.ended("orders-1", step.into(), Some("error 1".into()));
+    async fn a_step_that_is_seldom_tried_is_reported_until_nothing_is_wrong_and_other_work_until_it_succeeds() {
+        use crate::{decide::Step, model::ReplicaName};
+        let (mut failures, replica) = (Failures::new("orders"), ReplicaName::new("orders-1").unwrap());
+        let seldom = Step::DeletePod(replica.clone());
+        for step in [&Step::Follow { replica, epoch: 1 }, &seldom] {
+            failures.step(step, Some("error 1".into()));
         }
-        failures.remember_until_calm("orders-1", "restarting the endpoint");
-        failures.retain(false, |_| false);
-        assert!(failures.all().len() == 1 && !failures.has("orders-1", "becoming secondary"));
-        failures.retain(true, |_| false);
+        failures.work("reading", Some("error 2".into()));
+        let mut left = |is_healthy| {
+            failures.retain::<Step>([].iter(), is_healthy);
+            failures.all().into_iter().map(|failing| failing.step).collect::<BTreeSet<_>>()
+        };
+        assert_eq!(left(false), [seldom.title(), "reading".into()].into());
+        assert_eq!(left(true), ["reading".into()].into());
+        failures.work("reading", None);
         assert!(failures.all().is_empty());
     }
 }

@@ -1,6 +1,6 @@
 //! Tries a new image on the nodes of a group, before a pod restarts with it.
 
-use super::{memory::Background, trouble};
+use super::{background::Background, trouble};
 use crate::{
     decide::observation::ImageCheck,
     k8s::{Kube, upgrade::JobView},
@@ -81,7 +81,7 @@ impl ImageChecks {
             }
         };
         self.asked.ask(AGAIN, ask).await;
-        let Some(answers) = self.asked.read.take() else { return };
+        let Some(answers) = self.asked.take() else { return };
         self.old.clear();
         for (node, answer) in answers {
             match (self.known.get_mut(&node), answer) {

@@ -12,6 +12,10 @@ use crate::{
 use sha2::{Digest, Sha256};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+/// Time limit for a probe. A busy instance needs seconds, because a login alone is costly and
+/// query plans are compiled again.
+pub const PROBE_LIMIT: Duration = Duration::from_secs(10);
+
 /// The passwords and certificates with which the operator logs in to the instances of a group.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Access {
@@ -80,6 +84,10 @@ pub struct Instances {
 }
 
 impl Instances {
+    pub fn access(&self) -> Result<&Arc<Access>, Error> {
+        self.access.as_ref().ok_or_else(|| Error::Retry("the secrets of the group are not there yet".into()))
+    }
+
     /// Runs one batch whose result is not needed.
     pub async fn send(&self, replica: &ReplicaName, batch: &Batch) -> Result<(), Error> {
         let database = batch.database.as_ref();
@@ -97,8 +105,7 @@ impl Instances {
         text: &str,
         within: Duration,
     ) -> Result<Answer, Error> {
-        let mut answer = Err(Error::Retry("the secrets of the group are not there yet".into()));
-        let Some(present) = &self.access else { return answer };
+        let (present, mut answer) = (self.access()?, Err(Error::Retry("no login was tried".into())));
         let old = self.credentials.get(replica).filter(|old| old.version != present.version);
         for (login, password) in old.into_iter().chain([present]).flat_map(|access| access.logins_for(login, replica)) {
             let target = self.target(present, replica, (login, &password), database, program);
@@ -111,6 +118,12 @@ impl Instances {
         answer
     }
 
+    /// Runs a query over a connection of its own, so that no probe has to wait for it.
+    pub async fn query_aside(&self, replica: &ReplicaName, text: &str) -> Result<Answer, Error> {
+        // Naming the database opens that connection.
+        self.run(replica, Login::Look, DatabaseName::new("master").ok().as_ref(), PROGRAM, text, PROBE_LIMIT).await
+    }
+
     /// Runs one batch as a login that does not belong to Quorate.
     pub async fn run_as(
         &self,
@@ -120,10 +133,7 @@ impl Instances {
         text: &str,
         within: Duration,
     ) -> Result<Answer, Error> {
-        let Some(access) = &self.access else {
-            return Err(Error::Retry("the secrets of the group are not there yet".into()));
-        };
-        self.servers.run(&self.target(access, replica, login, Some(database), PROGRAM), text, within).await
+        self.servers.run(&self.target(self.access()?, replica, login, Some(database), PROGRAM), text, within).await
     }
 
     /// Gives up the connections that a group at rest does not need. The one that watches the primary is used each second.

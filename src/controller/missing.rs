@@ -1,7 +1,7 @@
 //! Pods that Kubernetes does not create. Only the events of their StatefulSet say why, for
 //! example because a quota is used up.
 
-use super::{memory::Background, observe::Snapshot};
+use super::{background::Background, snapshot::Snapshot};
 use crate::{k8s::Kube, model::Group, resources};
 use std::{collections::BTreeSet, time::Duration};
 use tokio::time::Instant;
@@ -21,7 +21,7 @@ pub struct Missing {
 impl Missing {
     /// Why pods are missing, in Kubernetes' words. Empty if no event says so.
     pub fn why(&self) -> String {
-        self.events.read.clone().unwrap_or_default()
+        self.events.get().cloned().unwrap_or_default()
     }
 
     /// Reads the reason from events, once a pod has been missing for a while.

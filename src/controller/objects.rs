@@ -7,7 +7,7 @@ use super::{
     update,
 };
 use crate::{
-    decide::{Observation, observation::Failing, protection::recoverable::paused, replace::keeps_former},
+    decide::{Observation, protection::recoverable::paused, replace::keeps_former},
     k8s::{Error, Kube, manager},
     model::{Group, LoginName, ReplicaName, backup::LOGIN, name::hash},
     resources::{self, Authority},
@@ -58,28 +58,6 @@ fn refused(error: rcgen::Error) -> Error {
     Error::Retry(error.to_string())
 }
 
-/// Names the work of [`access`], in words that may stand before "fails".
-pub const READING: &str = "reading its Secrets";
-/// The same for [`publish`].
-pub const PUBLISHING: &str = "publishing who signed its servers' certificates";
-/// The same for reading users (`Instances::read_users`).
-pub const USERS: &str = "reading the users of its databases";
-/// The same for reading log backups (`Instances::read_log_backups`).
-pub const LOG_BACKUPS: &str = "reading when its logs were backed up";
-/// The same for [`update::recall`].
-pub const OLD_SETTINGS: &str = "reading or storing the settings that its pods had last";
-/// The same for [`update::read_volumes`].
-pub const VOLUMES: &str = "reading how much space its volumes have left";
-/// The same for reading the Jobs that back up, restore and drill.
-pub const JOBS: &str = "reading its Jobs";
-/// The same for the cards of twins.
-pub const CARDS: &str = "reading the card of its twin, or publishing its own";
-/// The same for what the operator reads and writes for a twin on the group's own instances.
-pub const TWIN: &str = "reading its link or writing the news for its twin";
-/// Work that may fail although it is no step of a plan.
-pub const BACKGROUND: [&str; 10] =
-    [Failing::APPLYING, READING, PUBLISHING, USERS, LOG_BACKUPS, OLD_SETTINGS, VOLUMES, JOBS, CARDS, TWIN];
-
 /// Volumes that do not have their size yet, in sentences: what prevents one from growing,
 /// and which one is still growing.
 #[derive(Debug, Default)]
@@ -99,17 +77,16 @@ pub const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
 
 /// Applies all objects of a group: first the Secrets, then everything that uses them.
 ///
-/// Replicas in `members` keep their pods until they have left the group. `operator` is the namespace in which Quorate
+/// Replicas keep their pods until they have left the group. `operator` is the namespace in which Quorate
 /// runs. The result names volumes that cannot grow and a backup pod that is refused, because they must hold up nothing else.
 pub async fn apply(
     kube: &Kube,
     seen: &Observation,
     operator: &str,
-    members: &BTreeSet<ReplicaName>,
     random: &Random,
     keys: &Keys,
 ) -> Result<Volumes, Error> {
-    let group = &seen.group;
+    let (group, members) = (&seen.group, &seen.replicas.keys().cloned().collect());
     if group.pods.admin_generated {
         kube.keep(&resources::admin_secret(group, &random())).await?;
     } else {
@@ -369,7 +346,7 @@ pub async fn publish(kube: &Kube, group: &Group, access: &Access, pods: &Pods) -
 }
 
 /// Public certificates of the instances, as stored in Kubernetes. Fails if the API server does not answer.
-pub async fn kept(kube: &Kube, group: &Group) -> Result<BTreeMap<ReplicaName, String>, Error> {
+pub async fn endpoint_certificates(kube: &Kube, group: &Group) -> Result<BTreeMap<ReplicaName, String>, Error> {
     let secret = resources::own_secret(group, &resources::certificates_name(group));
     let kept = kube.own_secret(&secret).await?.unwrap_or_default();
     let certificate = |(name, hex)| Some((ReplicaName::new(name).ok()?, String::from_utf8(hex).ok()?));
@@ -377,9 +354,9 @@ pub async fn kept(kube: &Kube, group: &Group) -> Result<BTreeMap<ReplicaName, St
 }
 
 /// A text that changes whenever the objects of a group have to change.
-pub fn fingerprint(seen: &Observation, members: &BTreeSet<ReplicaName>) -> String {
+pub fn fingerprint(seen: &Observation) -> String {
     let (group, former) = (&seen.group, keeps_former(seen));
-    let members: Vec<Value> = members.iter().map(|name| Value::from(name.as_str())).collect();
+    let members: Vec<Value> = seen.replicas.keys().map(|name| Value::from(name.as_str())).collect();
     let backups = group.protection.backup.as_ref().map(|_| paused(seen).is_none());
     let authorities = hash(&format!("{:?}", group.pods.store_authorities));
     let annotations = hash(&format!("{:?}", group.pods.read_write.annotations));

@@ -1,286 +1,236 @@
-//! Builds the observation of a pass from the watches, the probes, and the state kept between passes.
+//! The first stage of a pass: builds the observation from the watches, the probes, and the state kept between passes.
 
 use super::{
-    Shared,
+    act,
+    failures::Failures,
     instances::Instances,
-    memory::Memory,
-    nodes, objects,
-    pod::{self, WatchedPod},
-    probes::WAIT,
-    protection, twin, update,
+    nodes,
+    pace::{AGAIN, Undecided},
+    pod::WatchedPod,
+    protection, publish,
+    shared::{Shared, UNREAD},
+    snapshot::Snapshot,
+    state::State,
+    stored, twin, update,
+    wakeups::Key,
     watch::Stores,
-    watched::WatchedService,
 };
 use crate::{
-    api::{self, AvailabilityGroup, Backup, Failover, v1alpha1::FailoverRequestMode},
+    api::{AvailabilityGroup, Failover, v1alpha1::FailoverRequestMode},
     decide::{
-        Election, Observation,
-        observation::{Pod as PodFacts, Probe, Replica, Request, Routed, UpdateFacts},
+        Observation, Reason,
+        observation::{Pod as PodFacts, Probe, Replica, Request, UpdateFacts},
+        protection::complete_login,
+        twin::adapt_spec,
     },
-    model::{
-        ActiveUpgrade, DatabaseName, Group, LoginName, Mode, ReplicaName, Role, Writers, group::PodSettings,
-        name::is_same,
-    },
+    k8s,
+    model::{Group, Mode, ReplicaName, group::PodSettings},
     resources,
 };
+use futures::future::OptionFuture;
 use k8s_openapi::{api::core::v1::Node, jiff::Timestamp};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc};
+use tokio::time::Instant;
 
-/// Pods, Services and the oldest open `Failover` of a group, as the watches know them.
-pub struct Snapshot {
-    pub pods: BTreeMap<ReplicaName, Arc<WatchedPod>>,
-    /// The Service for writes.
-    pub read_write: Option<Arc<WatchedService>>,
-    /// The Service for reads.
-    pub read_only: Option<Arc<WatchedService>>,
-    /// The Service for the primary's mirroring endpoint.
-    pub primary: Option<Arc<WatchedService>>,
-    /// The Service for the twin.
-    pub twin: Option<Arc<WatchedService>>,
-    /// The oldest unfinished `Failover` that asks for a primary.
-    pub request: Option<Failover>,
-    /// The same for a leader. A forced one comes first.
-    pub leader_request: Option<Failover>,
-    /// The `Backup` objects that are not finished, the oldest first.
-    pub backups: Vec<Backup>,
+/// What a pass knows before it decides.
+pub struct Observed {
+    pub seen: Observation,
+    pub object: AvailabilityGroup,
+    /// Why its spec is invalid. The last valid one is in force then.
+    pub spec_error: Option<String>,
+    pub instances: Instances,
+    pub snapshot: Snapshot,
+    /// The object as the API server has it now, if that was read beside the probes.
+    live: Option<Result<Option<AvailabilityGroup>, k8s::Error>>,
 }
 
-impl Snapshot {
-    pub fn new(stores: &Stores, group: &Group) -> Self {
-        let is_ours = |pod: &WatchedPod| pod.group.as_ref().is_some_and(|(_, name)| name == group.name.as_str());
-        let pods = stores.pods.within(&group.namespace, is_ours).into_iter();
-        let named = pods.filter_map(|pod| Some((ReplicaName::new(&pod.name).ok()?, pod)));
-        let service = |name: String| stores.services.get(&group.namespace, &name);
-        Self {
-            pods: named.collect(),
-            read_write: service(resources::read_write_service(group)),
-            read_only: service(resources::read_only_service(group)),
-            primary: service(resources::primary_service(group)),
-            twin: service(resources::twin_service(group)),
-            request: oldest_request(stores, group, false),
-            leader_request: oldest_request(stores, group, true),
-            backups: protection::requests(stores, group),
-        }
+/// Collects what Kubernetes and the instances know.
+pub async fn observe(shared: &Shared, key: &Key, state: &mut State) -> Result<Observed, Undecided> {
+    let object = object(shared, key, state).await?;
+    act::collect(state).await;
+    let (group, spec_error) = spec(shared, &object, state).await.ok_or(Undecided::Retry(AGAIN))?;
+    let snapshot = Snapshot::new(&shared.stores, &group);
+    if state.credentials.refresh(shared, &group, state.probes.is_login_refused()).await {
+        state.applied.expire();
     }
-
-    /// Whether the Service for writes leads to the readable secondaries.
-    pub fn selects_readers(&self) -> bool {
-        self.read_write.as_ref().is_some_and(|service| service.selects_readers)
+    let instances = state.credentials.instances(shared, &group, &snapshot);
+    state.credentials.maintain(&shared.kube, &group, &snapshot, &mut state.failures).await;
+    state.missing_pods.ask(&shared.kube, &group, &snapshot).await;
+    state.update.images().ask(&shared.kube, &group).await;
+    if let Err(error) = state.upgrade.ask(&shared.kube, stored::upgrade_of(&object)).await {
+        state.errors.failed(shared, &object, UNREAD, &error);
     }
-
-    /// Addresses of the pods that have one.
-    pub fn addresses(&self) -> BTreeMap<ReplicaName, String> {
-        self.pods.iter().filter_map(|(name, pod)| Some((name.clone(), pod.address.clone()?))).collect()
-    }
+    // A group that is not at rest will need [`reread`]. Its object is read while the probes run.
+    let live = OptionFuture::from(state.rest.is_none().then(|| shared.kube.group(&key.0, &key.1)));
+    let (mut seen, live) = tokio::join!(observation(shared, &object, &instances, &snapshot, state), live);
+    let error = state.protection.observe(&shared.kube, &instances, &mut seen).await;
+    state.failures.work("reading its Jobs", error);
+    seen.update.crowded = !shared.places.has(key, update::wants_place(&seen, state.pace.reason()));
+    Ok(Observed { seen, object, spec_error, instances, snapshot, live })
 }
 
-fn oldest_request(stores: &Stores, group: &Group, for_leader: bool) -> Option<Failover> {
-    let requests = stores.failovers.within(&group.namespace, |_| true);
-    let ours = requests.iter().filter_map(|guarded| guarded.0.as_ref().ok()).filter(|request| {
-        request.spec.availability_group == group.name.as_str()
-            && request.metadata.deletion_timestamp.is_none()
-            && !request.finished()
-            && request.spec.leader.is_some() == for_leader
-    });
-    let waits = |request: &Failover| for_leader && request.spec.mode == FailoverRequestMode::Planned;
-    ours.min_by_key(|request| (waits(request), &request.metadata.creation_timestamp, &request.metadata.name)).cloned()
+/// The object as the watch has delivered it, if this process may work on it.
+async fn object(shared: &Shared, key: &Key, state: &mut State) -> Result<AvailabilityGroup, Undecided> {
+    let guarded = shared.stores.group(key).ok_or(Undecided::Gone)?;
+    match &guarded.0 {
+        Ok(_) => state.errors.readable(),
+        Err(error) => publish::unreadable(shared, &guarded, &error.error, &mut state.errors).await,
+    }
+    let may =
+        |object: &AvailabilityGroup| object.metadata.deletion_timestamp.is_none() && shared.permits.permit().is_some();
+    let object = guarded.0.ok().filter(may).ok_or(Undecided::Retry(AGAIN))?;
+    if state.uid != object.metadata.uid {
+        *state = State { uid: object.metadata.uid.clone(), failures: Failures::new(&key.1), ..State::default() };
+    }
+    Ok(object)
 }
 
-/// Probes the instances that are due, and builds the observation.
-pub async fn observe(
+/// The last valid spec, and why the present one is not valid. `None`: there never was a valid one.
+async fn spec(shared: &Shared, object: &AvailabilityGroup, state: &mut State) -> Option<(Arc<Group>, Option<String>)> {
+    let error = read_spec(shared, object, state);
+    let Some(group) = state.spec.group() else {
+        publish::refused(shared, object, Reason::InvalidSpec, &error?, &mut state.errors).await;
+        return None;
+    };
+    state.update.recall(&shared.kube, group, &mut state.failures).await;
+    state.protection.read_secrets(&shared.kube, group).await;
+    state.spec.set_authorities(state.protection.authorities(state.update.settled_pods()));
+    Some((state.spec.group()?.clone(), error))
+}
+
+fn read_spec(shared: &Shared, object: &AvailabilityGroup, state: &mut State) -> Option<String> {
+    let authorities = || state.protection.authorities(state.update.settled_pods());
+    state.spec.read(shared, object, authorities).err().map(|errors| errors.to_string())
+}
+
+/// Probes the instances, and builds the observation.
+async fn observation(
     shared: &Shared,
     object: &AvailabilityGroup,
     instances: &Instances,
     snapshot: &Snapshot,
-    memory: &mut Memory,
+    state: &mut State,
 ) -> Observation {
-    let (group, stores, wall) = (&instances.group, &shared.stores, shared.wall());
-    let record = record_of(object);
-    probe(instances, record.as_ref(), memory).await;
-    let unlisted_logins = instances.read_unlisted_logins(unlisted_logins(object, group), memory).await;
-    remember_containers(snapshot, memory);
-    let upgrade = upgrade_of(object);
-    let known = replicas(group, record.as_ref(), memory);
-    let replicas = known.iter().map(|(name, mode)| {
-        let seen = replica(name, *mode, group, stores, snapshot, memory, wall);
-        (name.clone(), Replica { silent_since: told_silent_since(object, name), ..seen })
-    });
-    let mut replicas: BTreeMap<_, _> = replicas.collect();
-    update::compare(&mut replicas, group, memory);
-    update::read_volumes(instances, &replicas, memory).await;
+    let (group, wall, record) = (&instances.group, shared.wall(), stored::record_of(object));
+    state.probes.run(instances, record.as_ref(), snapshot, &mut state.credentials).await;
+    // A silent primary must not delay the pass that replaces it, and one that was just promoted is still recovering its databases.
+    let serving = record.as_ref().filter(|record| record.is_settled() && state.probes.serves(Some(record)));
+    let primary = serving.and_then(|record| Some((record.primary(), state.probes.facts(record.primary())?)));
+    state.queries.ask_primary(instances, primary, state.protection.databases(), &mut state.failures).await;
+    let unlisted_logins = state.queries.unlisted_logins(instances, stored::unlisted_logins(object, group)).await;
+    let mut replicas = BTreeMap::new();
+    for (name, mode) in state.probes.replicas(group, record.as_ref()) {
+        let replica = replica(shared, &name, mode, snapshot.pods.get(&name), state);
+        let (wanted, silent_since) = (group.replicas.contains_key(&name), stored::silent_since(object, &name));
+        replicas.insert(name, Replica { wanted, silent_since, ..replica });
+    }
+    state.update.compare(&mut replicas, group, state.spec.revisions());
+    state.update.read_volumes(instances, &replicas, &mut state.failures).await;
+    let upgrade = stored::upgrade_of(object);
     let mut seen = Observation {
         at: wall.as_millisecond(),
-        group: (**group).clone(),
-        has_more_zones: has_more_zones(group, &replicas, stores),
+        has_more_zones: has_more_zones(group, &replicas, &shared.stores),
         replicas,
-        known_databases: known_databases(object),
+        record,
+        known_databases: stored::known_databases(object),
         unlisted_logins,
-        log_backups: memory.log_backups.read.as_ref().and_then(|(read, _)| read.clone()),
-        unwatched: stores.unwatched.all(),
-        routed: routed(snapshot),
-        // `Memory::time` sets these durations.
-        suspected_for: Duration::ZERO,
-        election_age: Duration::ZERO,
-        promoted_for: Duration::ZERO,
-        promoted_at: None,
-        since_unplanned: since_unplanned(object, wall),
-        failover: None,
-        commit_quorum_refused: memory.commit_quorum_refused.clone(),
-        upgrade_gone: upgrade.as_ref().is_some_and(|upgrade| memory.upgrade_gone.as_ref() == Some(&upgrade.uid)),
+        log_backups: state.queries.log_backups(),
+        unwatched: shared.stores.unwatched.all(),
+        routed: snapshot.routed(),
+        since_unplanned: stored::since_unplanned(object, wall),
+        upgrade_gone: state.upgrade.is_gone(upgrade.as_ref()),
         upgrade,
         request: snapshot.request.as_ref().map(|request| request_of(request, wall)),
-        passwords: memory.access.as_ref().map(|access| access.version.clone()).unwrap_or_default(),
-        failing: Vec::new(),
-        staying: memory.staying.clone(),
-        update: update::facts(object, group, memory, wall),
-        protection: protection::known(memory.last_status.as_ref().or(object.status.as_ref()), &snapshot.backups),
-        postponed: is_postponed(object, group, memory),
-        certificates: memory.kept.clone().unwrap_or_default(),
-        twin: Box::default(),
-        record,
+        passwords: instances.access.as_ref().map(|access| access.version.clone()).unwrap_or_default(),
+        update: state.update.facts(object, group, wall),
+        protection: protection::known(state.last_status.get().or(object.status.as_ref()), &snapshot.backups),
+        postponed: state.applied.is_postponed(object, group),
+        certificates: state.credentials.endpoint_certificates(),
+        ..Observation::new((**group).clone())
     };
-    Box::pin(twin::observe(shared, instances, snapshot, memory, &mut seen)).await;
-    memory.time(&mut seen, tokio::time::Instant::now());
+    let (steady, is_restoring) = (state.probes.is_steady(), state.protection.is_restoring());
+    let pass = twin::Pass { shared, instances, snapshot, steady, is_restoring };
+    Box::pin(twin::observe(&mut state.twin, pass, &mut seen, &mut state.failures)).await;
+    seen.disbelieve();
+    seen.failing = state.failures.all();
+    state.timers.time_replicas(&mut seen, Instant::now());
+    state.in_flight.add_answers(&mut seen, Instant::now());
+    complete(&mut seen, state);
     seen
 }
 
-/// Probes all replicas.
-async fn probe(instances: &Instances, record: Option<&Election>, memory: &mut Memory) {
-    let group = &instances.group;
-    let known = replicas(group, record, memory);
-    memory.probes.retain(|name, _| known.contains_key(name));
-    let serving = serves(record, memory);
-    memory.steady = record.is_none_or(|record| record.bootstrapping || record.is_settled() && serving);
-    instances.probe_all(known.keys(), memory).await;
-    // Users and log backups are read only from a settled primary that serves. A silent one must not delay the pass that
-    // replaces it, and one that was just promoted is still recovering its databases.
-    if let Some(record) = record.filter(|record| record.is_settled() && serves(Some(record), memory)) {
-        instances.read_users(record.primary(), memory).await;
-        instances.read_log_backups(record.primary(), memory).await;
-    } else {
-        for of in [objects::USERS, objects::LOG_BACKUPS] {
-            memory.failing.ended(group.name.as_str(), of.into(), None);
-        }
-    }
+/// Adds what depends on the spec and on the election.
+fn complete(seen: &mut Observation, state: &mut State) {
+    adapt_spec(seen);
+    complete_login(seen);
+    seen.respell();
+    state.timers.time_election(seen, Instant::now());
+    state.in_flight.add_failover(seen, Instant::now());
 }
 
-/// Updates an observation with the object that was read again. A pass that acts decides from the result.
-pub fn reread(seen: &mut Observation, object: &AvailabilityGroup, group: Group, memory: &mut Memory, wall: Timestamp) {
-    for (name, replica) in &mut seen.replicas {
-        replica.wanted = group.replicas.contains_key(name);
-    }
-    seen.at = wall.as_millisecond();
-    update::compare(&mut seen.replicas, &group, memory);
-    seen.group = group;
-    seen.record = record_of(object);
-    seen.upgrade = upgrade_of(object);
-    seen.upgrade_gone &= seen.upgrade.as_ref().map(|upgrade| &upgrade.uid) == memory.upgrade_gone.as_ref();
-    seen.known_databases = known_databases(object);
-    seen.since_unplanned = since_unplanned(object, wall);
-    seen.update = UpdateFacts { crowded: seen.update.crowded, ..update::facts(object, &seen.group, memory, wall) };
-    seen.postponed = is_postponed(object, &seen.group, memory);
-    memory.judge(seen, tokio::time::Instant::now());
-}
-
-/// Whether a spec that says `paused` has other changes, too, which the operator does not carry out. It is
-/// compared with the spec for which this process last applied objects, or else with the generation that an
-/// earlier operator reported as observed.
-fn is_postponed(object: &AvailabilityGroup, group: &Group, memory: &Memory) -> bool {
-    if !group.paused {
-        return false;
-    }
-    let Some(applied) = &memory.applied_group else {
-        let observed = object.status.as_ref().and_then(|status| status.observed_generation);
-        return observed.is_some_and(|observed| observed != group.generation);
+/// Updates an observation with the object as it is now, and not as a watch has delivered it.
+pub async fn reread(shared: &Shared, observed: &mut Observed, state: &mut State) -> Result<(), Undecided> {
+    let Observed { seen, object, live, .. } = observed;
+    let live = match live.take() {
+        Some(live) => live,
+        None => shared.kube.group(&seen.group.namespace, seen.group.name.as_str()).await,
     };
-    let but_paused = |group: &Group| Group { paused: false, generation: 0, ..group.clone() };
-    but_paused(applied) != but_paused(group)
+    let live = live.map_err(|error| {
+        state.errors.failed(shared, object, UNREAD, &error);
+        state.pace.failed()
+    })?;
+    let stays = |now: &AvailabilityGroup| now.metadata.uid == state.uid && now.metadata.deletion_timestamp.is_none();
+    *object = live.filter(stays).ok_or(Undecided::Retry(AGAIN))?;
+    read_spec(shared, object, state);
+    if let Some(group) = state.spec.group() {
+        seen.group = (**group).clone();
+    }
+    for (name, replica) in &mut seen.replicas {
+        replica.wanted = seen.group.replicas.contains_key(name);
+    }
+    let wall = shared.wall();
+    seen.at = wall.as_millisecond();
+    state.update.compare(&mut seen.replicas, &seen.group, state.spec.revisions());
+    seen.record = stored::record_of(object);
+    seen.upgrade = stored::upgrade_of(object);
+    seen.upgrade_gone &= state.upgrade.is_gone(seen.upgrade.as_ref());
+    seen.known_databases = stored::known_databases(object);
+    seen.since_unplanned = stored::since_unplanned(object, wall);
+    seen.update = UpdateFacts { crowded: seen.update.crowded, ..state.update.facts(object, &seen.group, wall) };
+    seen.postponed = state.applied.is_postponed(object, &seen.group);
+    complete(seen, state);
+    Ok(())
 }
 
-/// All replicas that the spec asks for, that the record names, or that any instance reports
-/// as members, with their modes.
-fn replicas(group: &Group, record: Option<&Election>, memory: &Memory) -> BTreeMap<ReplicaName, Mode> {
-    let mut known = BTreeMap::new();
-    for name in record.into_iter().flat_map(|record| record.voters.iter().chain(record.left_behind.keys())) {
-        known.insert(name.clone(), Mode::Synchronous);
+fn replica(shared: &Shared, name: &ReplicaName, mode: Mode, pod: Option<&Arc<WatchedPod>>, state: &State) -> Replica {
+    let mut probe = state.probes.last(name).cloned().unwrap_or_else(|| Probe::silent("not probed yet"));
+    if let Probe::Answered(facts) = &mut probe {
+        state.queries.add_users(name, facts);
     }
-    // If the primary serves, its list of members counts. A replica that was removed keeps an old list for ever.
-    let serving = record.map(|record| record.primary()).filter(|_| serves(record, memory));
-    let words = memory.probes.iter().filter(|(name, _)| serving.is_none_or(|primary| primary == *name));
-    for (_, probed) in words {
-        let Probe::Answered(facts) = &probed.probe else { continue };
-        let members = facts.group.iter().flat_map(|group| &group.members);
-        known.extend(members.map(|(name, member)| (name.clone(), member.mode)));
-    }
-    known.extend(group.replicas.iter().map(|(name, mode)| (name.clone(), *mode)));
-    known
+    let pod = match pod {
+        Some(pod) => pod_facts(name, pod, &shared.stores, state, shared.wall()),
+        None => PodFacts { trouble: state.missing_pods.why(), ..PodFacts::default() },
+    };
+    Replica::new(mode, pod, probe)
 }
 
-/// Whether the recorded primary answered and says that it is primary.
-fn serves(record: Option<&Election>, memory: &Memory) -> bool {
-    let probed = record.and_then(|record| memory.probes.get(record.primary()));
-    let Some(Probe::Answered(facts)) = probed.map(|probed| &probed.probe) else { return false };
-    facts.group.as_ref().is_some_and(|group| group.role == Role::Primary)
-}
-
-fn remember_containers(snapshot: &Snapshot, memory: &mut Memory) {
-    for (name, probed) in &memory.probes {
-        let answered = !matches!(probed.probe, Probe::Silent { .. }) && probed.at.elapsed() < WAIT;
-        let Some(id) = snapshot.pods.get(name).and_then(|found| found.container.clone()) else {
-            continue;
-        };
-        if answered {
-            memory.answered.insert(name.clone(), id);
-        }
+/// What Kubernetes reports about the pod of a replica. `Update::compare` sets `outdated` and `former`.
+fn pod_facts(name: &ReplicaName, pod: &WatchedPod, stores: &Stores, state: &State, wall: Timestamp) -> PodFacts {
+    let restarted = state.probes.has_restarted(name, pod.container.as_ref());
+    let (own, trust) = (&pod.facts, state.credentials.trust());
+    let node = own.node.as_ref().and_then(|node| stores.nodes.get("", node));
+    let node = node.as_deref();
+    PodFacts {
+        terminated: node.is_some_and(nodes::is_heard_of) && (own.terminated || restarted),
+        deleting: own.deleting || node.is_some_and(nodes::shuts_down),
+        zone: node.and_then(nodes::zone).cloned(),
+        cordoned: node.is_some_and(nodes::is_cordoned),
+        waits_for_node: own.node.is_none() && stores.nodes.any(|node| !nodes::takes_pods(node)),
+        node_silent_since: node.and_then(nodes::silent_since),
+        old_certificate: trust.is_some_and(|trust| trust.is_outdated(pod, wall.as_second())),
+        certificate_ends: trust.and_then(|trust| trust.ends(pod)),
+        ..own.clone()
     }
-}
-
-fn replica(
-    name: &ReplicaName,
-    mode: Mode,
-    group: &Group,
-    stores: &Stores,
-    snapshot: &Snapshot,
-    memory: &Memory,
-    wall: Timestamp,
-) -> Replica {
-    let mut probe =
-        memory.probes.get(name).map_or_else(|| Probe::silent("not looked at yet"), |probed| probed.probe.clone());
-    if let (Probe::Answered(facts), Some((primary, users, _))) = (&mut probe, &memory.users.read)
-        && primary == name
-    {
-        for (database, found) in users {
-            if let Some(facts) = facts.databases.get_mut(database) {
-                facts.users = Some(found.clone());
-            }
-        }
-    }
-    Replica {
-        mode,
-        wanted: group.replicas.contains_key(name),
-        pod: match snapshot.pods.get(name) {
-            Some(found) => pod::facts(name, found, stores, memory, wall),
-            None => PodFacts { trouble: memory.missing.why(), ..PodFacts::default() },
-        },
-        probe,
-        silent_for: Duration::ZERO,
-        silent_since: None,
-        admin_refused: None,
-        rejoining_for: Duration::ZERO,
-        incomplete_for: Duration::ZERO,
-        recovery_step: 0,
-    }
-}
-
-/// Since when a replica has been silent according to the status, in seconds since 1970.
-fn told_silent_since(object: &AvailabilityGroup, name: &ReplicaName) -> Option<i64> {
-    let replicas = &object.status.as_ref()?.replicas;
-    let line = replicas.iter().find(|replica| replica.name == name.as_str())?;
-    Some(line.silent_since.as_ref()?.0.as_second())
 }
 
 /// Whether the cluster has nodes in another zone than the group's first pod, and the spec allows pods there. Replicas
@@ -296,65 +246,6 @@ fn has_more_zones(group: &Group, replicas: &BTreeMap<ReplicaName, Replica>, stor
             && selectors.iter().any(|selector| nodes::has(node, selector))
     };
     stores.nodes.any(another)
-}
-
-fn routed(snapshot: &Snapshot) -> Routed {
-    let [read_write, primary, twin] =
-        [&snapshot.read_write, &snapshot.primary, &snapshot.twin].map(|service| service.as_ref()?.pod.as_ref());
-    let writers = if snapshot.selects_readers() {
-        Writers::Readers
-    } else if read_write.is_some_and(|pod| pod == resources::NOBODY) {
-        Writers::Nobody
-    } else {
-        Writers::Primary
-    };
-    let read_write = if writers == Writers::Primary { read_write } else { primary };
-    let for_clients = [&snapshot.read_write, &snapshot.read_only].into_iter().flatten();
-    Routed {
-        read_write: read_write.and_then(|name| ReplicaName::new(name).ok()),
-        writers,
-        twin_differs: snapshot.twin.is_some() && twin != primary,
-        without_address: for_clients.filter(|service| service.waits).map(|service| service.name.clone()).collect(),
-        roles: snapshot.pods.iter().filter_map(|(name, pod)| Some((name.clone(), pod.role.clone()?))).collect(),
-        readable: snapshot.pods.iter().filter(|(_, pod)| pod.readable).map(|(name, _)| name.clone()).collect(),
-    }
-}
-
-fn known_databases(object: &AvailabilityGroup) -> BTreeSet<DatabaseName> {
-    let databases = object.status.iter().flat_map(|status| &status.databases);
-    databases.filter(|line| line.known).filter_map(|line| DatabaseName::new(&line.name).ok()).collect()
-}
-
-/// Logins that the operator created for an earlier spec.
-fn unlisted_logins(object: &AvailabilityGroup, group: &Group) -> BTreeSet<LoginName> {
-    let known = object.status.iter().flat_map(|status| &status.logins);
-    let is_listed = |name: &LoginName| group.logins.iter().any(|login| is_same(login.name.as_str(), name.as_str()));
-    known.filter_map(|name| LoginName::new(name).ok()).filter(|name| !is_listed(name)).collect()
-}
-
-/// The record in the status of the object. A record that cannot be read counts as lost.
-pub fn record_of(object: &AvailabilityGroup) -> Option<Election> {
-    let election = object.status.as_ref()?.election.as_ref()?;
-    let value = serde_json::to_value(election).ok()?;
-    match serde_json::from_value(value) {
-        Ok(record) => Some(record),
-        Err(error) => {
-            tracing::warn!(%error, group = object.metadata.name, "status.election cannot be read");
-            None
-        }
-    }
-}
-
-/// The upgrade in which a group takes part, according to its status.
-pub fn upgrade_of(object: &AvailabilityGroup) -> Option<ActiveUpgrade> {
-    object.status.as_ref()?.upgrade.as_ref().map(api::upgrade_from_status)
-}
-
-fn since_unplanned(object: &AvailabilityGroup, wall: Timestamp) -> Option<Duration> {
-    let last = object.status.as_ref()?.last_failover.as_ref().filter(|last| last.kind == "Unplanned")?;
-    let seconds = wall.as_second().saturating_sub(last.at.as_ref()?.0.as_second());
-    // A clock that was set back must not hold up a failover. The last one then counts as long ago.
-    Some(u64::try_from(seconds).map_or(Duration::MAX, Duration::from_secs))
 }
 
 fn request_of(request: &Failover, wall: Timestamp) -> Request {

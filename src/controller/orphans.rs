@@ -1,8 +1,7 @@
 //! Answers `Failover` and `Backup` objects that name a group which does not exist. No loop of a group would answer them.
 
 use super::{
-    Shared, UNWRITTEN,
-    backoff::Outage,
+    shared::{ErrorEvents, Shared, UNWRITTEN},
     writes::{answered, answered_backup},
 };
 use crate::{
@@ -20,7 +19,7 @@ const EVERY: Duration = Duration::from_secs(5);
 const PATIENCE: i64 = 10;
 
 /// Requests whose status could not be written, by their UID.
-type Outages = BTreeMap<Option<String>, Outage>;
+type Outages = BTreeMap<Option<String>, ErrorEvents>;
 
 /// Answers these requests, one after the other.
 pub async fn answer(shared: Arc<Shared>) {
@@ -51,17 +50,14 @@ async fn refuse<K, S: Serialize>(
     group: &str,
     status: impl FnOnce(&str) -> S,
     before: &mut Outages,
-) -> Option<(Option<String>, Outage)>
+) -> Option<(Option<String>, ErrorEvents)>
 where
     K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + Debug + DeserializeOwned,
 {
     let (meta, namespace) = (request.meta(), request.namespace().unwrap_or_default());
     let created = meta.creation_timestamp.as_ref().map_or(0, |time| time.0.as_second());
     let is_young = shared.wall().as_second().saturating_sub(created) < PATIENCE;
-    if is_young
-        || meta.deletion_timestamp.is_some()
-        || shared.stores.group(&(namespace.clone(), group.into())).is_some()
-    {
+    if is_young || meta.deletion_timestamp.is_some() || shared.stores.has_group(&(namespace.clone(), group.into())) {
         return None;
     }
     let kind = K::kind(&());
@@ -69,8 +65,7 @@ where
         "AvailabilityGroup {group} does not exist in namespace {namespace}; write another {kind} that names one"
     );
     let error = shared.kube.answer(request, &status(&why)).await.err()?;
-    tracing::warn!(request = meta.name, namespace, %error, "request not answered");
     let mut outage = before.remove(&meta.uid).unwrap_or_default();
-    shared.announce_error(request, UNWRITTEN, &error, &mut outage);
+    outage.failed(shared, request, UNWRITTEN, &error);
     Some((meta.uid.clone(), outage))
 }

@@ -1,11 +1,8 @@
 //! The pod of a replica, as the watches observed it.
 
-use super::{memory::Memory, nodes, trouble::trouble, wakeups::Key, watch::Stores, watched::group_of};
-use crate::{decide::observation::Pod as PodFacts, model::ReplicaName, resources};
-use k8s_openapi::{
-    api::core::v1::{ContainerStatus, Pod},
-    jiff::Timestamp,
-};
+use super::{trouble::trouble, wakeups::Key, watched::group_of};
+use crate::{decide::observation::Pod as PodFacts, resources};
+use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
 use kube::ResourceExt as _;
 
 /// What the operator reads of a pod. The whole object takes 20 KiB.
@@ -13,7 +10,7 @@ use kube::ResourceExt as _;
 pub struct WatchedPod {
     pub name: String,
     pub group: Option<Key>,
-    /// What the pod alone shows. [`facts`] adds what its node and earlier passes show.
+    /// What the pod alone shows. The observation adds what its node and earlier passes show.
     pub facts: PodFacts,
     pub address: Option<String>,
     /// Whether Kubernetes takes it to be ready, and nobody is deleting it.
@@ -72,25 +69,6 @@ impl WatchedPod {
 pub fn container(pod: &Pod) -> Option<&ContainerStatus> {
     let statuses = pod.status.as_ref()?.container_statuses.as_ref()?;
     statuses.iter().find(|status| status.name == resources::CONTAINER)
-}
-
-/// What Kubernetes reports about the pod of a replica. `update::compare` sets `outdated` and `former`.
-pub fn facts(name: &ReplicaName, pod: &WatchedPod, stores: &Stores, memory: &Memory, wall: Timestamp) -> PodFacts {
-    let restarted = memory.answered.get(name).zip(pod.container.as_ref()).is_some_and(|(before, now)| before != now);
-    let (own, trust) = (&pod.facts, memory.access.as_ref().map(|access| &access.trust));
-    let node = own.node.as_ref().and_then(|node| stores.nodes.get("", node));
-    let node = node.as_deref();
-    PodFacts {
-        terminated: node.is_some_and(nodes::is_heard_of) && (own.terminated || restarted),
-        deleting: own.deleting || node.is_some_and(nodes::shuts_down),
-        zone: node.and_then(nodes::zone).cloned(),
-        cordoned: node.is_some_and(nodes::is_cordoned),
-        waits_for_node: own.node.is_none() && stores.nodes.any(|node| !nodes::takes_pods(node)),
-        node_silent_since: node.and_then(nodes::silent_since),
-        old_certificate: trust.is_some_and(|trust| trust.is_outdated(pod, wall.as_second())),
-        certificate_ends: trust.and_then(|trust| trust.ends(pod)),
-        ..own.clone()
-    }
 }
 
 fn has_never_run(status: &ContainerStatus) -> bool {

@@ -2,17 +2,18 @@
 //! background. A full probe reads everything, and a short one only what an election needs.
 
 use super::{
-    background::Task,
-    instances::Instances,
-    memory::{Background, LogBackups, Memory, Probed, Users},
-    objects,
+    background::{PENDING, Task},
+    credentials::Credentials,
+    instances::{Instances, PROBE_LIMIT},
+    snapshot::Snapshot,
 };
 use crate::{
     decide::{
+        Election,
         observation::{Facts, Probe},
         timing::LATE,
     },
-    model::{DatabaseName, LoginName, ReplicaName, name::is_same, version},
+    model::{DatabaseName, Group, Mode, ReplicaName, Role, version},
     sql::{
         Error, Login,
         probe::{self, ProbeQuery},
@@ -33,13 +34,8 @@ use tokio::{
 /// How long a pass waits for probes. After that, the last answer of a replica counts until its probe has run for
 /// [`LATE`]. If a role may have to change, it no longer counts.
 pub const WAIT: Duration = Duration::from_secs(1);
-/// Time limit for a probe. A busy instance needs seconds, because a login alone is costly and
-/// query plans are compiled again.
-pub const PROBE_LIMIT: Duration = Duration::from_secs(10);
 /// How long a pass waits for a replica that was silent at the last probe.
 const AGAIN: Duration = Duration::from_millis(150);
-/// How long a pass waits for a probe that an earlier pass has started and not waited for.
-pub const PENDING: Duration = Duration::from_millis(1);
 /// Time limit for a full probe while the instance keeps answering the short one, and for
 /// the first probe of an instance.
 const WHOLE: Duration = Duration::from_secs(30);
@@ -53,12 +49,15 @@ const HURRIED: Duration = Duration::from_millis(200);
 /// How long a pass then still waits for the full probe, once the short one was answered.
 const REST: Duration = Duration::from_millis(100);
 
-/// How often the operator reads log backups and logins that the spec no longer lists. It may notice a minute late that a
-/// backup is overdue after a day.
-pub const SELDOM: Duration = Duration::from_secs(60);
+/// The result of one probe, and when it arrived.
+#[derive(Clone)]
+struct Probed {
+    probe: Probe,
+    at: Instant,
+}
 
 /// A probe that is running in the background.
-pub struct PendingProbe {
+struct PendingProbe {
     began: Instant,
     task: Task<Probed>,
     /// The last answer to the short probe, which reads what an election needs.
@@ -92,65 +91,193 @@ fn silent(why: String) -> Probed {
     Probed { probe: Probe::silent(why), at: Instant::now() }
 }
 
-impl Instances {
+/// What the instances of one group have answered.
+#[derive(Default)]
+pub struct Probes {
+    last: BTreeMap<ReplicaName, Probed>,
+    /// Probes that are still running in the background.
+    pending: BTreeMap<ReplicaName, PendingProbe>,
+    /// The answer to the last full probe, of replicas whose last probe had another result.
+    earlier: BTreeMap<ReplicaName, Box<Facts>>,
+    /// Replicas that got a statement whose effect only a full probe shows, and for which no full probe has ended since.
+    outdated: BTreeSet<ReplicaName>,
+    /// Major version of each instance.
+    majors: BTreeMap<ReplicaName, u32>,
+    /// ID of the container from which each replica answered last.
+    containers: BTreeMap<ReplicaName, String>,
+    steady: bool,
+}
+
+impl Probes {
+    /// Probes all replicas.
+    pub async fn run(
+        &mut self,
+        instances: &Instances,
+        record: Option<&Election>,
+        snapshot: &Snapshot,
+        credentials: &mut Credentials,
+    ) {
+        let known = self.replicas(&instances.group, record);
+        self.last.retain(|name, _| known.contains_key(name));
+        self.steady = record.is_none_or(|it| it.bootstrapping || it.is_settled() && self.serves(record));
+        self.probe(instances, known.keys(), credentials).await;
+        for (name, probed) in &self.last {
+            let has_answered = !matches!(probed.probe, Probe::Silent { .. }) && probed.at.elapsed() < WAIT;
+            let container = snapshot.pods.get(name).and_then(|pod| pod.container.clone()).filter(|_| has_answered);
+            self.containers.extend(container.map(|id| (name.clone(), id)));
+        }
+    }
+
     /// Probes these replicas at the same time, each with its own deadline. A pass waits only a moment for one that was
     /// silent the last time. Its probe continues, and a later pass takes the answer.
-    pub async fn probe_all(&self, replicas: impl Iterator<Item = &ReplicaName>, memory: &mut Memory) {
-        let mut pending = std::mem::take(&mut memory.pending_probes);
+    async fn probe(
+        &mut self,
+        instances: &Instances,
+        replicas: impl Iterator<Item = &ReplicaName>,
+        credentials: &mut Credentials,
+    ) {
+        let mut pending = std::mem::take(&mut self.pending);
         let older: BTreeSet<_> = pending.keys().cloned().collect();
         // A pod that was re-created has a new address, and gets a new probe there at once.
-        pending.retain(|replica, look| look.address.as_ref() == self.addresses.get(replica));
+        pending.retain(|replica, running| running.address.as_ref() == instances.addresses.get(replica));
         for replica in replicas {
             if !pending.contains_key(replica) {
-                pending.insert(replica.clone(), self.begin(replica, memory));
+                pending.insert(replica.clone(), instances.begin(replica, self));
             }
         }
-        let hurry = !memory.steady;
-        let waits = pending.into_iter().map(|(replica, mut look)| {
-            let silent = memory.probes.get(&replica).is_some_and(|probed| matches!(probed.probe, Probe::Silent { .. }));
+        let hurry = !self.steady;
+        let waits = pending.into_iter().map(|(replica, mut running)| {
+            let silent = self.last.get(&replica).is_some_and(|probed| matches!(probed.probe, Probe::Silent { .. }));
             let patience = match (silent, older.contains(&replica)) {
                 (true, true) => PENDING,
                 (true, false) => AGAIN,
                 (false, _) => WAIT,
             };
-            async move { (replica, look.within(patience, hurry).await, look) }
+            async move { (replica, running.within(patience, hurry).await, running) }
         });
-        for (replica, answer, look) in futures::future::join_all(waits).await {
+        for (replica, answer, running) in futures::future::join_all(waits).await {
             match answer {
                 Some(Ok(probed)) => {
-                    memory.unseen.remove(&replica);
-                    if let Probe::Answered(facts) = &probed.probe
-                        && let Some(major) = version::major(&facts.server.version)
-                    {
-                        memory.majors.insert(replica.clone(), major);
+                    self.outdated.remove(&replica);
+                    if let Probe::Answered(facts) = &probed.probe {
+                        self.majors.extend(version::major(&facts.server.version).map(|major| (replica.clone(), major)));
+                        credentials.answered(&replica, facts);
                     }
-                    self.opened(&replica, &probed, memory);
-                    memory.probed(replica, probed, true);
+                    self.store(replica, probed, true);
                 }
                 Some(Err(_)) => {
-                    memory.probed(replica, silent("the probe ended without an answer".into()), true);
+                    self.store(replica, silent("the probe ended without an answer".into()), true);
                 }
                 None => {
-                    let first = look.first.borrow().clone();
-                    let known = memory.probes.get(&replica);
+                    let first = running.first.borrow().clone();
+                    let known = self.last.get(&replica);
                     let was_silent = known.is_some_and(|probed| matches!(probed.probe, Probe::Silent { .. }));
-                    let counts_still = memory.steady && look.began.elapsed() < LATE;
+                    let counts_still = self.steady && running.began.elapsed() < LATE;
                     if let Some(first) = first.filter(|first| first.at.elapsed() < LATE) {
-                        memory.probed(replica.clone(), first, false);
+                        self.store(replica.clone(), first, false);
                     } else if !counts_still && !was_silent {
-                        memory.probed(replica.clone(), silent("no answer in time".into()), false);
+                        self.store(replica.clone(), silent("no answer in time".into()), false);
                     }
-                    memory.pending_probes.insert(replica, look);
+                    self.pending.insert(replica, running);
                 }
             }
         }
     }
 
+    /// Stores the result of a probe, which is a full or a short one.
+    fn store(&mut self, replica: ReplicaName, probed: Probed, is_full: bool) {
+        let is_complete = is_full && matches!(probed.probe, Probe::Answered(_));
+        let before = self.last.insert(replica.clone(), probed);
+        if is_complete {
+            self.earlier.remove(&replica);
+        } else if let Some(Probed { probe: Probe::Answered(facts), .. }) = before {
+            self.earlier.entry(replica).or_insert(facts);
+        }
+    }
+
+    /// Whether a replica still answers as it did to the last full probe, as far as the short one shows it. A busy one may
+    /// not answer in time.
+    pub async fn is_unchanged(&self, instances: &Instances, replica: &ReplicaName) -> bool {
+        let Some(Probe::Answered(known)) = self.last(replica) else { return false };
+        let major = self.majors.get(replica).copied();
+        let answer = timeout(BUSY, instances.first(replica, major, known, None)).await;
+        let Ok(Ok(Some(Probed { probe: Probe::Answered(now), .. }))) = answer else { return false };
+        let restarted = now.server.uptime < known.server.uptime;
+        !restarted && Facts { server: known.server.clone(), ..*now } == **known
+    }
+
+    /// All replicas that the spec asks for, that the record names, or that any instance reports
+    /// as members, with their modes.
+    pub fn replicas(&self, group: &Group, record: Option<&Election>) -> BTreeMap<ReplicaName, Mode> {
+        let mut known = BTreeMap::new();
+        for name in record.into_iter().flat_map(|record| record.voters.iter().chain(record.left_behind.keys())) {
+            known.insert(name.clone(), Mode::Synchronous);
+        }
+        // If the primary serves, its list of members counts. A replica that was removed keeps an old list for ever.
+        let serving = record.map(|record| record.primary()).filter(|_| self.serves(record));
+        let answers = self.last.iter().filter(|(name, _)| serving.is_none_or(|primary| primary == *name));
+        for (_, probed) in answers {
+            let Probe::Answered(facts) = &probed.probe else { continue };
+            let members = facts.group.iter().flat_map(|group| &group.members);
+            known.extend(members.map(|(name, member)| (name.clone(), member.mode)));
+        }
+        known.extend(group.replicas.iter().map(|(name, mode)| (name.clone(), *mode)));
+        known
+    }
+
+    /// Whether the recorded primary answered and says that it is primary.
+    pub fn serves(&self, record: Option<&Election>) -> bool {
+        let facts = record.and_then(|record| self.last(record.primary())?.facts());
+        facts.and_then(|facts| facts.group.as_ref()).is_some_and(|group| group.role == Role::Primary)
+    }
+
+    /// Whether the group is being created, or its primary served before the last probe. Slow answers do no harm then.
+    pub fn is_steady(&self) -> bool {
+        self.steady
+    }
+
+    pub fn last(&self, replica: &ReplicaName) -> Option<&Probe> {
+        self.last.get(replica).map(|probed| &probed.probe)
+    }
+
+    /// What a replica answered to the last full probe that it has answered.
+    pub fn facts(&self, replica: &ReplicaName) -> Option<&Facts> {
+        self.earlier.get(replica).map(Box::as_ref).or_else(|| self.last(replica)?.facts())
+    }
+
+    pub fn is_login_refused(&self) -> bool {
+        self.last.values().any(|probed| matches!(probed.probe, Probe::LoginRefused))
+    }
+
+    /// Whether a replica answered last from another container than this one.
+    pub fn has_restarted(&self, replica: &ReplicaName, container: Option<&String>) -> bool {
+        self.containers.get(replica).zip(container).is_some_and(|(before, now)| before != now)
+    }
+
+    pub fn is_pending(&self) -> bool {
+        !self.pending.is_empty()
+    }
+
+    pub fn cancel(&mut self, replica: &ReplicaName) {
+        self.pending.remove(replica);
+    }
+
+    /// A replica got a statement whose effect only a full probe shows.
+    pub fn outdate(&mut self, replica: &ReplicaName) {
+        self.outdated.insert(replica.clone());
+    }
+
+    pub fn is_outdated(&self, replica: &ReplicaName) -> bool {
+        self.outdated.contains(replica)
+    }
+}
+
+impl Instances {
     /// Starts a probe. While a role may have to change, the short probe runs before the full one. While the full one
     /// takes long, the short one is repeated, because a busy instance is not a silent one.
-    fn begin(&self, replica: &ReplicaName, memory: &Memory) -> PendingProbe {
-        let (all, whose, major) = (self.clone(), replica.clone(), memory.majors.get(replica).copied());
-        let (known, steady) = (memory.facts(replica).cloned(), memory.steady);
+    fn begin(&self, replica: &ReplicaName, probes: &Probes) -> PendingProbe {
+        let (all, whose, major) = (self.clone(), replica.clone(), probes.majors.get(replica).copied());
+        let (known, steady) = (probes.facts(replica).cloned(), probes.steady);
         let (tell, first) = watch::channel(None);
         let task = Task::spawn(async move {
             let Some(known) = known else { return all.probed(&whose, major, WHOLE).await };
@@ -174,7 +301,7 @@ impl Instances {
             };
             let mut probed = tokio::select! {
                 probed = all.probed(&whose, major, WHOLE) => probed,
-                () = until_silent => silent("it stopped answering while it was looked at".into()),
+                () = until_silent => silent("it stopped answering during a probe".into()),
             };
             if let (Probe::Answered(facts), Some(Probed { probe: Probe::Answered(newer), .. })) =
                 (&mut probed.probe, tell.borrow().as_ref())
@@ -196,22 +323,10 @@ impl Instances {
         known: &Facts,
         database: Option<&DatabaseName>,
     ) -> Result<Option<Probed>, Error> {
-        let look = ProbeQuery { group: &self.group, replica, major };
-        let answer = self.run(replica, Login::Look, database, PROGRAM, &look.first_batch(), PROBE_LIMIT).await?;
-        let facts = look.read_first(&answer, known).ok().filter(|facts| probe::is_from(facts, replica));
+        let query = ProbeQuery { group: &self.group, replica, major };
+        let answer = self.run(replica, Login::Look, database, PROGRAM, &query.first_batch(), PROBE_LIMIT).await?;
+        let facts = query.read_first(&answer, known).ok().filter(|facts| probe::is_from(facts, replica));
         Ok(facts.map(|facts| Probed { probe: Probe::Answered(Box::new(facts)), at: Instant::now() }))
-    }
-
-    /// Whether a replica still answers as it did to the last full probe, as far as the short one shows it. A busy one may
-    /// not answer in time.
-    pub async fn is_unchanged(&self, replica: &ReplicaName, memory: &Memory) -> bool {
-        let known = memory.probes.get(replica).map(|probed| &probed.probe);
-        let Some(Probe::Answered(known)) = known else { return false };
-        let major = memory.majors.get(replica).copied();
-        let answer = timeout(BUSY, self.first(replica, major, known, None)).await;
-        let Ok(Ok(Some(Probed { probe: Probe::Answered(now), .. }))) = answer else { return false };
-        let restarted = now.server.uptime < known.server.uptime;
-        !restarted && Facts { server: known.server.clone(), ..*now } == **known
     }
 
     async fn probed(&self, replica: &ReplicaName, major: Option<u32>, within: Duration) -> Probed {
@@ -225,9 +340,9 @@ impl Instances {
         if self.access.is_none() {
             return Probe::silent("its secrets are not there yet");
         }
-        let look = ProbeQuery { group: &self.group, replica, major };
-        let answer = self.run(replica, Login::Look, None, PROGRAM, &look.batch(), within).await;
-        match answer.and_then(|answer| look.read(&answer)) {
+        let query = ProbeQuery { group: &self.group, replica, major };
+        let answer = self.run(replica, Login::Look, None, PROGRAM, &query.batch(), within).await;
+        match answer.and_then(|answer| query.read(&answer)) {
             Ok(facts) if !probe::is_from(&facts, replica) => {
                 let why = format!("{} answers in its place", facts.server.name);
                 Probe::Silent { why, server: Some(facts.server.name), in_upgrade: false }
@@ -236,127 +351,6 @@ impl Instances {
             // The operator sets the instance up again, which also restores missing rights.
             Err(error) if error.is_login_refused() || error.is_right_missing() => Probe::LoginRefused,
             Err(error) => Probe::Silent { why: error.to_string(), server: None, in_upgrade: error.is_in_upgrade() },
-        }
-    }
-
-    /// Reads the users of a primary's databases, if the spec has logins. This is separate from the probes,
-    /// because a database may be locked.
-    pub async fn read_users(&self, primary: &ReplicaName, memory: &mut Memory) {
-        let there = memory.facts(primary).into_iter().flat_map(|facts| &facts.databases);
-        let online: Vec<_> = there.filter(|(_, facts)| facts.state == "ONLINE").map(|(name, _)| name.clone()).collect();
-        let alike = |wanted: &DatabaseName| {
-            let alike = online.iter().filter(|name| is_same(name.as_str(), wanted.as_str()));
-            alike.max_by_key(|name| *name == wanted).cloned()
-        };
-        let wanted = probe::databases_with_users(&self.group).chain(memory.protection.databases());
-        let databases: BTreeSet<_> = wanted.filter_map(alike).collect();
-        if databases.is_empty() {
-            return memory.failing.ended(self.group.name.as_str(), objects::USERS.into(), None);
-        }
-        let users = &mut memory.users;
-        if users.task.is_none() {
-            let (all, primary) = (self.clone(), primary.clone());
-            users.task = Some(Task::spawn(async move { all.users(primary, databases).await }));
-        }
-        let Some(task) = &mut users.task else { return };
-        let mut wrong = None;
-        match task.within(AGAIN).await {
-            Some(Ok(read)) => {
-                users.read = read;
-                wrong = users.read.as_ref().and_then(|(.., wrong)| wrong.clone());
-            }
-            Some(Err(_)) => users.read = None,
-            None => return,
-        }
-        users.task = None;
-        memory.failing.ended(self.group.name.as_str(), objects::USERS.into(), wrong);
-    }
-
-    async fn users(
-        &self,
-        primary: ReplicaName,
-        databases: BTreeSet<DatabaseName>,
-    ) -> Option<(ReplicaName, Users, Option<String>)> {
-        let (mut users, mut wrong) = (Users::new(), None);
-        for database in databases {
-            let answer = self.run(&primary, Login::Look, Some(&database), PROGRAM, probe::USERS, PROBE_LIMIT).await;
-            match answer.and_then(|answer| probe::read_users(&answer)) {
-                Ok(found) => drop(users.insert(database, found)),
-                Err(error) => wrong = Some(format!("{database} on {primary}: {error}")),
-            }
-        }
-        Some((primary, users, wrong))
-    }
-
-    /// Reads now and then when the logs of a serving primary's databases were backed up. This runs in the
-    /// background, and no pass waits for it.
-    pub async fn read_log_backups(&self, primary: &ReplicaName, memory: &mut Memory) {
-        // With `spec.backup` that would change the status every few minutes. Condition Recoverable tells instead.
-        if self.group.protection.backup.is_some() {
-            memory.log_backups = Background { read: Some((Some(LogBackups::new()), None)), ..Background::default() };
-            return memory.failing.ended(self.group.name.as_str(), objects::LOG_BACKUPS.into(), None);
-        }
-        let before = memory.log_backups.read.as_ref().and_then(|(read, _)| read.clone());
-        let ask = || {
-            let (all, primary) = (self.clone(), primary.clone());
-            async move {
-                Some(match all.log_backups(&primary).await? {
-                    Ok(read) => (Some(read), None),
-                    Err(error) => (before, Some(format!("{primary}: {error}"))),
-                })
-            }
-        };
-        memory.log_backups.ask(SELDOM, ask).await;
-        let wrong = memory.log_backups.read.as_ref().and_then(|(_, wrong)| wrong.clone());
-        memory.failing.ended(self.group.name.as_str(), objects::LOG_BACKUPS.into(), wrong);
-    }
-
-    async fn log_backups(&self, primary: &ReplicaName) -> Option<Result<LogBackups, Error>> {
-        // Naming the database opens a separate connection, so that no probe has to wait for this query.
-        let master = DatabaseName::new("master").ok()?;
-        let answer = self.run(primary, Login::Look, Some(&master), PROGRAM, probe::LOG_BACKUPS, PROBE_LIMIT).await;
-        Some(answer.and_then(|answer| probe::read_log_backups(&answer)))
-    }
-
-    /// Which of these logins exist on a replica with data. Those that were not looked for yet count as well. This runs in
-    /// the background now and then, and no pass waits for it.
-    pub async fn read_unlisted_logins(&self, logins: BTreeSet<LoginName>, memory: &mut Memory) -> BTreeSet<LoginName> {
-        if logins.is_empty() {
-            memory.unlisted_logins = Background::default();
-            return logins;
-        }
-        let known = &mut memory.unlisted_logins;
-        if let Some(read) = &mut known.read {
-            read.retain(|name, _| logins.contains(name));
-        }
-        let exists = |known: &Background<BTreeMap<_, _>>, name: &LoginName| known.read.as_ref()?.get(name).copied();
-        if logins.iter().any(|name| exists(known, name).is_none()) {
-            known.at = None;
-        }
-        let (all, asked) = (self.clone(), logins.clone());
-        known.ask(SELDOM, || async move { Some(all.existing_logins(asked).await) }).await;
-        logins.into_iter().filter(|name| exists(known, name) != Some(false)).collect()
-    }
-
-    /// Whether each login exists. It may exist on a replica that does not answer.
-    async fn existing_logins(&self, logins: BTreeSet<LoginName>) -> BTreeMap<LoginName, bool> {
-        let (batch, mut found) = (probe::logins_batch(&logins), BTreeSet::new());
-        for (replica, _) in self.group.replicas.iter().filter(|(_, mode)| mode.holds_data()) {
-            let answer = self.run(replica, Login::Look, None, PROGRAM, &batch, PROBE_LIMIT).await;
-            found.extend(answer.and_then(|answer| probe::read_login_names(&answer)).unwrap_or_else(|_| logins.clone()));
-        }
-        let exists = |name: &LoginName| found.iter().any(|found| is_same(found.as_str(), name.as_str()));
-        logins.into_iter().map(|name| (name.clone(), exists(&name))).collect()
-    }
-
-    /// Stores the passwords that an instance accepted. They stay in use until the instance
-    /// has received the present ones.
-    fn opened(&self, replica: &ReplicaName, probed: &Probed, memory: &mut Memory) {
-        let (Some(present), Probe::Answered(facts)) = (&self.access, &probed.probe) else { return };
-        if facts.stored.passwords.as_ref() == Some(&present.version) {
-            memory.credentials.insert(replica.clone(), present.clone());
-        } else {
-            memory.credentials.entry(replica.clone()).or_insert_with(|| present.clone());
         }
     }
 }

@@ -1,85 +1,129 @@
-//! Reports to users what a pass observed: the status, and events for its changes.
+//! The last stage of a pass: reports to users what it observed, in the status and by events for its changes.
 
-use super::{Shared, UNWRITTEN, events, figures, memory::Memory, observe, protection, status, twin, writes::Writes};
+use super::{
+    act::Executed,
+    events, figures, protection,
+    shared::{ErrorEvents, Shared, UNWRITTEN},
+    state::State,
+    status, stored, twin,
+    wakeups::Key,
+    watched::Guarded,
+    writes::Writes,
+};
 use crate::{
     api::{
         AvailabilityGroup,
+        condition::condition,
         v1alpha1::{AvailabilityGroupStatus, status::LastFailover},
     },
-    decide::{Observation, Plan, Reason, Step, reason::Severity, report},
+    decide::{Observation, Reason, Step, reason::Severity, report},
     model::ReplicaName,
 };
+use kube::{Resource, ResourceExt as _};
 use std::time::Duration;
-use tokio::time::Instant;
 
 /// While a role changes, clients wait for each pass. A status with the same reason is then
 /// written only after this time.
 const STATUS_PAUSE: Duration = Duration::from_secs(1);
 
-/// What a pass has to report besides its observation.
-pub struct PassOutcome<'a> {
-    pub plan: &'a Plan,
-    /// Why the spec is invalid.
-    pub spec_error: Option<&'a str>,
-    /// The replica to which this pass routed writers.
-    pub routed: Option<&'a ReplicaName>,
-}
-
-/// Writes the status, and sends an event for each change in it.
-pub async fn status(
+/// Writes the status, and sends an event for each change in it. `spec_error` says why the spec is invalid.
+pub async fn report(
     shared: &Shared,
     seen: &Observation,
-    outcome: PassOutcome<'_>,
-    writes: &mut Writes,
-    memory: &mut Memory,
+    spec_error: Option<&str>,
+    executed: &Executed,
+    writes: &Writes,
+    state: &mut State,
 ) {
-    let PassOutcome { plan, spec_error, routed } = outcome;
+    let Executed { plan, done, routed } = executed;
     let report = report::report(seen, plan);
-    // The status that was written last is newer than what a watch may have delivered.
-    let before = memory.last_status.as_ref().or(writes.object.status.as_ref());
-    let last = changed_primary(shared, seen, routed, &writes.object, before);
+    let before = state.last_status.get().or(writes.object.status.as_ref());
+    let last = changed_primary(shared, seen, routed.as_ref(), &writes.object, before);
     let changed = last.as_ref().map(|last| last.kind.clone());
     let status = status::status(&writes.object, seen, &report, spec_error, last, before, shared.wall());
     let samples = figures::samples(&status, Some(seen), shared.wall());
     shared.health.metrics.group(&seen.group.namespace, seen.group.name.as_str(), samples);
-    let young = memory.last_status_at.is_some_and(|at| at.elapsed() < STATUS_PAUSE);
-    let may_wait = !memory.steady && young && memory.last_status.is_some() && memory.reason == Some(plan.reason);
-    if !may_wait && (!memory.at_rest || memory.last_status.as_ref() != Some(&status)) {
-        let value = serde_json::to_value(&status).unwrap_or_default();
-        match shared.kube.status(&writes.object, &value).await {
+    let is_new = state.pace.reason() != Some(plan.reason);
+    let may_wait = !state.probes.is_steady() && state.last_status.is_younger_than(STATUS_PAUSE) && !is_new;
+    if !may_wait && (state.rest.is_none() || state.last_status.get() != Some(&status)) {
+        let written = shared.kube.status(&writes.object, &serde_json::to_value(&status).unwrap_or_default()).await;
+        match &written {
             Ok(_) => {
-                if let Some(kind) = &changed {
-                    shared.health.metrics.failover(kind);
-                }
+                changed.iter().for_each(|kind| shared.health.metrics.failover(kind));
                 announce_warnings(&status, before, writes);
                 announce_others(&status, before, writes);
-                let joined = memory.accepted.iter().filter_map(|(step, _)| match step {
-                    Step::Join { replica, .. } => Some(replica.as_str()),
-                    _ => None,
-                });
-                let joined: Vec<_> = joined.collect();
-                let events = before.map(|before| events::between(before, &status, &joined)).unwrap_or_default();
-                let completed = before.and_then(|before| events::completed(before, &status, seen));
-                for (reason, message) in events.into_iter().chain(completed.map(|told| (Reason::UpdateCompleted, told)))
-                {
-                    writes.announce(reason, &message);
-                }
-                (memory.last_status, memory.last_status_at) = (Some(status), Some(Instant::now()));
+                before
+                    .iter()
+                    .for_each(|before| announce_changes(seen, &status, before, state.in_flight.accepted(), writes));
             }
-            Err(error) => {
-                tracing::warn!(group = %seen.group.name, namespace = seen.group.namespace, %error, "status not written");
-                memory.last_status = None;
-                memory.at_rest = false;
-                shared.announce_error(&writes.object, UNWRITTEN, &error, &mut memory.outage);
-            }
+            Err(error) => state.errors.failed(shared, &writes.object, UNWRITTEN, error),
         }
+        state.last_status.set(written.is_ok().then_some(status));
     }
-    let blocked = report.conditions.iter().any(|condition| condition.kind == "FailoverBlocked");
-    if memory.reason != Some(plan.reason) {
+    if is_new {
+        let blocked = plan.reason.severity() == Severity::Blocked;
         if blocked {
             writes.announce(Reason::FailoverBlocked, &plan.message);
         }
         keep(shared, seen, blocked);
+    }
+    if done.changed || done.failed || is_new {
+        tracing::info!(
+            namespace = seen.group.namespace,
+            group = %seen.group.name,
+            epoch = seen.record.as_ref().map(|record| record.epoch),
+            reason = %plan.reason,
+            message = plan.message,
+            steps = done.steps.join("; "),
+            "pass"
+        );
+    }
+    shared.health.metrics.pass(plan.reason);
+}
+
+/// Writes a status that says why nothing is done.
+pub async fn refused(shared: &Shared, object: &AvailabilityGroup, reason: Reason, why: &str, errors: &mut ErrorEvents) {
+    let status = status::refused(object, reason.as_str(), why, shared.wall());
+    show(shared, object, &status);
+    if let Err(error) = shared.kube.status(object, &serde_json::to_value(status).unwrap_or_default()).await {
+        errors.failed(shared, object, UNWRITTEN, &error);
+    }
+}
+
+/// Reports that an object does not fit its type.
+pub async fn unreadable(shared: &Shared, object: &Guarded, why: &str, errors: &mut ErrorEvents) {
+    errors.unreadable(shared, object, why).await;
+    let fault = |kind, word| condition(kind, word, Reason::InvalidSpec.as_str(), "");
+    let conditions = vec![fault("Ready", "False"), fault("Stalled", "True")];
+    show(shared, object, &AvailabilityGroupStatus { conditions, ..AvailabilityGroupStatus::default() });
+}
+
+/// Reports a panic. The rest of the status may be outdated, because no pass checks it any more.
+pub async fn fault(shared: &Shared, key: &Key, why: &str) {
+    let Ok(Some(object)) = shared.kube.group(&key.0, &key.1).await else { return };
+    refused(shared, &object, Reason::OperatorFault, why, &mut ErrorEvents::default()).await;
+    shared.kube.announce(&object, shared.wall(), true, Reason::OperatorFault.as_str(), why);
+}
+
+/// Shows in the metrics that nothing is done for a group.
+fn show<K: Resource>(shared: &Shared, object: &K, status: &AvailabilityGroupStatus) {
+    let (namespace, name) = (object.namespace().unwrap_or_default(), object.name_any());
+    shared.health.metrics.group(&namespace, &name, figures::samples(status, None, shared.wall()));
+}
+
+/// Sends the events of replicas, databases, failovers and updates.
+fn announce_changes<'a>(
+    seen: &Observation,
+    status: &AvailabilityGroupStatus,
+    before: &AvailabilityGroupStatus,
+    accepted: impl Iterator<Item = &'a Step>,
+    writes: &Writes,
+) {
+    let joined =
+        accepted.filter_map(|step| if let Step::Join { replica, .. } = step { Some(replica.as_str()) } else { None });
+    let completed = events::completed(before, status, seen).map(|message| (Reason::UpdateCompleted, message));
+    for (reason, message) in events::between(before, status, &joined.collect::<Vec<_>>()).into_iter().chain(completed) {
+        writes.announce(reason, &message);
     }
 }
 
@@ -149,7 +193,7 @@ fn changed_primary(
     object: &AvailabilityGroup,
     before: Option<&AvailabilityGroupStatus>,
 ) -> Option<LastFailover> {
-    let record = observe::record_of(object)
+    let record = stored::record_of(object)
         .filter(|record| record.is_settled() && record.cause.from.is_some() && record.times.elected.is_some())?;
     let told = before.and_then(|status| status.last_failover.as_ref()?.epoch);
     let routed = routed.or(seen.routed.read_write.as_ref()) == Some(record.primary());

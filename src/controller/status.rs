@@ -21,6 +21,31 @@ use k8s_openapi::{
     jiff::Timestamp,
 };
 use std::{collections::BTreeSet, time::Duration};
+use tokio::time::Instant;
+
+/// The status that this process has written last. It is newer than what a watch may have delivered.
+#[derive(Default)]
+pub struct LastStatus(Option<(AvailabilityGroupStatus, Instant)>);
+
+impl LastStatus {
+    pub fn get(&self) -> Option<&AvailabilityGroupStatus> {
+        self.0.as_ref().map(|(status, _)| status)
+    }
+
+    /// Whether it says that a failover would succeed.
+    pub fn may_fail_over(&self) -> bool {
+        self.get().is_some_and(|status| status.failover.as_deref() == Some("Ready"))
+    }
+
+    pub fn is_younger_than(&self, age: Duration) -> bool {
+        self.0.as_ref().is_some_and(|(_, at)| at.elapsed() < age)
+    }
+
+    /// `None`: a write has failed, and may have taken effect or not.
+    pub fn set(&mut self, status: Option<AvailabilityGroupStatus>) {
+        self.0 = status.map(|status| (status, Instant::now()));
+    }
+}
 
 /// The status without the record of elections.
 pub fn status(

@@ -1,9 +1,9 @@
 //! Watches that fail, above all because the ClusterRole is older than the operator and lacks a right.
 
-use super::{backoff::Outage, watch::api};
+use super::backoff::Outage;
 use crate::api::{AvailabilityGroup, Failover};
 use k8s_openapi::api::core::v1::{Pod, Service};
-use kube::{Client, api::ListParams, core::Status, runtime::watcher};
+use kube::{Api, Client, Resource, api::ListParams, core::Status, runtime::watcher};
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
@@ -84,6 +84,18 @@ pub async fn may_list(client: &Client, namespace: Option<&str>) {
             tracing::error!(%error, "this process cannot work: apply the CRDs and the ClusterRole of its version");
         }
         sleep(RIGHTS).await;
+    }
+}
+
+/// Objects of one namespace, or of all.
+pub fn api<K>(client: &Client, namespace: Option<&str>) -> Api<K>
+where
+    K: Resource<Scope = k8s_openapi::NamespaceResourceScope>,
+    K::DynamicType: Default,
+{
+    match namespace {
+        Some(namespace) => Api::namespaced(client.clone(), namespace),
+        None => Api::all(client.clone()),
     }
 }
 

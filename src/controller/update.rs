@@ -1,25 +1,20 @@
 //! What a pass has to know about the update of a group's pods, and the limit for updates of all groups.
 
 use super::{
-    backoff::Tries,
-    instances::Instances,
-    memory::{Background, Memory},
-    objects,
-    probes::PROBE_LIMIT,
-    wakeups::Key,
+    background::Background, backoff::Tries, failures::Failures, image::ImageChecks, instances::Instances, wakeups::Key,
 };
 use crate::{
     api::AvailabilityGroup,
     decide::{
         Observation, Plan, Reason, Step,
-        observation::{FailedPod, Replica, UpdateFacts},
+        observation::{FailedPod, Replica, UpdateFacts, Volume},
         reason::Severity,
         replace::keeps_former,
     },
     k8s::{self, Kube, manager},
-    model::{DatabaseName, Group, Mode, ReplicaName, group::Pods},
+    model::{Group, Mode, ReplicaName, group::Pods},
     resources,
-    sql::{self, Login, probe, statement::PROGRAM},
+    sql::{self, probe},
 };
 use k8s_openapi::jiff::Timestamp;
 use std::{
@@ -52,63 +47,169 @@ impl Places {
     }
 }
 
-/// What is known of the update before this pass decides, but for the time that the group has been in order.
-pub fn facts(object: &AvailabilityGroup, group: &Group, memory: &Memory, wall: Timestamp) -> UpdateFacts {
-    let reported = object.status.as_ref().and_then(|status| status.update.as_ref());
-    let failed = reported.and_then(|reported| {
-        let failed = reported.failed.as_ref()?;
-        let name = ReplicaName::new(&failed.name).ok()?;
-        let is_current = revision_of(group, &name) == failed.revision;
-        Some(FailedPod { name, why: failed.message.clone(), revision: failed.revision.clone(), is_current })
-    });
-    let window = group.update.window.as_ref().and_then(|window| window.opens(wall).ok().flatten());
-    UpdateFacts {
-        since: reported.map(|reported| reported.since.as_ref().map_or(0, |since| since.0.as_second())),
-        failed,
-        former: memory.settled_pods().filter(|former| differs(group, former)).cloned().map(Box::new),
-        image: memory.images.facts(group),
-        volumes: memory.volumes.read.as_ref().map(|(volumes, _)| volumes.clone()).unwrap_or_default(),
-        opens: window.map(Timestamp::as_second),
-        ..UpdateFacts::default()
-    }
-}
-
 /// How often the operator reads the free space of replicas that wait for a new image.
 const VOLUMES: Duration = Duration::from_secs(10);
 
-/// Reads the free space of replicas that wait for a new image. No pass waits for it.
-pub async fn read_volumes(instances: &Instances, replicas: &BTreeMap<ReplicaName, Replica>, memory: &mut Memory) {
-    let group = &instances.group;
-    let waits = |replica: &Replica| replica.pod.outdated && replica.pod.image.as_ref() != Some(&group.pods.image);
-    let asked = replicas.iter().filter(|(_, replica)| waits(replica) && replica.facts().is_some());
-    let asked: Vec<_> = asked.map(|(name, _)| name.clone()).collect();
-    if !replicas.values().any(waits) {
-        memory.volumes = Background::default();
-    } else {
-        // The last answer of a replica counts until there is another one.
-        let mut volumes = memory.volumes.read.as_ref().map(|(known, _)| known.clone()).unwrap_or_default();
-        let instances = instances.clone();
-        let ask = async move || {
-            // Naming the database opens a separate connection, so that no probe has to wait for this query.
-            let master = DatabaseName::new("master").ok();
-            let mut wrong = None;
-            for name in asked {
-                match instances.run(&name, Login::Look, master.as_ref(), PROGRAM, probe::VOLUME, PROBE_LIMIT).await {
-                    Ok(answer) => match probe::read_volume(&answer) {
-                        Some(volume) => drop(volumes.insert(name, volume)),
-                        None => wrong = Some(format!("{name} does not tell; see for yourself that 1 GiB is free")),
-                    },
-                    Err(error @ sql::Error::Refused(_)) => wrong = Some(format!("{name}: {error}")),
-                    // The probes report an instance that does not answer.
-                    Err(_) => {}
-                }
-            }
-            Some((volumes, wrong))
-        };
-        memory.volumes.ask(VOLUMES, ask).await;
+/// What is known of the update of one group's pods.
+#[derive(Default)]
+pub struct Update {
+    /// The group when all its pods were in order and had the same settings. Usually it is the present one.
+    settled: Option<Arc<Group>>,
+    /// Whether this process has read these settings from the annotation that another one left.
+    has_recalled: bool,
+    /// Attempts to write the present ones into the annotation. `None`: they are there.
+    unsaved: Option<Tries>,
+    images: ImageChecks,
+    /// The volumes of replicas that wait for a new image, and the error of an instance that refused the query.
+    volumes: Background<(BTreeMap<ReplicaName, Volume>, Option<String>)>,
+}
+
+impl Update {
+    /// The settings of the pods when all of them were in order and had the same ones.
+    pub fn settled_pods(&self) -> Option<&Pods> {
+        self.settled.as_ref().map(|group| &group.pods)
     }
-    let wrong = memory.volumes.read.as_ref().and_then(|(_, wrong)| wrong.clone());
-    memory.failing.ended(group.name.as_str(), objects::VOLUMES.into(), wrong);
+
+    pub fn has_recalled(&self) -> bool {
+        self.has_recalled
+    }
+
+    pub fn images(&mut self) -> &mut ImageChecks {
+        &mut self.images
+    }
+
+    /// What is known of the update before this pass decides, but for the time that the group has been in order.
+    pub fn facts(&self, object: &AvailabilityGroup, group: &Group, wall: Timestamp) -> UpdateFacts {
+        let reported = object.status.as_ref().and_then(|status| status.update.as_ref());
+        let failed = reported.and_then(|reported| {
+            let failed = reported.failed.as_ref()?;
+            let name = ReplicaName::new(&failed.name).ok()?;
+            let is_current = revision_of(group, &name) == failed.revision;
+            Some(FailedPod { name, why: failed.message.clone(), revision: failed.revision.clone(), is_current })
+        });
+        let window = group.update.window.as_ref().and_then(|window| window.opens(wall).ok().flatten());
+        UpdateFacts {
+            since: reported.map(|reported| reported.since.as_ref().map_or(0, |since| since.0.as_second())),
+            failed,
+            former: self.settled_pods().filter(|former| differs(group, former)).cloned().map(Box::new),
+            image: self.images.facts(group),
+            volumes: self.volumes.get().map(|(volumes, _)| volumes.clone()).unwrap_or_default(),
+            opens: window.map(Timestamp::as_second),
+            ..UpdateFacts::default()
+        }
+    }
+
+    /// Reads the free space of replicas that wait for a new image. No pass waits for it.
+    pub async fn read_volumes(
+        &mut self,
+        instances: &Instances,
+        replicas: &BTreeMap<ReplicaName, Replica>,
+        failures: &mut Failures,
+    ) {
+        let group = &instances.group;
+        let waits = |replica: &Replica| replica.pod.outdated && replica.pod.image.as_ref() != Some(&group.pods.image);
+        let asked = replicas.iter().filter(|(_, replica)| waits(replica) && replica.facts().is_some());
+        let asked: Vec<_> = asked.map(|(name, _)| name.clone()).collect();
+        if !replicas.values().any(waits) {
+            self.volumes = Background::default();
+        } else {
+            // The last answer of a replica counts until there is another one.
+            let mut volumes = self.volumes.get().map(|(known, _)| known.clone()).unwrap_or_default();
+            let instances = instances.clone();
+            let ask = async move || {
+                let mut wrong = None;
+                for name in asked {
+                    match instances.query_aside(&name, probe::VOLUME).await {
+                        Ok(answer) => match probe::read_volume(&answer) {
+                            Some(volume) => drop(volumes.insert(name, volume)),
+                            None => wrong = Some(format!("{name} does not tell; see for yourself that 1 GiB is free")),
+                        },
+                        Err(error @ sql::Error::Refused(_)) => wrong = Some(format!("{name}: {error}")),
+                        // The probes report an instance that does not answer.
+                        Err(_) => {}
+                    }
+                }
+                Some((volumes, wrong))
+            };
+            self.volumes.ask(VOLUMES, ask).await;
+        }
+        let wrong = self.volumes.get().and_then(|(_, wrong)| wrong.clone());
+        failures.work("reading how much space its volumes have left", wrong);
+    }
+
+    /// Compares the pods with the settings that the spec asks for, and with those that all pods had before. A pod from an older
+    /// version of Quorate is compared by its image only.
+    pub fn compare(
+        &self,
+        replicas: &mut BTreeMap<ReplicaName, Replica>,
+        group: &Group,
+        revisions: &BTreeMap<Mode, String>,
+    ) {
+        for replica in replicas.values_mut().filter(|replica| replica.pod.exists) {
+            let pod = &mut replica.pod;
+            let differs = match pod.revision.as_ref().zip(revisions.get(&replica.mode)) {
+                Some((own, wanted)) => own != wanted,
+                None => group.pods.restart.is_some() || pod.image.as_ref().is_some_and(|own| *own != group.pods.image),
+            };
+            pod.outdated = differs || pod.old_certificate;
+        }
+        // At rest there is nothing to compare.
+        let former = self.settled_pods().filter(|_| replicas.values().any(|replica| replica.pod.outdated));
+        let former = former.map(|former| with_former(group, former));
+        for replica in replicas.values_mut().filter(|replica| replica.pod.exists) {
+            let own = former.as_ref().map(|former| resources::revision(&former.pods, replica.mode));
+            replica.pod.former = own.is_some() && own == replica.pod.revision;
+        }
+    }
+
+    /// Reads the settings that the pods had last when all of them were in order, and stores them when they have changed. The
+    /// next process needs them even if the spec changes while none runs.
+    pub async fn recall(&mut self, kube: &Kube, group: &Group, failures: &mut Failures) {
+        let outcome = match self.unsaved {
+            _ if !self.has_recalled => self.read(kube, group).await,
+            Some(tries) if tries.is_due() => self.save(kube, group, tries).await,
+            _ => return,
+        };
+        let wrong = outcome.err().map(|error| error.to_string());
+        failures.work("reading or storing the settings that its pods had last", wrong);
+    }
+
+    async fn read(&mut self, kube: &Kube, group: &Group) -> Result<(), k8s::Error> {
+        let set = resources::stateful_set(group, Mode::Synchronous);
+        let former = kube.annotation_of_set(&group.namespace, &set, resources::FORMER).await?;
+        let pods = former.and_then(|former| serde_json::from_str(&former).ok());
+        self.settled = pods.map(|pods| Arc::new(Group { pods, ..group.clone() }));
+        self.has_recalled = true;
+        Ok(())
+    }
+
+    async fn save(&mut self, kube: &Kube, group: &Group, tries: Tries) -> Result<(), k8s::Error> {
+        self.unsaved = Some(tries.again());
+        let settled = serde_json::to_string(&self.settled_pods()).unwrap_or_default();
+        if kube.apply_to_existing(&resources::former(group, &settled), manager::FORMER).await?.is_some() {
+            self.unsaved = None;
+        }
+        Ok(())
+    }
+
+    /// Remembers the settings of the pods while all of them have the same ones and are in order. During an update, the new ones
+    /// take their place when the primary has them: an older version could not follow it.
+    pub fn remember(&mut self, seen: &Observation, spec: Option<&Arc<Group>>) {
+        let same = self.settled_pods() == Some(&seen.group.pods);
+        let is_calm = !seen.update.in_order_for.is_zero();
+        let is_done = is_calm && !seen.replicas.values().any(|replica| replica.pod.outdated);
+        let primary = seen.record.as_ref().filter(|record| record.is_settled()).map(|record| record.primary());
+        let primary = primary.and_then(|primary| seen.replicas.get(primary));
+        let has_new = |primary: &Replica| primary.facts().is_some() && !primary.pod.outdated && !primary.pod.former;
+        if same || is_done || self.settled.is_some() && primary.is_some_and(has_new) {
+            // Changed labels, for example, restart no pod.
+            if self.settled_pods().is_none_or(|former| differs(&seen.group, former)) {
+                self.unsaved = Some(Tries::first());
+            }
+            let shared = spec.cloned().filter(|group| group.pods == seen.group.pods);
+            self.settled = shared.or_else(|| Some(Arc::new(seen.group.clone())));
+        }
+    }
 }
 
 /// Whether a pod with former settings would have to restart.
@@ -123,26 +224,6 @@ fn differs(group: &Group, former: &Pods) -> bool {
 /// Identifies the settings that the spec asks for on a pod.
 pub fn revision_of(group: &Group, pod: &ReplicaName) -> String {
     group.replicas.get(pod).map(|mode| resources::revision(&group.pods, *mode)).unwrap_or_default()
-}
-
-/// Compares the pods with the settings that the spec asks for, and with those that all pods had before. A pod from an older
-/// version of Quorate is compared by its image only.
-pub fn compare(replicas: &mut BTreeMap<ReplicaName, Replica>, group: &Group, memory: &Memory) {
-    for replica in replicas.values_mut().filter(|replica| replica.pod.exists) {
-        let pod = &mut replica.pod;
-        let differs = match pod.revision.as_ref().zip(memory.revisions.get(&replica.mode)) {
-            Some((own, wanted)) => own != wanted,
-            None => group.pods.restart.is_some() || pod.image.as_ref().is_some_and(|own| *own != group.pods.image),
-        };
-        pod.outdated = differs || pod.old_certificate;
-    }
-    // At rest there is nothing to compare.
-    let former = memory.settled_pods().filter(|_| replicas.values().any(|replica| replica.pod.outdated));
-    let former = former.map(|former| with_former(group, former));
-    for replica in replicas.values_mut().filter(|replica| replica.pod.exists) {
-        let own = former.as_ref().map(|former| resources::revision(&former.pods, replica.mode));
-        replica.pod.former = own.is_some() && own == replica.pod.revision;
-    }
 }
 
 /// Whether a group restarts pods, or would if it had a place. One that waits for something else does not.
@@ -160,55 +241,6 @@ fn waits(last: Reason) -> bool {
 /// Whether a pod has older settings than the spec, or the status still reports an update.
 pub fn is_under_way(seen: &Observation) -> bool {
     seen.update.since.is_some() || seen.replicas.values().any(|replica| replica.pod.outdated)
-}
-
-/// Reads the settings that the pods had last when all of them were in order, and stores them when they have changed. The
-/// next process needs them even if the spec changes while none runs.
-pub async fn recall(kube: &Kube, group: &Group, memory: &mut Memory) {
-    let outcome = match memory.unsaved {
-        _ if !memory.has_recalled => read(kube, group, memory).await,
-        Some(tries) if tries.is_due() => save(kube, group, tries, memory).await,
-        _ => return,
-    };
-    let wrong = outcome.err().map(|error| error.to_string());
-    memory.failing.ended(group.name.as_str(), objects::OLD_SETTINGS.into(), wrong);
-}
-
-async fn read(kube: &Kube, group: &Group, memory: &mut Memory) -> Result<(), k8s::Error> {
-    let set = resources::stateful_set(group, Mode::Synchronous);
-    let former = kube.annotation_of_set(&group.namespace, &set, resources::FORMER).await?;
-    let pods = former.and_then(|former| serde_json::from_str(&former).ok());
-    memory.settled = pods.map(|pods| Arc::new(Group { pods, ..group.clone() }));
-    memory.has_recalled = true;
-    Ok(())
-}
-
-async fn save(kube: &Kube, group: &Group, tries: Tries, memory: &mut Memory) -> Result<(), k8s::Error> {
-    memory.unsaved = Some(tries.again());
-    let settled = serde_json::to_string(&memory.settled_pods()).unwrap_or_default();
-    if kube.apply_to_existing(&resources::former(group, &settled), manager::FORMER).await?.is_some() {
-        memory.unsaved = None;
-    }
-    Ok(())
-}
-
-/// Remembers the settings of the pods while all of them have the same ones and are in order. During an update, the new ones
-/// take their place when the primary has them: an older version could not follow it.
-pub fn remember(seen: &Observation, memory: &mut Memory) {
-    let same = memory.settled_pods() == Some(&seen.group.pods);
-    let is_calm = !seen.update.in_order_for.is_zero();
-    let is_done = is_calm && !seen.replicas.values().any(|replica| replica.pod.outdated);
-    let primary = seen.record.as_ref().filter(|record| record.is_settled()).map(|record| record.primary());
-    let primary = primary.and_then(|primary| seen.replicas.get(primary));
-    let has_new = |primary: &Replica| primary.facts().is_some() && !primary.pod.outdated && !primary.pod.former;
-    if same || is_done || memory.settled.is_some() && primary.is_some_and(has_new) {
-        // Changed labels, for example, restart no pod.
-        if memory.settled_pods().is_none_or(|former| differs(&seen.group, former)) {
-            memory.unsaved = Some(Tries::first());
-        }
-        let shared = memory.group.clone().filter(|group| group.pods == seen.group.pods);
-        memory.settled = shared.or_else(|| Some(Arc::new(seen.group.clone())));
-    }
 }
 
 /// Leaves out restarts for an update, because the objects of the group could not be applied: the pods would come back as

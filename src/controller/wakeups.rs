@@ -3,11 +3,12 @@
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
 };
-use tokio::sync::{Notify, mpsc};
-
-/// The watches should deliver what the operator wrote within this many passes. If they do not, events were lost.
-const PATIENCE: u32 = 10;
+use tokio::{
+    sync::{Notify, mpsc},
+    time::timeout,
+};
 
 /// Namespace and name of an object.
 pub type Key = (String, String);
@@ -30,18 +31,19 @@ pub struct Wakeup {
 }
 
 impl Wakeup {
-    /// The same writes succeeded in this many passes in a row. If that does not end, the watches miss
-    /// events and have to begin again.
-    pub fn repeats(&self, passes: u32) {
-        if passes > 0 && passes.is_multiple_of(PATIENCE) {
-            tracing::warn!("what was written does not show: every watch begins anew");
-            self.again.notify_waiters();
-        }
+    /// Makes every watch begin with a list again.
+    pub fn list_again(&self) {
+        self.again.notify_waiters();
     }
 
     /// Waits for the next wakeup. One that came earlier is not lost.
     pub async fn notified(&self) {
         self.notify.notified().await;
+    }
+
+    /// Waits for the next wakeup, but no longer than `pause`.
+    pub async fn within(&self, pause: Duration) {
+        let _ = timeout(pause, self.notified()).await;
     }
 
     /// Whether an object of the group was changed or deleted since the last call.

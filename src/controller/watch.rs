@@ -5,7 +5,7 @@ use super::{
     nodes,
     pod::WatchedPod,
     store::{Change, Store, Writer},
-    unwatched::Unwatched,
+    unwatched::{Unwatched, api},
     wakeups::{Key, Wakeups},
     watched::{Guarded, Owned, WatchedGroup, WatchedService, stripped},
 };
@@ -94,13 +94,13 @@ pub fn start(
         watches.namespaced(&any, stripped, on_request(wakeups, |it: &Failover| &it.spec.availability_group));
     let backups = watches.namespaced(&any, stripped, on_request(wakeups, |it: &Backup| &it.spec.availability_group));
     let upgrades = watches.namespaced(&any, stripped, on_upgrade(upgrades));
-    let nodes = watches.follow("Node".into(), Api::all(client.clone()), &any, nodes::stripped, on_node(wakeups, &pods));
-    let Watches { unwatched, mut work, .. } = watches;
     // An operator for one namespace has no right to read nodes. There it notices only by the silence of an instance
-    // that its container has ended. The watch of nodes is the one that was added last.
-    if namespace.is_some() {
-        work.pop();
-    }
+    // that its container has ended.
+    let nodes = match namespace {
+        None => watches.follow("Node".into(), Api::all(client.clone()), &any, nodes::stripped, on_node(wakeups, &pods)),
+        Some(_) => Writer::new(nodes::stripped).store(),
+    };
+    let Watches { unwatched, work, .. } = watches;
     let stores = Stores { unwatched, groups, pods, services, failovers, backups, nodes, upgrades };
     (stores, Box::pin(async move { drop(futures::future::join_all(work).await) }))
 }
@@ -121,21 +121,13 @@ impl Stores {
         self.upgrades.get(&key.0, &key.1)
     }
 
+    pub fn has_group(&self, key: &Key) -> bool {
+        self.groups.get(&key.0, &key.1).is_some()
+    }
+
     /// A group as the watch delivered it last.
     pub fn group(&self, key: &Key) -> Option<Guarded> {
         self.groups.get(&key.0, &key.1)?.parse()
-    }
-}
-
-/// Objects of one namespace, or of all.
-pub(super) fn api<K>(client: &Client, namespace: Option<&str>) -> Api<K>
-where
-    K: Resource<Scope = k8s_openapi::NamespaceResourceScope>,
-    K::DynamicType: Default,
-{
-    match namespace {
-        Some(namespace) => Api::namespaced(client.clone(), namespace),
-        None => Api::all(client.clone()),
     }
 }
 

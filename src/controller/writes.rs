@@ -1,6 +1,6 @@
 //! The steps of a plan that write to Kubernetes.
 
-use super::objects;
+use super::{objects, shared::Shared, snapshot::Snapshot, wakeups::Wakeup};
 use crate::{
     api::{
         self, AvailabilityGroup, Backup, Failover,
@@ -9,7 +9,6 @@ use crate::{
     },
     decide::{Election, Observation, Reason, Step, protection, reason::Severity, twin, writers},
     k8s::{self, Kube},
-    leader::Permits,
     model::{
         ActiveUpgrade, Group, ReplicaName,
         backup::{Outcome, size_in_words},
@@ -22,21 +21,58 @@ use k8s_openapi::{
 };
 use std::collections::BTreeMap;
 
+/// The watches should deliver what the operator wrote within this many passes. If they do not, events were lost.
+const PATIENCE: u32 = 10;
+
+/// Notices when the same writes succeed in pass after pass, because the watches do not deliver them.
+#[derive(Default)]
+pub struct Repeats {
+    steps: Vec<Step>,
+    passes: u32,
+}
+
+impl Repeats {
+    /// Takes the steps that a pass has completed.
+    pub fn count<'a>(&mut self, steps: impl Iterator<Item = &'a Step>, wakeup: &Wakeup) {
+        let is_watched = |step: &&Step| {
+            matches!(
+                step,
+                Step::Route(_)
+                    | Step::Label { .. }
+                    | Step::SetReadiness { .. }
+                    | Step::Answer { .. }
+                    | Step::DeletePod(_)
+            )
+        };
+        let steps: Vec<_> = steps.filter(is_watched).cloned().collect();
+        self.passes = if !steps.is_empty() && self.steps == steps { self.passes + 1 } else { 0 };
+        self.steps = steps;
+        if self.passes > 0 && self.passes.is_multiple_of(PATIENCE) {
+            tracing::warn!("the watches do not deliver what was written, and begin again");
+            wakeup.list_again();
+        }
+    }
+}
+
 /// What the operator needs to take these steps.
 pub struct Writes {
     pub kube: Kube,
-    pub permits: Permits,
     /// The object as it was read last. After the record was written, this is the new version.
     pub object: AvailabilityGroup,
     /// The `Failover` objects that the operator is serving.
-    pub requests: Vec<Failover>,
+    requests: Vec<Failover>,
     /// The `Backup` objects that are not finished.
-    pub backups: Vec<Backup>,
+    backups: Vec<Backup>,
     /// Wall clock of this pass.
     pub wall: Timestamp,
 }
 
 impl Writes {
+    pub fn new(shared: &Shared, object: AvailabilityGroup, snapshot: Snapshot) -> Self {
+        let requests = snapshot.request.into_iter().chain(snapshot.leader_request).collect();
+        Self { kube: shared.kube.clone(), object, requests, backups: snapshot.backups, wall: shared.wall() }
+    }
+
     /// Takes one step.
     pub async fn step(&self, step: &Step, seen: &Observation) -> Result<(), k8s::Error> {
         let group = &seen.group;
@@ -116,7 +152,7 @@ impl Writes {
         replica: &ReplicaName,
         certificate: &str,
     ) -> Result<(), k8s::Error> {
-        let kept = objects::kept(&self.kube, group).await?;
+        let kept = objects::endpoint_certificates(&self.kube, group).await?;
         let mut kept: BTreeMap<_, _> = kept.into_iter().map(|(name, hex)| (name.to_string(), hex)).collect();
         kept.insert(replica.to_string(), certificate.into());
         self.kube.apply(&resources::kept_certificates(group, &kept)).await.map(drop)

@@ -5,6 +5,7 @@
 mod facts;
 mod pod;
 mod protection;
+mod replica;
 
 pub use facts::{
     Behind, DatabaseFacts, DatabaseUser, Facts, FenceFacts, GroupDatabase, GroupFacts, Member, Partner, SYNCHRONIZED,
@@ -12,10 +13,11 @@ pub use facts::{
 };
 pub use pod::{FailedPod, ImageCheck, Pod, UpdateFacts, Volume};
 pub use protection::{BackupRequest, JobFacts, JobState, LastDrill, ProtectionFacts, Reported, RestoreFailure};
+pub use replica::{Probe, Refusal, Replica};
 
 use super::{election::Election, twin};
 use crate::model::{
-    ActiveUpgrade, DatabaseName, Group, LoginName, Mode, ReplicaName, SequenceNumber, Writers, name::is_same,
+    ActiveUpgrade, DatabaseName, Group, LoginName, ReplicaName, SequenceNumber, Writers, name::is_same,
 };
 use serde::{Deserialize, Serialize};
 use std::{
@@ -129,37 +131,6 @@ pub struct LogBackup {
     pub read: i64,
 }
 
-/// One replica, as observed in Kubernetes and in SQL Server.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Replica {
-    /// The mode in the spec. If the spec does not have the replica any more, the mode in the group's configuration.
-    pub mode: Mode,
-    /// Whether the spec still asks for this replica.
-    pub wanted: bool,
-    pub pod: Pod,
-    /// The answer of its instance to the last probe.
-    pub probe: Probe,
-    /// How long the instance has not answered. Zero if it answers.
-    pub silent_for: Duration,
-    /// When the instance stopped answering, in seconds since 1970. Messages show this time, because it stays the same
-    /// while the silence lasts.
-    pub silent_since: Option<i64>,
-    /// How long the instance has refused a login that a step of the operator needed, and `sa` as well if that could
-    /// have helped. `None`: no refusal is known.
-    #[serde(default)]
-    pub admin_refused: Option<Refusal>,
-    /// How long the replica has answered without following the primary, or without synchronizing with it. Zero if it is
-    /// in order, or is the primary.
-    pub rejoining_for: Duration,
-    /// How long the replica has followed the primary although a database is missing or not synchronized, and nothing
-    /// was being copied to it.
-    #[serde(default)]
-    pub incomplete_for: Duration,
-    /// The number of the recovery step that is due in this pass because the replica does not follow the primary. Zero:
-    /// none is due.
-    pub recovery_step: u32,
-}
-
 /// A step that has failed every time since it was first tried.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Failing {
@@ -189,51 +160,6 @@ impl Failing {
     pub fn short(&self) -> String {
         let cut = if self.why.chars().nth(TOLD).is_some() { " .." } else { "" };
         self.why.chars().take(TOLD).chain(cut.chars()).collect()
-    }
-}
-
-/// How long an instance has refused the operator's logins.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Refusal {
-    /// The time since the first refusal.
-    pub lasting: Duration,
-    /// The time since the last attempt.
-    pub asked: Duration,
-}
-
-/// The answer of an instance to a probe.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub enum Probe {
-    /// The instance answered, with everything that the operator asked for.
-    Answered(Box<Facts>),
-    /// The instance did not answer in time, or there was no connection. This is no proof that SQL Server has stopped.
-    Silent {
-        /// The reason, for messages.
-        why: String,
-        /// The name that the instance gives itself, if it is not the name of the replica.
-        #[serde(default)]
-        server: Option<String>,
-        /// Whether it refuses every login because scripts upgrade its system databases.
-        #[serde(default)]
-        in_upgrade: bool,
-    },
-    /// The instance answered and refused the operator's logins (error 18456). It is not set up yet, or something else
-    /// set it up.
-    LoginRefused,
-}
-
-impl Probe {
-    /// What the instance answered. `None`: it did not answer.
-    pub fn facts(&self) -> Option<&Facts> {
-        match self {
-            Self::Answered(facts) => Some(facts),
-            Self::Silent { .. } | Self::LoginRefused => None,
-        }
-    }
-
-    /// No answer, for this reason.
-    pub fn silent(why: impl Into<String>) -> Self {
-        Self::Silent { why: why.into(), server: None, in_upgrade: false }
     }
 }
 
@@ -305,6 +231,40 @@ pub struct Request {
 }
 
 impl Observation {
+    /// An observation of a group of which nothing is known but its spec.
+    pub fn new(group: Group) -> Self {
+        Self {
+            at: 0,
+            group,
+            record: None,
+            known_databases: BTreeSet::new(),
+            unlisted_logins: BTreeSet::new(),
+            replicas: BTreeMap::new(),
+            log_backups: None,
+            unwatched: BTreeMap::new(),
+            has_more_zones: false,
+            routed: Routed::default(),
+            suspected_for: Duration::ZERO,
+            election_age: Duration::ZERO,
+            promoted_for: Duration::ZERO,
+            promoted_at: None,
+            since_unplanned: None,
+            failover: None,
+            commit_quorum_refused: None,
+            upgrade: None,
+            upgrade_gone: false,
+            request: None,
+            passwords: String::new(),
+            failing: Vec::new(),
+            staying: BTreeSet::new(),
+            update: UpdateFacts::default(),
+            protection: ProtectionFacts::default(),
+            twin: Box::default(),
+            postponed: false,
+            certificates: BTreeMap::new(),
+        }
+    }
+
     /// The time since a second of the wall clock. It is for messages only, because clocks differ and may be changed.
     pub fn since(&self, second: i64) -> Duration {
         Duration::from_secs(u64::try_from(self.at / 1_000 - second).unwrap_or_default())
@@ -394,17 +354,5 @@ impl Observation {
             let facts = replica.facts()?;
             Some((name, facts, facts.group.as_ref()?))
         })
-    }
-}
-
-impl Replica {
-    /// What the instance answered. `None`: it did not answer.
-    pub fn facts(&self) -> Option<&Facts> {
-        self.probe.facts()
-    }
-
-    /// Whether the instance refuses every login because scripts upgrade its system databases.
-    pub fn is_in_upgrade(&self) -> bool {
-        matches!(self.probe, Probe::Silent { in_upgrade: true, .. })
     }
 }

@@ -7,14 +7,11 @@ pub mod status;
 pub use status::known;
 
 use super::{
+    background::{Background, SELDOM},
     instances::Instances,
-    memory::Background,
-    probes::{PROBE_LIMIT, SELDOM},
     trouble::why_it_waits,
-    watch::Stores,
 };
 use crate::{
-    api::Backup,
     decide::{
         Observation,
         observation::{JobFacts, JobState, Reported, RestoreFailure},
@@ -24,10 +21,11 @@ use crate::{
     model::{
         DatabaseName, Group, ReplicaName,
         backup::{Cause, Outcome, Problem, Report, Store},
+        group::Pods,
         protection::JobKind,
     },
     resources::backup::{BACKUP, COMPONENT, ID, STREAM, job_name},
-    sql::{Login, probe, statement::PROGRAM},
+    sql::probe,
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -35,10 +33,8 @@ use std::{
 };
 use tokio::time::Instant;
 
-/// The shortest and the longest pause between two readings while news is awaited. Otherwise it is [`SELDOM`].
+/// The shortest and the longest pause between two readings while a change is expected. Otherwise it is [`SELDOM`].
 const SOON: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(15));
-/// At most so many `Backup` objects of a group get an answer at a time.
-const MOST_REQUESTS: usize = 20;
 
 /// What reports are about. When it changes, the older ones do not count any more.
 #[derive(PartialEq)]
@@ -60,8 +56,8 @@ struct Reading {
 }
 
 #[derive(Default)]
-pub struct Memory {
-    pub secrets: secrets::Secrets,
+pub struct Protection {
+    secrets: secrets::Secrets,
     subject: Option<(Subject, Instant)>,
     reading: Background<Reading>,
     /// The pause until the next reading.
@@ -75,8 +71,18 @@ pub struct Memory {
     restore_failure: Option<RestoreFailure>,
 }
 
-impl Memory {
-    pub fn has_to_read(&self) -> bool {
+impl Protection {
+    /// Reads the Secrets of the stores, if that is due.
+    pub async fn read_secrets(&mut self, kube: &Kube, group: &Group) {
+        self.secrets.read(kube, group).await;
+    }
+
+    /// The CAs of the stores, which SQL Server should trust.
+    pub fn authorities(&self, settled: Option<&Pods>) -> BTreeSet<String> {
+        self.secrets.authorities(settled)
+    }
+
+    pub fn is_due(&self) -> bool {
         self.reading.is_due(self.pause)
     }
 
@@ -98,9 +104,9 @@ impl Memory {
     pub fn forget(&mut self, kind: JobKind, answer: &Result<(), k8s::Error>) {
         if answer.is_ok() {
             self.jobs.remove(&kind);
-            self.reading.task = None;
+            self.reading.cancel();
         }
-        self.reading.at = None;
+        self.reading.expire();
         self.doubted.insert(kind);
     }
 
@@ -114,20 +120,19 @@ impl Memory {
         let subject = subject(seen);
         if self.subject.as_ref().is_none_or(|(known, _)| *known != subject) {
             // The last reports stay until there are others, but they are too old to count.
-            let read = self.reading.read.take().map(|mut read| {
+            let read = self.reading.take().map(|mut read| {
                 read.reports.values_mut().for_each(|row| row.age += read.at.elapsed() + SOON.0);
                 Reading { at: Instant::now(), ..read }
             });
-            (self.subject, self.reading) =
-                (Some((subject, Instant::now())), Background { read, ..Background::default() });
+            (self.subject, self.reading) = (Some((subject, Instant::now())), Background::with(read));
         }
         let (primary, since) = self.subject.as_ref().map(|(subject, since)| (subject.primary.clone(), *since))?;
         let may_exist = |kind: &JobKind| self.doubted.contains(kind) || !matches!(self.jobs.get(kind), Some((None, _)));
         let kinds = JobKind::ALL.into_iter().filter(may_exist).collect();
-        let before = self.reading.read.as_ref().map(|reading| (reading.at, reading.reports.clone()));
+        let before = self.reading.get().map(|reading| (reading.at, reading.reports.clone()));
         self.reading.ask(self.pause, || read(kube.clone(), instances.clone(), primary, kinds, before)).await;
         self.take_jobs();
-        self.tell(seen, since);
+        self.add_to(seen, since);
         let is_calm = matches!(recoverable::condition(seen), Some((Reason::Continuous, _)))
             || seen.group.protection.backup.is_none();
         let is_calm = is_calm
@@ -140,7 +145,7 @@ impl Memory {
     }
 
     fn take_jobs(&mut self) {
-        let Some(reading) = self.reading.read.as_mut().filter(|reading| !reading.jobs.is_empty()) else { return };
+        let Some(reading) = self.reading.get_mut().filter(|reading| !reading.jobs.is_empty()) else { return };
         self.wrong = None;
         let began = self.jobs.get(&JobKind::Restore).map_or(reading.at, |(_, at)| *at);
         for (kind, answer) in reading.jobs.drain(..) {
@@ -169,9 +174,9 @@ impl Memory {
         }
     }
 
-    fn tell(&self, seen: &mut Observation, since: Instant) {
+    fn add_to(&self, seen: &mut Observation, since: Instant) {
         let facts = &mut seen.protection;
-        if let Some(reading) = &self.reading.read {
+        if let Some(reading) = self.reading.get() {
             (facts.reports, facts.silence) = (reading.reports.clone(), reading.silence.clone());
             facts.expected_for = reading.at - since;
         }
@@ -210,9 +215,7 @@ async fn read(
     }
     let mut reading = Reading { at: Instant::now(), reports: BTreeMap::new(), silence: String::new(), jobs };
     let Some(primary) = primary else { return Some(reading) };
-    // Naming the database opens a separate connection, so that no probe has to wait for this query.
-    let master = DatabaseName::new("master").ok();
-    match instances.run(&primary, Login::Look, master.as_ref(), PROGRAM, probe::REPORTS, PROBE_LIMIT).await {
+    match instances.query_aside(&primary, probe::REPORTS).await {
         Ok(answer) => reading.reports = probe::read_reports(&answer),
         // The last reports grow older. If every volume is lost, they tell how far the backups reach.
         Err(error) => {
@@ -245,17 +248,4 @@ fn state(view: JobView) -> Option<JobState> {
             }))
         }
     })
-}
-
-/// The `Backup` objects of a group that are not finished, the oldest first.
-pub fn requests(stores: &Stores, group: &Group) -> Vec<Backup> {
-    let is_open = |request: &Backup| {
-        request.spec.availability_group == group.name.as_str()
-            && request.metadata.deletion_timestamp.is_none()
-            && !request.finished()
-    };
-    let found = stores.backups.within(&group.namespace, |guarded| guarded.0.as_ref().is_ok_and(is_open));
-    let mut open: Vec<_> = found.iter().filter_map(|guarded| guarded.0.as_ref().ok()).collect();
-    open.sort_by_key(|request| (&request.metadata.creation_timestamp, &request.metadata.name));
-    open.into_iter().take(MOST_REQUESTS).cloned().collect()
 }

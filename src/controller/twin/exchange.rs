@@ -1,8 +1,11 @@
 //! Writes the news for the twin on the own primary, and reads what the twin tells.
 
-use super::{WAIT, password};
 use crate::{
-    controller::{Shared, background::Task, instances::Instances, probes::PENDING},
+    controller::{
+        background::{PENDING, Task},
+        instances::{Instances, password_on},
+        shared::Shared,
+    },
     decide::{
         Observation,
         diagnose::View,
@@ -16,7 +19,7 @@ use crate::{
         twin::{Card, LOGIN},
     },
     sql::{
-        self, Target,
+        self, Secret, Target,
         statement::{
             PROGRAM,
             twin::{Carried, news, offer_logins},
@@ -29,6 +32,8 @@ use tokio::time::Instant;
 
 /// How often the two exchange news, and how often while the leader changes or an upgrade waits for them.
 const EVERY: (Duration, Duration) = (Duration::from_secs(5), Duration::from_millis(250));
+/// How long a pass waits for an answer, while the primary serves.
+pub const WAIT: Duration = Duration::from_millis(300);
 /// Time limit for reading the twin, login included.
 const LIMIT: Duration = Duration::from_secs(4);
 /// How often a leader looks for logins that have changed.
@@ -181,4 +186,9 @@ fn ask(instances: &Instances, card: Card, seen: &Observation) -> Option<Task<Res
             (answer, _) => answer,
         }
     }))
+}
+
+/// The password with which this operator logs in at the twin.
+pub fn password(instances: &Instances) -> Option<Secret> {
+    Some(password_on(LOGIN, &instances.access.as_ref()?.look))
 }

@@ -6,12 +6,11 @@ mod exchange;
 pub mod status;
 
 use super::{
-    Shared,
-    background::Task,
-    instances::{Instances, password_on},
-    objects,
-    observe::Snapshot,
-    probes::{PENDING, PROBE_LIMIT},
+    background::{PENDING, Task},
+    failures::Failures,
+    instances::{Instances, PROBE_LIMIT},
+    shared::Shared,
+    snapshot::Snapshot,
 };
 use crate::{
     api::{Failover, v1alpha1::FailoverRequestMode},
@@ -25,16 +24,16 @@ use crate::{
     k8s::{self, Kube},
     model::{
         DatabaseName, Group, ReplicaName,
-        twin::{CARD, Card, LOGIN},
+        twin::{CARD, Card},
     },
     resources,
     sql::{
-        self, Error, Login, Secret,
+        self, Error, Login,
         statement::{PROGRAM, twin::Carried},
         upgrade::ProbeQuery,
     },
 };
-use exchange::Exchange;
+use exchange::{Exchange, WAIT, password};
 use futures::future::join_all;
 use k8s_openapi::jiff::Timestamp;
 use std::{collections::BTreeMap, time::Duration};
@@ -42,12 +41,13 @@ use tokio::time::Instant;
 
 /// How often the cards are read and published, and how often while the twin cannot be read.
 const CARDS: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(5));
-/// How long a pass waits for an answer, while the primary serves.
-const WAIT: Duration = Duration::from_millis(300);
 
-/// What is kept between passes.
+const READING_CARDS: &str = "reading the card of its twin, or publishing its own";
+const READING_LINK: &str = "reading its link or writing the news for its twin";
+
+/// What is known of a twin between passes.
 #[derive(Default)]
-pub struct Memory {
+pub struct Twin {
     given: Given,
     /// When the cards were read and published, and the own card at that time.
     cards: Option<(Instant, Option<Card>)>,
@@ -60,9 +60,9 @@ pub struct Memory {
     waiting: Option<(String, i64)>,
 }
 
-impl Memory {
+impl Twin {
     /// Whether a pass is due although the group is at rest.
-    pub fn has_to_read(&self) -> bool {
+    pub fn is_due(&self) -> bool {
         !self.probes.is_empty() || self.exchange.is_due()
     }
 
@@ -76,59 +76,63 @@ impl Memory {
     }
 }
 
-/// Fills in what an observation says about the twin.
-pub async fn observe(
-    shared: &Shared,
-    instances: &Instances,
-    snapshot: &Snapshot,
-    memory: &mut super::memory::Memory,
-    seen: &mut Observation,
-) {
-    let (group, steady) = (&instances.group, memory.steady);
-    seen.twin.request = snapshot.leader_request.as_ref().and_then(|request| request_of(request, shared.wall()));
-    let mut ended = |work: &str, wrong| memory.failing.ended(group.name.as_str(), work.into(), wrong);
-    if !twin::is_involved(seen) {
-        let is_left = snapshot.twin.is_some() && seen.record.is_some() && !group.paused;
-        let removed =
-            if is_left { shared.kube.remove(&resources::unwanted_twin_service(group)).await.err() } else { None };
-        ended(objects::CARDS, removed.map(|error| error.to_string()));
-        ended(objects::TWIN, None);
-        return memory.twin = None;
-    }
-    let (known, instances) = (
-        memory.twin.get_or_insert_default(),
-        &Instances { servers: shared.upgrade_servers.clone(), ..instances.clone() },
-    );
-    seen.twin.own = own_card(instances, snapshot, known);
-    let every = if twin::record(seen).is_some() && !known.exchange.fails() { CARDS.0 } else { CARDS.1 };
-    if known.cards.as_ref().is_none_or(|(at, own)| steady && *own != seen.twin.own || at.elapsed() >= every) {
-        ended(
-            objects::CARDS,
-            known.cards(&shared.kube, group, seen.twin.own.as_ref()).await.err().map(|error| error.to_string()),
-        );
-    }
-    seen.twin.given = known.given.clone();
-    let wrong = known.probe(instances, seen, steady).await;
-    seen.twin.instances = known.instances.clone();
-    let before = known.waiting.take().filter(|_| !memory.protection.is_restoring());
-    known.waiting =
-        twin::copies::waiting(seen).map(|now| before.filter(|(it, _)| *it == now).unwrap_or((now, seen.at / 1_000)));
-    seen.twin.waiting_since = known.waiting.as_ref().map(|(_, since)| *since);
-    let key = (group.namespace.clone(), group.name.to_string());
-    seen.twin.upgrades = shared.mail.outbox.get(&key);
-    known.exchange.run(shared, instances, seen, steady).await;
-    shared.mail.inbox.replace(&key, twin::upgrades(seen).cloned().unwrap_or_default());
-    ended(objects::TWIN, wrong.or_else(|| known.exchange.untold()));
-    if let Some(is_linked) = twin::is_linked(seen) {
-        known.unlinked_since = (!is_linked).then(|| known.unlinked_since.unwrap_or(seen.at / 1_000));
-    }
-    seen.twin.unlinked_since = known.unlinked_since;
-    seen.twin.level_at = std::mem::take(&mut known.level_at);
-    known.level_at = twin::level_at(seen);
-    seen.twin.level_at.clone_from(&known.level_at);
+/// What the twin needs to know of its group's pass.
+pub struct Pass<'a> {
+    pub shared: &'a Shared,
+    pub instances: &'a Instances,
+    pub snapshot: &'a Snapshot,
+    /// No role has to change, so the pass may wait for answers.
+    pub steady: bool,
+    /// Copies wait for the store, not for a link.
+    pub is_restoring: bool,
 }
 
-impl Memory {
+/// Fills in what an observation says about the twin. `known` is `None` while there is none.
+pub async fn observe(known: &mut Option<Box<Twin>>, pass: Pass<'_>, seen: &mut Observation, failures: &mut Failures) {
+    let Pass { shared, snapshot, instances: Instances { group, .. }, .. } = pass;
+    seen.twin.request = snapshot.leader_request.as_ref().and_then(|request| request_of(request, shared.wall()));
+    if twin::is_involved(seen) {
+        return known.get_or_insert_default().observe(pass, seen, failures).await;
+    }
+    let is_left = snapshot.twin.is_some() && seen.record.is_some() && !group.paused;
+    let error = if is_left { shared.kube.remove(&resources::unwanted_twin_service(group)).await.err() } else { None };
+    failures.work(READING_CARDS, error.map(|error| error.to_string()));
+    failures.work(READING_LINK, None);
+    *known = None;
+}
+
+impl Twin {
+    async fn observe(&mut self, pass: Pass<'_>, seen: &mut Observation, failures: &mut Failures) {
+        let Pass { shared, instances, snapshot, steady, is_restoring } = pass;
+        let (group, instances) =
+            (&instances.group, &Instances { servers: shared.upgrade_servers.clone(), ..instances.clone() });
+        seen.twin.own = own_card(instances, snapshot, self);
+        let every = if twin::record(seen).is_some() && !self.exchange.fails() { CARDS.0 } else { CARDS.1 };
+        if self.cards.as_ref().is_none_or(|(at, own)| steady && *own != seen.twin.own || at.elapsed() >= every) {
+            let error = self.cards(&shared.kube, group, seen.twin.own.as_ref()).await.err();
+            failures.work(READING_CARDS, error.map(|error| error.to_string()));
+        }
+        seen.twin.given = self.given.clone();
+        let wrong = self.probe(instances, seen, steady).await;
+        seen.twin.instances = self.instances.clone();
+        let before = self.waiting.take().filter(|_| !is_restoring);
+        self.waiting = twin::copies::waiting(seen)
+            .map(|now| before.filter(|(it, _)| *it == now).unwrap_or((now, seen.at / 1_000)));
+        seen.twin.waiting_since = self.waiting.as_ref().map(|(_, since)| *since);
+        let key = (group.namespace.clone(), group.name.to_string());
+        seen.twin.upgrades = shared.mail.outbox.get(&key);
+        self.exchange.run(shared, instances, seen, steady).await;
+        shared.mail.inbox.replace(&key, twin::upgrades(seen).cloned().unwrap_or_default());
+        failures.work(READING_LINK, wrong.or_else(|| self.exchange.untold()));
+        if let Some(is_linked) = twin::is_linked(seen) {
+            self.unlinked_since = (!is_linked).then(|| self.unlinked_since.unwrap_or(seen.at / 1_000));
+        }
+        seen.twin.unlinked_since = self.unlinked_since;
+        seen.twin.level_at = std::mem::take(&mut self.level_at);
+        self.level_at = twin::level_at(seen);
+        seen.twin.level_at.clone_from(&self.level_at);
+    }
+
     /// Reads the card of the twin, and publishes the own one.
     async fn cards(&mut self, kube: &Kube, group: &Group, own: Option<&Card>) -> Result<(), k8s::Error> {
         self.cards = Some((Instant::now(), own.cloned()));
@@ -193,12 +197,7 @@ impl Memory {
     }
 }
 
-/// The password with which this operator logs in at the twin.
-fn password(instances: &Instances) -> Option<Secret> {
-    Some(password_on(LOGIN, &instances.access.as_ref()?.look))
-}
-
-fn own_card(instances: &Instances, snapshot: &Snapshot, known: &Memory) -> Option<Card> {
+fn own_card(instances: &Instances, snapshot: &Snapshot, known: &Twin) -> Option<Card> {
     let (group, access) = (&instances.group, instances.access.as_ref()?);
     let written = match &group.twin {
         Some(spec) => spec.address.clone(),

@@ -1,15 +1,14 @@
 //! The steps of plans for upgrades: how they are sent, and how they ended. `controller/execute.rs` executes them.
 
-use super::{Memory, observe::Seen, slot::Slot};
+use super::{observe::Observed, slot::Slot, state::State};
 use crate::{
     api::{self, RollingUpgrade},
     controller::{
-        Shared,
-        background::{Ended, Running},
-        execute::{self, Answer, Done, Executor, late_answers},
+        execute::{self, Answer, Done, Ended, Executor, Running, late_answers},
         instances::Instances,
         objects::text,
-        observe::upgrade_of,
+        shared::Shared,
+        stored::upgrade_of,
     },
     decide::{
         reason::Severity,
@@ -33,10 +32,7 @@ use crate::{
     telemetry::Health,
 };
 use serde_json::Value;
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::{collections::BTreeMap, time::Duration};
 
 /// Time limit for reading password hashes.
 const HASHES: Duration = Duration::from_secs(5);
@@ -47,6 +43,10 @@ pub type Hashes = BTreeMap<LoginName, Secret>;
 impl execute::Step for Step {
     fn word(&self) -> &'static str {
         self.word()
+    }
+
+    fn title(&self) -> String {
+        self.title()
     }
 
     fn instance(&self) -> Option<&ReplicaName> {
@@ -82,28 +82,20 @@ const fn may_rest(step: &Step) -> bool {
 pub struct Actor<'a> {
     pub shared: &'a Shared,
     /// The object as it was read last. After the record was written, this is the new version.
-    pub object: RollingUpgrade,
+    pub object: &'a mut RollingUpgrade,
     /// The observation from which the plan was decided.
-    pub seen: &'a Seen,
-    pub memory: &'a mut Memory,
+    pub seen: &'a Observed,
+    pub state: &'a mut State,
     /// The password hashes of production's logins, once this pass has read them.
     pub hashes: Option<Result<Hashes, Error>>,
 }
 
 /// Takes the answers of statements that have ended. Only their errors are stored, because the
 /// next pass observes what they did.
-pub async fn collect(memory: &mut Memory) {
-    for (step, answer) in late_answers(&mut memory.running).await {
-        let (of, title) = named(&step);
-        memory.failing.ended(&of, title, answer.err().map(|error| error.to_string()));
+pub async fn collect(state: &mut State) {
+    for (step, answer) in late_answers(&mut state.running).await {
+        state.failures.step(&step, answer.err().map(|error| error.to_string()));
     }
-}
-
-/// Carries out a plan.
-pub async fn act(plan: &Plan, actor: &mut Actor<'_>) -> Done {
-    let steps: BTreeSet<_> = plan.steps().map(named).collect();
-    actor.memory.failing.retain(true, |key| steps.contains(key));
-    execute::execute(&plan.waves, actor).await
 }
 
 impl Executor for Actor<'_> {
@@ -118,12 +110,11 @@ impl Executor for Actor<'_> {
     }
 
     fn running(&mut self) -> &mut Vec<Running<Step>> {
-        &mut self.memory.running
+        &mut self.state.running
     }
 
     fn rests(&self, step: &Step) -> bool {
-        let (of, title) = named(step);
-        may_rest(step) && self.memory.failing.rests(&of, &title)
+        may_rest(step) && self.state.failures.rests(step)
     }
 
     async fn batches(&mut self, step: &Step) -> Result<(Instances, Vec<sql::Batch>), Error> {
@@ -152,13 +143,18 @@ impl Executor for Actor<'_> {
             Answer::Instance(answer) => Ended::from(answer),
             Answer::Kubernetes(answer) => answer.into(),
         };
-        let (of, title) = named(step);
-        self.memory.failing.ended(&of, title, ended.why.clone());
+        self.state.failures.step(step, ended.why.clone());
         ended
     }
 }
 
 impl Actor<'_> {
+    /// Takes the steps of a plan.
+    pub async fn execute(mut self, plan: &Plan) -> Done {
+        self.state.failures.retain(plan.steps(), true);
+        execute::execute(&plan.waves, &mut self).await
+    }
+
     async fn statements(&mut self, step: &SqlStep) -> Result<Vec<sql::Batch>, Error> {
         if matches!(step, SqlStep::CarryLogin { .. }) && self.hashes.is_none() {
             self.hashes = Some(self.hashes().await);
@@ -208,8 +204,8 @@ impl Actor<'_> {
             Step::Record(record) => self.record(record).await,
             Step::Claim(slot, upgrade) => self.claim(*slot, upgrade.as_deref()).await,
             Step::Lead { endpoint, selector } => {
-                self.memory.around = None;
-                let (desired, endpoint) = (&self.seen.desired, self.seen.around.services.get(endpoint));
+                self.state.observer.expire();
+                let (desired, endpoint) = (&self.seen.desired, self.seen.surroundings.services.get(endpoint));
                 let ports = endpoint.map(|service| service.ports.clone()).unwrap_or_default();
                 let selector = serde_json::to_value(selector).unwrap_or_default();
                 let service = resources::upgrade::front_service(desired, &selector, &ports);
@@ -223,16 +219,16 @@ impl Actor<'_> {
             }
             Step::Announce(reason, message) => {
                 let (kube, at) = (&self.shared.kube, self.shared.wall());
-                kube.announce(&self.object, at, reason.severity() != Severity::Note, reason.as_str(), message);
+                kube.announce(&*self.object, at, reason.severity() != Severity::Note, reason.as_str(), message);
                 Ok(())
             }
-            Step::Sql(_) => Ok(()),
+            Step::Sql(step) => Err(k8s::Error::Retry(format!("{} is no step for Kubernetes", step.word()))),
         }
     }
 
     async fn record(&mut self, record: &Record) -> Result<(), k8s::Error> {
         let value = serde_json::to_value(record).map_err(|error| k8s::Error::Retry(error.to_string()))?;
-        self.object = self.shared.kube.upgrade_record(&self.object, &value).await?;
+        *self.object = self.shared.kube.upgrade_record(self.object, &value).await?;
         Ok(())
     }
 
@@ -263,7 +259,9 @@ impl Actor<'_> {
     }
 
     async fn run_script(&self, order: &ScriptOrder) -> Result<(), k8s::Error> {
-        let Some(Slot { desired: stage, .. }) = self.seen.slots.get(&model::Slot::Stage) else { return Ok(()) };
+        let Some(Slot { desired: stage, .. }) = self.seen.slots.get(&model::Slot::Stage) else {
+            return Err(k8s::Error::Retry("the group of the stage is gone".into()));
+        };
         let (desired, attempt) = (&self.seen.desired, self.attempt());
         let login = runner(&sql_step::attempt(&desired.name, attempt));
         let run = ScriptRun { desired, attempt, stage, login: &login, order };
@@ -273,13 +271,4 @@ impl Actor<'_> {
         };
         self.shared.kube.keep(&self.labelled(job)).await.map(|_: Value| ())
     }
-}
-
-/// Where a step takes effect, and what it does.
-fn named(step: &Step) -> (String, String) {
-    let of = match step {
-        Step::Sql(statement) => statement.at().replica.to_string(),
-        _ => "Kubernetes".to_string(),
-    };
-    (of, step.title())
 }

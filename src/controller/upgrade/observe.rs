@@ -1,9 +1,9 @@
 //! Builds the observation of a pass over an upgrade.
 
-use super::{Memory, slot};
+use super::slot::{self, SlotObserver};
 use crate::{
     api::{self, RollingUpgrade},
-    controller::{Shared, objects::text, trouble},
+    controller::{objects::text, shared::Shared, trouble},
     decide::upgrade::{
         self, Observation, Record, UpgradeStep,
         observation::{self, Answer, Endpoint, Front, Job, Script},
@@ -33,13 +33,13 @@ use std::{
 use tokio::time::Instant;
 
 /// While no step depends on the endpoints and the script, they are read again after this time.
-const AROUND: Duration = Duration::from_secs(5);
+const SURROUNDINGS: Duration = Duration::from_secs(5);
 /// Time limit for a query in `spec.verify`.
 const VERIFY: Duration = Duration::from_secs(30);
 
 /// What an upgrade needs besides its groups: Services and the script.
 #[derive(Clone)]
-pub struct Around {
+pub struct Surroundings {
     /// The front Service and the endpoints, by name.
     pub services: BTreeMap<String, ServiceView>,
     /// The script as it is now.
@@ -47,117 +47,166 @@ pub struct Around {
 }
 
 /// The observation of a pass, and access to the instances.
-pub struct Seen {
+pub struct Observed {
     /// The observation from which the policy decides.
     pub observation: Observation,
     /// The groups that exist.
     pub slots: BTreeMap<Slot, slot::Slot>,
     /// Services and the script.
-    pub around: Around,
+    pub surroundings: Surroundings,
 }
 
-impl std::ops::Deref for Seen {
+impl std::ops::Deref for Observed {
     type Target = Observation;
     fn deref(&self) -> &Observation {
         &self.observation
     }
 }
 
-/// Observes everything. Fails if the API server does not answer.
-pub async fn observe(
-    shared: &Shared,
-    object: &RollingUpgrade,
-    desired: DesiredUpgrade,
-    record: Option<Record>,
-    memory: &mut Memory,
-) -> Result<Seen, Error> {
-    let databases = record.as_ref().map(|record| record.inputs.databases.clone()).unwrap_or_default();
-    let slots = slots(shared, &desired, &databases, memory).await;
-    let step = UpgradeStep::of(record.as_ref());
-    let around = around(shared, &desired, step, memory).await?;
-    let job = match record.as_ref().filter(|record| record.leader.is_none()) {
-        Some(record) if step == UpgradeStep::RunningScript => job(shared, &desired, record.attempt, false).await,
-        Some(record) if rehearsal(record).is_some() => job(shared, &desired, record.attempt, true).await,
-        _ => Job::Absent,
-    };
-    let [production, stage] = [Slot::Production, Slot::Stage].map(|slot| {
-        let (group, service) = desired.slot(slot);
-        let found = slots.get(&slot).map(|slot| slot.group.clone());
-        observation::Slot { group: group.to_string(), found, endpoint: endpoint(&around, service) }
-    });
-    let mut observation = Observation {
-        at: shared.wall().as_millisecond(),
-        heard: shared.mail.inbox.get(&(desired.namespace.clone(), production.group.clone())).remove(&desired.name),
-        production,
-        stage,
-        front: front(&around, &desired),
-        script: around.script.clone(),
-        job,
-        answers: Vec::new(),
-        answered_in: 0,
-        quiet: 0,
-        level: 0,
-        record,
-        desired,
-        approver: api::approver(object).map(Into::into),
-    };
-    observation.answers = answers(shared, &observation, slots.get(&Slot::Stage), memory).await;
-    observation.answered_in = memory.answered_in;
-    memory.quiet = if upgrade::is_quiet(&observation) { memory.quiet + 1 } else { 0 };
-    memory.level = if upgrade::is_level(&observation) { memory.level + 1 } else { 0 };
-    (observation.quiet, observation.level) = (memory.quiet, memory.level);
-    Ok(Seen { observation, slots, around })
+/// What earlier passes have observed.
+#[derive(Default)]
+pub struct Observer {
+    slots: BTreeMap<Slot, SlotObserver>,
+    /// The generation of the spec for which `surroundings` was read.
+    generation: Option<i64>,
+    surroundings: Option<(Instant, Surroundings)>,
+    /// When the verification began, and the answers to its queries.
+    answers: (i64, Vec<Answer>),
+    /// Milliseconds that they took.
+    answered_in: i64,
+    quiet: u32,
+    level: u32,
+}
+
+impl Observer {
+    /// Observes everything. Fails if the API server does not answer.
+    pub async fn observe(
+        &mut self,
+        shared: &Shared,
+        object: &RollingUpgrade,
+        desired: DesiredUpgrade,
+        record: Option<Record>,
+    ) -> Result<Observed, Error> {
+        if std::mem::replace(&mut self.generation, object.metadata.generation) != self.generation {
+            self.expire();
+        }
+        let databases = record.as_ref().map(|record| record.inputs.databases.clone()).unwrap_or_default();
+        let slots = self.slots(shared, &desired, &databases).await;
+        let step = UpgradeStep::of(record.as_ref());
+        let surroundings = self.surroundings(shared, &desired, step).await?;
+        let job = match record.as_ref().filter(|record| record.leader.is_none()) {
+            Some(record) if step == UpgradeStep::RunningScript => job(shared, &desired, record.attempt, false).await,
+            Some(record) if rehearsal(record).is_some() => job(shared, &desired, record.attempt, true).await,
+            _ => Job::Absent,
+        };
+        let [production, stage] = [Slot::Production, Slot::Stage].map(|slot| {
+            let (group, service) = desired.slot(slot);
+            let found = slots.get(&slot).map(|slot| slot.group.clone());
+            observation::Slot { group: group.to_string(), found, endpoint: endpoint(&surroundings, service) }
+        });
+        let mut observation = Observation {
+            at: shared.wall().as_millisecond(),
+            heard: shared.mail.inbox.get(&(desired.namespace.clone(), production.group.clone())).remove(&desired.name),
+            production,
+            stage,
+            front: front(&surroundings, &desired),
+            script: surroundings.script.clone(),
+            job,
+            answers: Vec::new(),
+            answered_in: 0,
+            quiet: 0,
+            level: 0,
+            record,
+            desired,
+            approver: api::approver(object).map(Into::into),
+        };
+        observation.answers = self.answers(shared, &observation, slots.get(&Slot::Stage)).await;
+        observation.answered_in = self.answered_in;
+        self.quiet = if upgrade::is_quiet(&observation) { self.quiet + 1 } else { 0 };
+        self.level = if upgrade::is_level(&observation) { self.level + 1 } else { 0 };
+        (observation.quiet, observation.level) = (self.quiet, self.level);
+        Ok(Observed { observation, slots, surroundings })
+    }
+
+    /// Observes both groups at the same time.
+    async fn slots(
+        &mut self,
+        shared: &Shared,
+        desired: &DesiredUpgrade,
+        databases: &BTreeSet<DatabaseName>,
+    ) -> BTreeMap<Slot, slot::Slot> {
+        let both = [Slot::Production, Slot::Stage].map(|slot| {
+            let (mut observer, (group, _)) = (self.slots.remove(&slot).unwrap_or_default(), desired.slot(slot));
+            async move { (slot, observer.observe(shared, (&desired.namespace, group), databases).await, observer) }
+        });
+        let mut found = BTreeMap::new();
+        for (slot, group, observer) in join_all(both).await {
+            self.slots.insert(slot, observer);
+            found.extend(group.map(|group| (slot, group)));
+        }
+        found
+    }
+
+    /// Reads the Services and the script. It does so in every pass of a step that depends on them, and every few seconds in
+    /// others.
+    async fn surroundings(
+        &mut self,
+        shared: &Shared,
+        desired: &DesiredUpgrade,
+        step: UpgradeStep,
+    ) -> Result<Surroundings, Error> {
+        let about = matches!(
+            step,
+            UpgradeStep::Preflight
+                | UpgradeStep::EndpointsOffline
+                | UpgradeStep::Verifying
+                | UpgradeStep::Switching
+                | UpgradeStep::RollingBack
+        );
+        if let Some((_, surroundings)) =
+            self.surroundings.as_ref().filter(|(at, _)| !about && at.elapsed() < SURROUNDINGS)
+        {
+            return Ok(surroundings.clone());
+        }
+        let endpoints = desired.slots.iter().map(|(_, endpoint)| endpoint);
+        let names: Vec<_> = [&desired.front].into_iter().chain(endpoints).cloned().collect();
+        let services = shared.kube.services_with_pods(&desired.namespace, &names).await?;
+        let surroundings = Surroundings { services, script: script(shared, desired).await };
+        self.surroundings = Some((Instant::now(), surroundings.clone()));
+        Ok(surroundings)
+    }
+
+    /// The answers to the queries, while the stage or a rehearsal is verified. The operator repeats the queries until it has an
+    /// answer to each of them.
+    async fn answers(&mut self, shared: &Shared, seen: &Observation, stage: Option<&slot::Slot>) -> Vec<Answer> {
+        let Some(record) = seen.own_record() else { return Vec::new() };
+        let (since, replica) = match rehearsal(record) {
+            Some(Rehearsal { phase: Phase::Verifying { since, .. }, lent, .. }) => (*since, Some(lent)),
+            _ if record.step == UpgradeStep::Verifying => {
+                (record.since, stage.and_then(|it| Some(it.group.primary()?.0)))
+            }
+            _ => return Vec::new(),
+        };
+        let known = self.answers.0 == since && self.answers.1.len() == seen.desired.verify.len();
+        if known && !self.answers.1.iter().any(|answer| matches!(answer, Answer::Silent(_))) {
+            return self.answers.1.clone();
+        }
+        let began = Instant::now();
+        let answers = ask(shared, seen, record.attempt, stage.zip(replica)).await;
+        self.answered_in = began.elapsed().as_millis() as i64;
+        self.answers = (since, answers.clone());
+        answers
+    }
+
+    /// Makes the next pass read the Services and the script.
+    pub fn expire(&mut self) {
+        self.surroundings = None;
+    }
 }
 
 /// The rehearsal that is under way.
 fn rehearsal(record: &Record) -> Option<&Rehearsal> {
     record.rehearsal.as_ref().filter(|rehearsal| record.step == UpgradeStep::Rehearsing && !rehearsal.is_over())
-}
-
-/// Observes both groups at the same time.
-async fn slots(
-    shared: &Shared,
-    desired: &DesiredUpgrade,
-    databases: &BTreeSet<DatabaseName>,
-    memory: &mut Memory,
-) -> BTreeMap<Slot, slot::Slot> {
-    let looks = [Slot::Production, Slot::Stage].map(|slot| {
-        let (mut memory, (group, _)) = (memory.slots.remove(&slot).unwrap_or_default(), desired.slot(slot));
-        async move { (slot, slot::observe(shared, (&desired.namespace, group), databases, &mut memory).await, memory) }
-    });
-    let mut found = BTreeMap::new();
-    for (slot, group, remembered) in join_all(looks).await {
-        memory.slots.insert(slot, remembered);
-        found.extend(group.map(|group| (slot, group)));
-    }
-    found
-}
-
-/// Reads the Services and the script. It does so in every pass of a step that depends on them, and every few seconds in
-/// others.
-async fn around(
-    shared: &Shared,
-    desired: &DesiredUpgrade,
-    step: UpgradeStep,
-    memory: &mut Memory,
-) -> Result<Around, Error> {
-    let about = matches!(
-        step,
-        UpgradeStep::Preflight
-            | UpgradeStep::EndpointsOffline
-            | UpgradeStep::Verifying
-            | UpgradeStep::Switching
-            | UpgradeStep::RollingBack
-    );
-    if let Some((_, around)) = memory.around.as_ref().filter(|(at, _)| !about && at.elapsed() < AROUND) {
-        return Ok(around.clone());
-    }
-    let endpoints = desired.slots.iter().map(|(_, endpoint)| endpoint);
-    let names: Vec<_> = [&desired.front].into_iter().chain(endpoints).cloned().collect();
-    let services = shared.kube.services_with_pods(&desired.namespace, &names).await?;
-    let around = Around { services, script: script(shared, desired).await };
-    memory.around = Some((Instant::now(), around.clone()));
-    Ok(around)
 }
 
 async fn script(shared: &Shared, desired: &DesiredUpgrade) -> Script {
@@ -194,8 +243,8 @@ fn flaw(template: &serde_json::Value) -> Option<&'static str> {
     }
 }
 
-fn endpoint(around: &Around, name: &str) -> Endpoint {
-    let service = around.services.get(name);
+fn endpoint(surroundings: &Surroundings, name: &str) -> Endpoint {
+    let service = surroundings.services.get(name);
     let pods = |ready: bool| {
         let pods = service.into_iter().flat_map(|service| service.pods.values());
         u32::try_from(pods.filter(|is| **is || !ready).count()).unwrap_or(u32::MAX)
@@ -208,8 +257,8 @@ fn endpoint(around: &Around, name: &str) -> Endpoint {
     }
 }
 
-fn front(around: &Around, desired: &DesiredUpgrade) -> Option<Front> {
-    let here = |name: &String| around.services.get(name);
+fn front(surroundings: &Surroundings, desired: &DesiredUpgrade) -> Option<Front> {
+    let here = |name: &String| surroundings.services.get(name);
     let service = here(&desired.front)?;
     let mut leads_to = BTreeMap::new();
     for pod in service.pods.iter().filter(|(_, ready)| **ready).map(|(pod, _)| pod) {
@@ -235,26 +284,6 @@ async fn job(shared: &Shared, desired: &DesiredUpgrade, attempt: u32, rehearses:
         Ok(JobView::Failed(words)) => Job::Failed(words),
         Err(error) => Job::Unknown(error.to_string()),
     }
-}
-
-/// The answers to the queries, while the stage or a rehearsal is verified. The operator repeats the queries until it has an
-/// answer to each of them.
-async fn answers(shared: &Shared, seen: &Observation, stage: Option<&slot::Slot>, memory: &mut Memory) -> Vec<Answer> {
-    let Some(record) = seen.own_record() else { return Vec::new() };
-    let (since, replica) = match rehearsal(record) {
-        Some(Rehearsal { phase: Phase::Verifying { since, .. }, lent, .. }) => (*since, Some(lent)),
-        _ if record.step == UpgradeStep::Verifying => (record.since, stage.and_then(|it| Some(it.group.primary()?.0))),
-        _ => return Vec::new(),
-    };
-    let known = memory.answers.0 == since && memory.answers.1.len() == seen.desired.verify.len();
-    if known && !memory.answers.1.iter().any(|answer| matches!(answer, Answer::Silent(_))) {
-        return memory.answers.1.clone();
-    }
-    let began = Instant::now();
-    let answers = ask(shared, seen, record.attempt, stage.zip(replica)).await;
-    memory.answered_in = began.elapsed().as_millis() as i64;
-    memory.answers = (since, answers.clone());
-    answers
 }
 
 /// Runs the queries as the login of the script, so that they have no more rights than the stage's databases give.

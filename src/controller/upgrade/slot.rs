@@ -3,13 +3,14 @@
 use crate::{
     api::AvailabilityGroup,
     controller::{
-        Shared, access,
         background::Task,
-        instances::Instances,
-        memory,
-        observe::{Snapshot, upgrade_of},
-        probes::{PROBE_LIMIT, WAIT},
+        credentials::Credentials,
+        instances::{Instances, PROBE_LIMIT},
+        probes::WAIT,
+        shared::Shared,
+        snapshot::Snapshot,
         spec,
+        stored::upgrade_of,
         twin::status::FOLLOWS,
     },
     decide::{
@@ -34,9 +35,9 @@ const AGAIN: Duration = Duration::from_millis(150);
 
 /// State about one group that is kept between passes.
 #[derive(Default)]
-pub struct Memory {
-    /// Passwords and certificates of the group.
-    group: memory::Memory,
+pub struct SlotObserver {
+    uid: Option<String>,
+    credentials: Credentials,
     /// Probes that are still running in the background.
     pending_probes: BTreeMap<ReplicaName, Task<Result<Facts, Error>>>,
     /// Replicas that did not answer the last time, and why.
@@ -54,44 +55,86 @@ pub struct Slot {
     pub instances: Instances,
 }
 
-/// Observes a group. Returns `None` if the group does not exist, or if its spec cannot be read.
-pub async fn observe(
-    shared: &Shared,
-    (namespace, name): (&str, &GroupName),
-    databases: &BTreeSet<DatabaseName>,
-    memory: &mut Memory,
-) -> Option<Slot> {
-    let guarded = shared.stores.group(&(namespace.into(), name.to_string()))?;
-    let object = guarded.0.as_ref().ok()?;
-    if memory.group.uid != object.metadata.uid {
-        *memory = Memory { group: memory::Memory::new(object.metadata.uid.clone()), ..Memory::default() };
+impl SlotObserver {
+    /// Observes a group. Returns `None` if the group does not exist, or if its spec cannot be read.
+    pub async fn observe(
+        &mut self,
+        shared: &Shared,
+        (namespace, name): (&str, &GroupName),
+        databases: &BTreeSet<DatabaseName>,
+    ) -> Option<Slot> {
+        let guarded = shared.stores.group(&(namespace.into(), name.to_string()))?;
+        let object = guarded.0.as_ref().ok()?;
+        if self.uid != object.metadata.uid {
+            *self = Self { uid: object.metadata.uid.clone(), ..Self::default() };
+        }
+        if let Ok(desired) = spec::desired(shared, object) {
+            self.desired = Some(Arc::new(desired));
+        }
+        let desired = self.desired.clone()?;
+        let snapshot = Snapshot::new(&shared.stores, &desired);
+        self.credentials.refresh(shared, &desired, false).await;
+        let instances = self.credentials.instances(shared, &desired, &snapshot);
+        let instances = Instances { servers: shared.upgrade_servers.clone(), ..instances };
+        let facts = self.probe(&instances, databases).await;
+        let (ready, message) = readiness(object);
+        let group = Group {
+            name: name.clone(),
+            namespace: namespace.into(),
+            uid: object.metadata.uid.clone().unwrap_or_default(),
+            ready,
+            message,
+            recoverable: desired.protection.backup.as_ref().map(|_| recoverable(object)),
+            databases: desired.databases.len(),
+            secondary_connections: desired.secondary_connections,
+            upgrade: upgrade_of(object),
+            replicas: desired.replicas.clone(),
+            facts,
+            silence: self.silent.clone(),
+            twin: twin(object),
+            readers: snapshot.selects_readers(),
+        };
+        Some(Slot { group, desired, instances })
     }
-    if let Ok(desired) = spec::desired(shared, object) {
-        memory.desired = Some(Arc::new(desired));
+
+    /// Probes all replicas at the same time. The pass waits only a moment for one that was silent the last time.
+    async fn probe(
+        &mut self,
+        instances: &Instances,
+        databases: &BTreeSet<DatabaseName>,
+    ) -> BTreeMap<ReplicaName, Facts> {
+        let mut pending = std::mem::take(&mut self.pending_probes);
+        let waits = instances.group.replicas.keys().map(|replica| {
+            let task = pending.remove(replica).unwrap_or_else(|| {
+                let (all, whose, databases) = (instances.clone(), replica.clone(), databases.clone());
+                Task::spawn(async move { probed(&all, &whose, &databases).await })
+            });
+            let patience = if self.silent.contains_key(replica) { AGAIN } else { WAIT + AGAIN };
+            async move {
+                let mut task = task;
+                (replica.clone(), task.within(patience).await, task)
+            }
+        });
+        let mut facts = BTreeMap::new();
+        for (replica, answer, task) in join_all(waits).await {
+            if answer.is_none() {
+                self.pending_probes.insert(replica.clone(), task);
+            }
+            let why = match answer {
+                Some(Ok(Ok(found))) => {
+                    self.silent.remove(&replica);
+                    facts.insert(replica, found);
+                    continue;
+                }
+                Some(Ok(Err(error))) => error.to_string(),
+                Some(Err(_)) => "the probe ended without an answer".into(),
+                // The previous reason still holds while the new probe is running.
+                None => self.silent.remove(&replica).unwrap_or_else(|| "its answer is waited for".into()),
+            };
+            self.silent.insert(replica, why);
+        }
+        facts
     }
-    let desired = memory.desired.clone()?;
-    let snapshot = Snapshot::new(&shared.stores, &desired);
-    let instances = access::instances(shared, &desired, &snapshot, &mut memory.group).await;
-    let instances = Instances { servers: shared.upgrade_servers.clone(), ..instances };
-    let facts = look(&instances, databases, memory).await;
-    let (ready, message) = readiness(object);
-    let group = Group {
-        name: name.clone(),
-        namespace: namespace.into(),
-        uid: object.metadata.uid.clone().unwrap_or_default(),
-        ready,
-        message,
-        recoverable: desired.protection.backup.as_ref().map(|_| recoverable(object)),
-        databases: desired.databases.len(),
-        secondary_connections: desired.secondary_connections,
-        upgrade: upgrade_of(object),
-        replicas: desired.replicas.clone(),
-        facts,
-        silence: memory.silent.clone(),
-        twin: twin(object),
-        readers: snapshot.selects_readers(),
-    };
-    Some(Slot { group, desired, instances })
 }
 
 /// Whether the group is ready, or lacks only what an upgrade does not need. Also returns what its condition Ready says.
@@ -131,53 +174,14 @@ fn recoverable(object: &AvailabilityGroup) -> Result<(), String> {
     if found.status == "True" { Ok(()) } else { Err(found.message.clone()) }
 }
 
-/// Probes all replicas at the same time. The pass waits only a moment for one that was silent the last time.
-async fn look(
-    instances: &Instances,
-    databases: &BTreeSet<DatabaseName>,
-    memory: &mut Memory,
-) -> BTreeMap<ReplicaName, Facts> {
-    let mut pending = std::mem::take(&mut memory.pending_probes);
-    let waits = instances.group.replicas.keys().map(|replica| {
-        let task = pending.remove(replica).unwrap_or_else(|| {
-            let (all, whose, databases) = (instances.clone(), replica.clone(), databases.clone());
-            Task::spawn(async move { probed(&all, &whose, &databases).await })
-        });
-        let patience = if memory.silent.contains_key(replica) { AGAIN } else { WAIT + AGAIN };
-        async move {
-            let mut task = task;
-            (replica.clone(), task.within(patience).await, task)
-        }
-    });
-    let mut facts = BTreeMap::new();
-    for (replica, answer, task) in join_all(waits).await {
-        if answer.is_none() {
-            memory.pending_probes.insert(replica.clone(), task);
-        }
-        let why = match answer {
-            Some(Ok(Ok(found))) => {
-                memory.silent.remove(&replica);
-                facts.insert(replica, found);
-                continue;
-            }
-            Some(Ok(Err(error))) => error.to_string(),
-            Some(Err(_)) => "the look at it ended without an answer".into(),
-            // The previous reason still holds while the new probe is running.
-            None => memory.silent.remove(&replica).unwrap_or_else(|| "its answer is waited for".into()),
-        };
-        memory.silent.insert(replica, why);
-    }
-    facts
-}
-
 async fn probed(
     instances: &Instances,
     replica: &ReplicaName,
     databases: &BTreeSet<DatabaseName>,
 ) -> Result<Facts, Error> {
-    let look = ProbeQuery { group: &instances.group.name, databases };
-    let answer = instances.run(replica, Login::Look, None, PROGRAM, &look.batch(), PROBE_LIMIT).await?;
-    let facts = look.read(&answer)?;
+    let query = ProbeQuery { group: &instances.group.name, databases };
+    let answer = instances.run(replica, Login::Look, None, PROGRAM, &query.batch(), PROBE_LIMIT).await?;
+    let facts = query.read(&answer)?;
     if facts.server.name.eq_ignore_ascii_case(replica.as_str()) {
         Ok(facts)
     } else {

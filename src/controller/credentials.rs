@@ -1,0 +1,123 @@
+//! The passwords and certificates with which the operator logs in to the instances of a group.
+
+use super::{
+    failures::Failures,
+    instances::{Access, Instances},
+    objects::{self, Read},
+    pace::AGAIN,
+    shared::Shared,
+    snapshot::Snapshot,
+    trust::Trust,
+};
+use crate::{
+    decide::observation::Facts,
+    k8s::Kube,
+    model::{Group, ReplicaName},
+};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use tokio::time::Instant;
+
+/// How often the operator reads the Secrets. A changed password reaches the instances after this time.
+const SECRETS: Duration = Duration::from_secs(30);
+/// How often it reads them while something is wrong with them.
+const WRONG_SECRETS: Duration = Duration::from_secs(5);
+
+#[derive(Default)]
+pub struct Credentials {
+    /// What the Secrets hold.
+    access: Option<Arc<Access>>,
+    /// When they were read, and for which generation of the spec. `None`: they have to be read.
+    read: Option<(Instant, i64)>,
+    /// What was wrong with them.
+    error: Option<String>,
+    /// Their certificates still have to be published for clients and for other operators.
+    unpublished: bool,
+    /// The passwords that each instance accepted last, until it has received the present ones.
+    accepted: BTreeMap<ReplicaName, Arc<Access>>,
+    /// Certificates of the mirroring endpoints, as stored in Kubernetes. `None` until they were read.
+    endpoints: Option<BTreeMap<ReplicaName, String>>,
+}
+
+impl Credentials {
+    /// Reads the Secrets if that is due, which is sooner while an instance refuses a login. Returns whether a Secret that
+    /// Quorate generates itself has to be created again.
+    pub async fn refresh(&mut self, shared: &Shared, group: &Group, is_refused: bool) -> bool {
+        let age = self.read.filter(|(_, generation)| *generation == group.generation).map(|(at, _)| at.elapsed());
+        let every = if self.error.is_some() { WRONG_SECRETS } else { SECRETS };
+        if self.access.is_some() && age.is_some_and(|age| age <= if is_refused { AGAIN } else { every }) {
+            return false;
+        }
+        let answer =
+            objects::access(&shared.kube, group, &self.trust().cloned().unwrap_or_default(), shared.wall()).await;
+        self.read = Some((Instant::now(), group.generation));
+        let Read { access, wrong, gone } = answer.unwrap_or_else(|error| {
+            tracing::warn!(group = %group.name, namespace = group.namespace, %error, "secrets not read");
+            Read { access: None, wrong: vec![error.to_string()], gone: false }
+        });
+        self.error = (!wrong.is_empty()).then(|| wrong.join("; "));
+        // It is not created at once if that was just tried.
+        let is_missing = gone && self.access.is_some() && age.is_some();
+        // If a Secret is gone, the operator goes on with the passwords that it read before.
+        if let Some(access) = access {
+            // If nothing has changed, the old value stays. Open connections refer to it, so a new one would be a second copy.
+            if self.access.as_deref() != Some(&access) {
+                self.access = Some(Arc::new(access));
+            }
+            self.unpublished = true;
+        }
+        is_missing
+    }
+
+    /// Makes the next pass read the Secrets.
+    pub fn expire(&mut self) {
+        self.read = None;
+    }
+
+    pub fn trust(&self) -> Option<&Trust> {
+        self.access.as_ref().map(|access| &access.trust)
+    }
+
+    /// The instances of a group, with what the operator needs to log in.
+    pub fn instances(&self, shared: &Shared, group: &Arc<Group>, snapshot: &Snapshot) -> Instances {
+        Instances {
+            group: group.clone(),
+            older: Arc::new(self.trust().map(|trust| trust.older(&snapshot.pods)).unwrap_or_default()),
+            access: self.access.clone(),
+            credentials: Arc::new(self.accepted.clone()),
+            addresses: Arc::new(snapshot.addresses()),
+            servers: shared.servers.clone(),
+            health: shared.health.clone(),
+        }
+    }
+
+    /// An instance has answered. The passwords that it accepted stay in use until it has received the present ones.
+    pub fn answered(&mut self, replica: &ReplicaName, facts: &Facts) {
+        let Some(present) = &self.access else { return };
+        if facts.stored.passwords.as_ref() == Some(&present.version) || !self.accepted.contains_key(replica) {
+            self.accepted.insert(replica.clone(), present.clone());
+        }
+    }
+
+    /// The part of a group's own pass, which an upgrade leaves out: reports what is wrong with the Secrets, publishes the
+    /// certificates after each time that they were read, and reads those of the mirroring endpoints.
+    pub async fn maintain(&mut self, kube: &Kube, group: &Group, snapshot: &Snapshot, failures: &mut Failures) {
+        failures.work("reading its Secrets", self.error.clone());
+        if let Some(access) = self.access.as_ref().filter(|_| !group.paused && self.unpublished) {
+            self.unpublished = false;
+            let error = objects::publish(kube, group, access, &snapshot.pods).await.err();
+            failures.work("publishing who signed its servers' certificates", error.map(|error| error.to_string()));
+        }
+        if self.endpoints.is_none() {
+            self.endpoints = objects::endpoint_certificates(kube, group).await.ok();
+        }
+    }
+
+    pub fn endpoint_certificates(&self) -> BTreeMap<ReplicaName, String> {
+        self.endpoints.clone().unwrap_or_default()
+    }
+
+    /// One of them was stored, or may have been.
+    pub fn forget_endpoint_certificates(&mut self) {
+        self.endpoints = None;
+    }
+}

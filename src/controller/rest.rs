@@ -1,0 +1,78 @@
+//! A group is at rest while nothing is wrong and nothing is done. A short probe of its primary then keeps watch.
+
+use super::{
+    execute::Done,
+    instances::Instances,
+    probes::Probes,
+    turns::{Turn, Turns},
+    wakeups::Wakeup,
+};
+use crate::{
+    decide::{Observation, Plan},
+    model::ReplicaName,
+};
+use futures::FutureExt as _;
+use std::{pin::pin, time::Duration};
+use tokio::time::{Instant, sleep};
+
+/// How often a pass runs for a group at rest.
+const AT_REST: Duration = Duration::from_secs(30);
+/// The same, while a failover would not succeed, or while the group takes part in an upgrade. Time alone may change that.
+const WATCHFUL: Duration = Duration::from_secs(10);
+
+/// What is watched while a group is at rest.
+pub struct Rest {
+    instances: Instances,
+    primary: ReplicaName,
+    /// The longest time until the next pass.
+    longest: Duration,
+}
+
+impl Rest {
+    /// `None`: the group is not at rest after this pass.
+    pub fn after(
+        seen: &Observation,
+        plan: &Plan,
+        done: &Done,
+        instances: Instances,
+        may_fail_over: bool,
+    ) -> Option<Self> {
+        let is_at_rest = plan.reason.is_rest() && !done.changed && !done.failed && plan.waves.is_empty();
+        let primary = seen.record.as_ref().filter(|_| is_at_rest)?.primary().clone();
+        Some(Self {
+            instances,
+            primary,
+            longest: if may_fail_over && seen.upgrade.is_none() { AT_REST } else { WATCHFUL },
+        })
+    }
+
+    /// Probes the primary after each `pause`, until a pass is due and has its turn. `None`: something has changed.
+    /// `has_to_read` says whether work in the background needs a pass.
+    pub async fn wait<'a>(
+        &self,
+        pause: Duration,
+        wakeup: &Wakeup,
+        turns: &'a Turns,
+        probes: &Probes,
+        has_to_read: impl Fn() -> bool,
+    ) -> Option<Turn<'a>> {
+        self.instances.release(&self.primary);
+        let (ended, mut turn, mut is_due) = (Instant::now(), pin!(turns.next()), false);
+        loop {
+            tokio::select! {
+                biased;
+                () = wakeup.notified() => return None,
+                turn = &mut turn, if is_due => return Some(turn),
+                () = sleep(pause) => {}
+            }
+            is_due = has_to_read() || ended.elapsed() >= self.longest;
+            if is_due && let Some(turn) = turn.as_mut().now_or_never() {
+                return Some(turn);
+            }
+            // The short probe goes on while the group waits for its turn.
+            if !Box::pin(probes.is_unchanged(&self.instances, &self.primary)).await {
+                return None;
+            }
+        }
+    }
+}

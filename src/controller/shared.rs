@@ -1,0 +1,121 @@
+//! What the loops of all objects share.
+
+use super::{
+    backoff::Outage,
+    mailbox::Mail,
+    objects::{Keys, Random},
+    turns::Turns,
+    update::Places,
+    watch::Stores,
+};
+use crate::{
+    api::condition::{condition, renew},
+    decide::Reason,
+    k8s::{self, Kube},
+    leader::Permits,
+    sql::{Secret, Servers, hex},
+    telemetry::Health,
+};
+use k8s_openapi::{NamespaceResourceScope, jiff::Timestamp};
+use kube::Resource;
+use std::sync::Arc;
+
+/// Data that all loops share.
+pub struct Shared {
+    pub kube: Kube,
+    pub permits: Permits,
+    pub stores: Stores,
+    pub servers: Arc<Servers>,
+    /// Upgrades and twins have their own connections, so that no probe of a group waits for their longer queries.
+    pub upgrade_servers: Arc<Servers>,
+    /// The namespace in which this process runs.
+    pub namespace: String,
+    pub prepare_image: String,
+    /// Whether the cluster chooses the users of pods.
+    pub cluster_chooses_user: bool,
+    pub places: Places,
+    pub turns: Turns,
+    pub mail: Mail,
+    pub health: Arc<Health>,
+    pub wall: Arc<dyn Fn() -> Timestamp + Send + Sync>,
+    pub random: Arc<Random>,
+    pub keys: Keys,
+}
+
+impl Shared {
+    pub fn wall(&self) -> Timestamp {
+        (self.wall)()
+    }
+
+    /// Generates passwords that satisfy the password policy of SQL Server: lower case, upper
+    /// case, digits and punctuation.
+    pub fn password(&self) -> Arc<dyn Fn() -> Secret + Send + Sync> {
+        let random = self.random.clone();
+        Arc::new(move || Secret::new(format!("{}-Q7", hex(&random()))))
+    }
+}
+
+/// Text for [`ErrorEvents::failed`] when a status cannot be written.
+pub const UNWRITTEN: &str = "its status cannot be written, and may be outdated";
+/// The same for objects that a pass needs and cannot read.
+pub const UNREAD: &str = "Quorate cannot read what it needs from the API server, and does nothing for this object";
+
+/// Sends events about the errors of one object that its usual status cannot report, each once.
+#[derive(Default)]
+pub struct ErrorEvents {
+    outage: Outage,
+    /// The user was informed that the object cannot be read.
+    unreadable: bool,
+}
+
+impl ErrorEvents {
+    /// A call to the API server has failed.
+    pub fn failed<K: Resource<DynamicType = ()>>(
+        &mut self,
+        shared: &Shared,
+        object: &K,
+        what: &str,
+        error: &k8s::Error,
+    ) {
+        let (name, namespace) = (&object.meta().name, &object.meta().namespace);
+        tracing::warn!(name, namespace, %error, "{what}");
+        if matches!(error, k8s::Error::NotLeader) {
+            return;
+        }
+        let refused = matches!(error, k8s::Error::Refused(_));
+        if self.outage.failed(refused) {
+            let remedy = if refused {
+                "apply the CRDs and the ClusterRole of the operator's version, and correct the webhook that is named"
+            } else {
+                "see whether the API server is well (kubectl get --raw '/readyz?verbose'); Quorate tries again by itself"
+            };
+            let message = format!("{what}: {error}; to go on: {remedy}");
+            shared.kube.announce(object, shared.wall(), true, Reason::StepFails.as_str(), &message);
+        }
+    }
+
+    /// The object does not fit its type. Its status says so, too.
+    pub async fn unreadable<K>(&mut self, shared: &Shared, object: &K, why: &str)
+    where
+        K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
+    {
+        if self.unreadable {
+            return;
+        }
+        let (reason, generation) = (Reason::InvalidSpec.as_str(), object.meta().generation.unwrap_or_default());
+        let why = format!("it cannot be read: {why}; nothing is done; to go on: correct what the error names");
+        let wanted = [("Ready", "False"), ("Stalled", "True")].map(|(kind, word)| condition(kind, word, reason, &why));
+        let written = shared.kube.condemn(object, &renew(&[], wanted.into(), generation, shared.wall())).await;
+        let (name, namespace) = (&object.meta().name, &object.meta().namespace);
+        tracing::warn!(name, namespace, why, status = ?written, "an object cannot be read");
+        // If the status could not be written, the next pass tries again, except after a refusal.
+        self.unreadable = matches!(written, Ok(()) | Err(k8s::Error::Refused(_)));
+        if self.unreadable {
+            shared.kube.announce(object, shared.wall(), true, reason, &why);
+        }
+    }
+
+    pub fn readable(&mut self) {
+        self.unreadable = false;
+    }
+}

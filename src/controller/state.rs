@@ -1,0 +1,55 @@
+//! What this process keeps about a group between passes. Safety does not depend on it: after a restart the operator probes
+//! the instances to find out what earlier statements did.
+
+use super::{
+    apply::Applied, credentials::Credentials, failures::Failures, in_flight::InFlight, missing::Missing, pace::Pace,
+    probes::Probes, protection::Protection, queries::Queries, rest::Rest, shared::ErrorEvents, spec::Spec,
+    status::LastStatus, timers::Timers, twin::Twin, update::Update, upgrade_check::UpgradeCheck, writes::Repeats,
+};
+use crate::{decide::Reason, model::ReplicaName};
+
+/// Each part has an owner with private fields. Only the files of the four stages of a pass see all of them.
+#[derive(Default)]
+pub struct State {
+    /// UID of the object to which this state belongs.
+    pub uid: Option<String>,
+    // What is observed.
+    pub spec: Spec,
+    pub credentials: Credentials,
+    pub probes: Probes,
+    pub queries: Queries,
+    pub timers: Timers,
+    pub missing_pods: Missing,
+    pub upgrade: UpgradeCheck,
+    pub update: Update,
+    pub protection: Protection,
+    pub twin: Option<Box<Twin>>,
+    // What was done.
+    pub applied: Applied,
+    pub in_flight: InFlight,
+    pub repeats: Repeats,
+    pub failures: Failures,
+    // What was reported.
+    pub last_status: LastStatus,
+    pub errors: ErrorEvents,
+    // When the next pass is due.
+    pub pace: Pace<Reason>,
+    pub rest: Option<Rest>,
+}
+
+impl State {
+    /// Whether a pass has something to read, or the answer of a late probe to take, although the group is at rest.
+    pub fn has_to_read(&self) -> bool {
+        self.probes.is_pending()
+            || self.queries.is_due()
+            || self.protection.is_due()
+            || self.twin.as_ref().is_some_and(|twin| twin.is_due())
+    }
+
+    /// A statement was sent to a replica. Probes that began before it are cancelled, because their results would be outdated.
+    pub fn touched(&mut self, replica: &ReplicaName) {
+        self.probes.cancel(replica);
+        self.queries.forget_users();
+        self.twin.iter_mut().for_each(|twin| twin.touched(replica));
+    }
+}

@@ -1,0 +1,53 @@
+//! What the status of a group stores for later passes.
+
+use crate::{
+    api::{self, AvailabilityGroup},
+    decide::Election,
+    model::{ActiveUpgrade, DatabaseName, Group, LoginName, ReplicaName, name::is_same},
+};
+use k8s_openapi::jiff::Timestamp;
+use std::{collections::BTreeSet, time::Duration};
+
+/// The record in the status of the object. A record that cannot be read counts as lost.
+pub fn record_of(object: &AvailabilityGroup) -> Option<Election> {
+    let election = object.status.as_ref()?.election.as_ref()?;
+    let value = serde_json::to_value(election).ok()?;
+    match serde_json::from_value(value) {
+        Ok(record) => Some(record),
+        Err(error) => {
+            tracing::warn!(%error, group = object.metadata.name, "status.election cannot be read");
+            None
+        }
+    }
+}
+
+/// The upgrade in which a group takes part, according to its status.
+pub fn upgrade_of(object: &AvailabilityGroup) -> Option<ActiveUpgrade> {
+    object.status.as_ref()?.upgrade.as_ref().map(api::upgrade_from_status)
+}
+
+pub fn known_databases(object: &AvailabilityGroup) -> BTreeSet<DatabaseName> {
+    let databases = object.status.iter().flat_map(|status| &status.databases);
+    databases.filter(|line| line.known).filter_map(|line| DatabaseName::new(&line.name).ok()).collect()
+}
+
+/// Logins that the operator created for an earlier spec.
+pub fn unlisted_logins(object: &AvailabilityGroup, group: &Group) -> BTreeSet<LoginName> {
+    let known = object.status.iter().flat_map(|status| &status.logins);
+    let is_listed = |name: &LoginName| group.logins.iter().any(|login| is_same(login.name.as_str(), name.as_str()));
+    known.filter_map(|name| LoginName::new(name).ok()).filter(|name| !is_listed(name)).collect()
+}
+
+/// Since when a replica has been silent according to the status, in seconds since 1970.
+pub fn silent_since(object: &AvailabilityGroup, name: &ReplicaName) -> Option<i64> {
+    let replicas = &object.status.as_ref()?.replicas;
+    let line = replicas.iter().find(|replica| replica.name == name.as_str())?;
+    Some(line.silent_since.as_ref()?.0.as_second())
+}
+
+pub fn since_unplanned(object: &AvailabilityGroup, wall: Timestamp) -> Option<Duration> {
+    let last = object.status.as_ref()?.last_failover.as_ref().filter(|last| last.kind == "Unplanned")?;
+    let seconds = wall.as_second().saturating_sub(last.at.as_ref()?.0.as_second());
+    // A clock that was set back must not hold up a failover. The last one then counts as long ago.
+    Some(u64::try_from(seconds).map_or(Duration::MAX, Duration::from_secs))
+}

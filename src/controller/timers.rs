@@ -1,0 +1,106 @@
+//! How long things have been as they are. The policy has no clock, so these times are a part of the observation.
+
+use crate::{
+    decide::{
+        Observation, Phase, databases,
+        diagnose::{self, View},
+        observation::{Probe, Replica},
+        outdated, rejoin,
+    },
+    model::{ReplicaName, Role, SequenceNumber},
+};
+use std::{collections::BTreeMap, time::Duration};
+use tokio::time::Instant;
+
+/// After a restart of the operator, every timer starts at zero.
+#[derive(Default)]
+pub struct Timers {
+    replicas: BTreeMap<ReplicaName, ReplicaTimers>,
+    suspected: Option<Instant>,
+    in_order: Option<Instant>,
+    /// The epoch and the state of the election, and since when they are the same.
+    election: Option<((u64, &'static str), Instant)>,
+    /// An election, the moment when its candidate was first observed as primary, and the candidate's sequence number then.
+    promoted: Option<(u64, Instant, SequenceNumber)>,
+}
+
+#[derive(Default)]
+struct ReplicaTimers {
+    /// Also in seconds since 1970.
+    silent: Option<(Instant, i64)>,
+    rejoining: Option<Instant>,
+    /// How long it had been rejoining in the last pass.
+    rejoined_for: Duration,
+    incomplete: Option<Instant>,
+}
+
+impl Timers {
+    /// Sets the times of the replicas.
+    pub fn time_replicas(&mut self, seen: &mut Observation, now: Instant) {
+        let (on_their_way, incomplete) = (on_their_way(seen), incomplete(seen));
+        self.replicas.retain(|name, _| seen.replicas.contains_key(name));
+        for (name, replica) in &mut seen.replicas {
+            let timers = self.replicas.entry(name.clone()).or_default();
+            timers.time_silence(replica, seen.at / 1_000, now);
+            replica.rejoining_for = since(&mut timers.rejoining, on_their_way.contains(name), now);
+            replica.incomplete_for = since(&mut timers.incomplete, incomplete.contains(name), now);
+            let before = std::mem::replace(&mut timers.rejoined_for, replica.rejoining_for);
+            replica.recovery_step = rejoin::due(replica.rejoining_for, before);
+        }
+    }
+
+    /// Sets the times that depend on the election.
+    pub fn time_election(&mut self, seen: &mut Observation, now: Instant) {
+        let state = seen.record.as_ref().map(|record| (record.epoch, record.state()));
+        if self.election.map(|(state, _)| state) != state {
+            self.election = state.map(|state| (state, now));
+        }
+        seen.election_age = self.election.map_or(Duration::ZERO, |(_, from)| now - from);
+        self.promoted = promoted(seen).map(|(epoch, number)| match self.promoted {
+            Some(known) if known.0 == epoch => known,
+            _ => (epoch, now, number),
+        });
+        seen.promoted_for = self.promoted.map_or(Duration::ZERO, |(_, from, _)| now - from);
+        seen.promoted_at = self.promoted.map(|(_, _, number)| number);
+        seen.suspected_for = since(&mut self.suspected, diagnose::primary_is_lost(seen), now);
+        seen.update.in_order_for = since(&mut self.in_order, outdated::is_in_order(seen), now);
+    }
+}
+
+impl ReplicaTimers {
+    fn time_silence(&mut self, replica: &mut Replica, at: i64, now: Instant) {
+        // An earlier operator may have reported the silence already.
+        let first = (now, replica.silent_since.filter(|since| *since <= at).unwrap_or(at));
+        self.silent = matches!(replica.probe, Probe::Silent { .. }).then(|| self.silent.unwrap_or(first));
+        replica.silent_for = self.silent.map_or(Duration::ZERO, |(from, _)| now - from);
+        replica.silent_since = self.silent.map(|(_, wall)| wall);
+    }
+}
+
+/// How long `holds` has been true without a break.
+fn since(timer: &mut Option<Instant>, holds: bool, now: Instant) -> Duration {
+    *timer = holds.then(|| timer.unwrap_or(now));
+    timer.map_or(Duration::ZERO, |from| now - from)
+}
+
+/// The election whose candidate is primary but which is not settled yet, and the sequence number of that primary.
+fn promoted(seen: &Observation) -> Option<(u64, SequenceNumber)> {
+    let record = seen.record.as_ref().filter(|record| matches!(record.phase, Phase::Elected { .. }))?;
+    let own = View { seen, record }.primary().filter(|own| own.role == Role::Primary)?;
+    Some((record.epoch, own.number))
+}
+
+/// Members that follow the primary, but lack a copy of a database or have one that is not synchronized.
+fn incomplete(seen: &Observation) -> Vec<ReplicaName> {
+    let Some(record) = &seen.record else { return Vec::new() };
+    let view = View { seen, record };
+    seen.replicas.keys().filter(|name| databases::is_incomplete(&view, name)).cloned().collect()
+}
+
+/// Members that answer, but do not follow the primary or do not synchronize with it yet.
+fn on_their_way(seen: &Observation) -> Vec<ReplicaName> {
+    let Some(record) = &seen.record else { return Vec::new() };
+    let view = View { seen, record };
+    let members = seen.members().filter(|(name, _, group)| rejoin::is_on_its_way(&view, name, group));
+    members.map(|(name, _, _)| name.clone()).collect()
+}

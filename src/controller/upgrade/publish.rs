@@ -1,0 +1,71 @@
+//! Reports to users what a pass over an upgrade observed.
+
+use super::{spec, state::State, status};
+use crate::{
+    api::{RollingUpgrade, v1alpha1::upgrade_status::RollingUpgradeStatus},
+    controller::{
+        execute::Done,
+        shared::{Shared, UNWRITTEN},
+        wakeups::Key,
+    },
+    decide::{
+        reason::Severity,
+        upgrade::{Observation, Plan, Reason},
+        warnings,
+    },
+};
+
+/// Writes status, event, metrics and log. `object` has the status from before this pass, and the record from after it.
+pub async fn report(
+    shared: &Shared,
+    object: &RollingUpgrade,
+    seen: &Observation,
+    spec_error: Option<&str>,
+    plan: &Plan,
+    done: &Done,
+    state: &mut State,
+) {
+    let (is_new, warns) = (state.pace.reason() != Some(plan.reason), plan.reason.severity() != Severity::Note);
+    let mut conditions = object.status.iter().flat_map(|status| &status.conditions);
+    let is_shown = conditions.any(|condition| condition.type_ == "Ready" && condition.reason == plan.reason.as_str());
+    if plan.reason.is_announced_once() && is_new && !is_shown {
+        shared.kube.announce(object, shared.wall(), warns, plan.reason.as_str(), &plan.message);
+    }
+    let record = spec::record_of(object).ok().flatten();
+    let failing = warnings::failing(&state.failures.all());
+    let besides: Vec<_> = spec_error.into_iter().chain(failing.as_deref()).collect();
+    write(shared, object, status::status(object, seen, record.as_ref(), plan, &besides, shared.wall()), state).await;
+    let (namespace, upgrade) = (&seen.desired.namespace, &seen.desired.name);
+    if is_new && warns {
+        let json = serde_json::to_string(&seen.reportable()).unwrap_or_default();
+        shared.health.keep(namespace, &format!("rollingupgrade/{upgrade}"), json);
+    }
+    shared.health.metrics.upgrade_pass(plan.reason);
+    if !done.steps.is_empty() || is_new {
+        let (step, steps) = (plan.upgrade_step(seen.record.as_ref()), done.steps.join("; "));
+        tracing::info!(namespace, upgrade, ?step, reason = %plan.reason, message = plan.message, steps, "pass");
+    }
+}
+
+/// Writes a status that says why nothing is done.
+pub async fn refused(shared: &Shared, object: &RollingUpgrade, reason: Reason, why: &str, state: &mut State) {
+    write(shared, object, status::refused(object, reason, why, shared.wall()), state).await;
+}
+
+/// Reports a panic.
+pub async fn fault(shared: &Shared, key: &Key, why: &str) {
+    let Ok(Some(object)) = shared.kube.rolling_upgrade(&key.0, &key.1).await else { return };
+    refused(shared, &object, Reason::OperatorFault, why, &mut State::default()).await;
+    shared.kube.announce(&object, shared.wall(), true, Reason::OperatorFault.as_str(), why);
+}
+
+async fn write(shared: &Shared, object: &RollingUpgrade, status: RollingUpgradeStatus, state: &mut State) {
+    if state.last_status.as_ref() == Some(&status) {
+        return;
+    }
+    let written = shared.kube.upgrade_status(object, &serde_json::to_value(&status).unwrap_or_default()).await;
+    if let Err(error) = &written {
+        state.errors.failed(shared, object, UNWRITTEN, error);
+    }
+    state.last_status = written.is_ok().then_some(status);
+}

@@ -1,0 +1,60 @@
+//! What the spec of an upgrade asks for, and what its status has recorded.
+
+use crate::{
+    api::{self, RollingUpgrade},
+    decide::upgrade::{Record, UpgradeStep},
+    model::upgrade::DesiredUpgrade,
+};
+
+/// The record in a status. The record says what was done already, so nothing may happen while it cannot be read.
+pub fn record_of(object: &RollingUpgrade) -> Result<Option<Record>, String> {
+    let Some(record) = object.status.as_ref().and_then(|status| status.record.clone()) else { return Ok(None) };
+    serde_json::from_value(record.into_iter().collect()).map(Some).map_err(|error| {
+        format!("status.record cannot be read: {error}; nothing is done; to open production delete this RollingUpgrade")
+    })
+}
+
+/// The record, and what the spec asks for in this attempt. While an attempt is under way, the spec with which it began
+/// applies, with the changes that [`DesiredUpgrade::amended`] takes. The third
+/// value is a sentence about what does not count. Fails if something cannot be read.
+pub fn read(object: &RollingUpgrade) -> Result<(Option<Record>, DesiredUpgrade, Option<String>), String> {
+    let record = record_of(object)?;
+    if record.as_ref().is_some_and(|record| !is_of(object, &record.inputs.desired)) {
+        return Err("status.record is about other groups than the spec; nothing is done; to open production delete this RollingUpgrade".into());
+    }
+    // After an attempt that was rolled back, the present spec belongs to the next attempt. An object that follows makes none.
+    let attempt = record.as_ref().filter(|record| record.step != UpgradeStep::RolledBack && record.leader.is_none());
+    let Some(frozen) = attempt.map(|record| record.inputs.desired.clone()) else {
+        let desired = api::parse_upgrade(object).map_err(|errors| errors.to_string())?;
+        return Ok((record, desired, None));
+    };
+    Ok(match api::parse_upgrade(object) {
+        Ok(desired) => {
+            let rehearses = |record: &Record| desired.rehearsal.is_some() || record.rehearsal.is_some();
+            let mine =
+                frozen.amended(&desired, attempt.is_some_and(|record| record.is_preparing() && rehearses(record)));
+            let over = record.as_ref().is_some_and(|record| record.step == UpgradeStep::Succeeded);
+            let rest = if over { "for the rest apply another RollingUpgrade" } else { "the rest in the next attempt" };
+            let ignored = (mine != desired).then(|| {
+                format!(
+                    "spec was changed after the attempt began: of the changes only approved, abort, discardStageWrites, \
+                     more approvals and what concerns a rehearsal count now, {rest}"
+                )
+            });
+            (record, mine, ignored)
+        }
+        Err(errors) => (record, frozen, Some(errors.to_string())),
+    })
+}
+
+/// Whether a recorded spec belongs to this object. A client that may write a status could name the groups of others
+/// there, but these names cannot change in the spec.
+fn is_of(object: &RollingUpgrade, desired: &DesiredUpgrade) -> bool {
+    let (meta, spec) = (&object.metadata, &object.spec);
+    let named = [&spec.production, &spec.stage].map(|slot| (slot.availability_group.as_str(), slot.endpoint.trim()));
+    let said = desired.slots.each_ref().map(|(group, endpoint)| (group.as_str(), endpoint.as_str()));
+    let identity = (Some(&desired.name), Some(&desired.namespace), Some(&desired.uid));
+    identity == (meta.name.as_ref(), meta.namespace.as_ref(), meta.uid.as_ref())
+        && desired.front == spec.traffic.service
+        && said == named
+}

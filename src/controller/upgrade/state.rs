@@ -1,0 +1,21 @@
+//! What this process keeps about an upgrade between passes. Safety does not depend on it.
+
+use super::observe::Observer;
+use crate::{
+    api::v1alpha1::upgrade_status::RollingUpgradeStatus,
+    controller::{execute::Running, failures::Failures, pace::Pace, shared::ErrorEvents},
+    decide::upgrade::{Reason, Step},
+};
+
+#[derive(Default)]
+pub struct State {
+    /// UID of the object to which this state belongs.
+    pub uid: Option<String>,
+    pub observer: Observer,
+    /// Batches that run longer than the pass that sent them.
+    pub running: Vec<Running<Step>>,
+    pub failures: Failures,
+    pub last_status: Option<RollingUpgradeStatus>,
+    pub errors: ErrorEvents,
+    pub pace: Pace<Reason>,
+}

@@ -1,0 +1,111 @@
+//! What is known of one replica.
+
+use super::{Facts, Pod};
+use crate::model::Mode;
+use serde::{Deserialize, Serialize};
+use std::time::Duration;
+
+/// One replica, as observed in Kubernetes and in SQL Server.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Replica {
+    /// The mode in the spec. If the spec does not have the replica any more, the mode in the group's configuration.
+    pub mode: Mode,
+    /// Whether the spec still asks for this replica.
+    pub wanted: bool,
+    pub pod: Pod,
+    /// The answer of its instance to the last probe.
+    pub probe: Probe,
+    /// How long the instance has not answered. Zero if it answers.
+    pub silent_for: Duration,
+    /// When the instance stopped answering, in seconds since 1970. Messages show this time, because it stays the same
+    /// while the silence lasts.
+    pub silent_since: Option<i64>,
+    /// How long the instance has refused a login that a step of the operator needed, and `sa` as well if that could
+    /// have helped. `None`: no refusal is known.
+    #[serde(default)]
+    pub admin_refused: Option<Refusal>,
+    /// How long the replica has answered without following the primary, or without synchronizing with it. Zero if it is
+    /// in order, or is the primary.
+    pub rejoining_for: Duration,
+    /// How long the replica has followed the primary although a database is missing or not synchronized, and nothing
+    /// was being copied to it.
+    #[serde(default)]
+    pub incomplete_for: Duration,
+    /// The number of the recovery step that is due in this pass because the replica does not follow the primary. Zero:
+    /// none is due.
+    pub recovery_step: u32,
+}
+
+/// How long an instance has refused the operator's logins.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Refusal {
+    /// The time since the first refusal.
+    pub lasting: Duration,
+    /// The time since the last attempt.
+    pub asked: Duration,
+}
+
+/// The answer of an instance to a probe.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum Probe {
+    /// The instance answered, with everything that the operator asked for.
+    Answered(Box<Facts>),
+    /// The instance did not answer in time, or there was no connection. This is no proof that SQL Server has stopped.
+    Silent {
+        /// The reason, for messages.
+        why: String,
+        /// The name that the instance gives itself, if it is not the name of the replica.
+        #[serde(default)]
+        server: Option<String>,
+        /// Whether it refuses every login because scripts upgrade its system databases.
+        #[serde(default)]
+        in_upgrade: bool,
+    },
+    /// The instance answered and refused the operator's logins (error 18456). It is not set up yet, or something else
+    /// set it up.
+    LoginRefused,
+}
+
+impl Probe {
+    /// What the instance answered. `None`: it did not answer.
+    pub fn facts(&self) -> Option<&Facts> {
+        match self {
+            Self::Answered(facts) => Some(facts),
+            Self::Silent { .. } | Self::LoginRefused => None,
+        }
+    }
+
+    /// No answer, for this reason.
+    pub fn silent(why: impl Into<String>) -> Self {
+        Self::Silent { why: why.into(), server: None, in_upgrade: false }
+    }
+}
+
+impl Replica {
+    /// A replica of the spec that is observed for the first time.
+    pub fn new(mode: Mode, pod: Pod, probe: Probe) -> Self {
+        let zero = Duration::ZERO;
+        Self {
+            mode,
+            wanted: true,
+            pod,
+            probe,
+            silent_for: zero,
+            silent_since: None,
+            admin_refused: None,
+            rejoining_for: zero,
+            incomplete_for: zero,
+            recovery_step: 0,
+        }
+    }
+
+    /// What the instance answered. `None`: it did not answer.
+    pub fn facts(&self) -> Option<&Facts> {
+        self.probe.facts()
+    }
+
+    /// Whether the instance refuses every login because scripts upgrade its system databases.
+    pub fn is_in_upgrade(&self) -> bool {
+        matches!(self.probe, Probe::Silent { in_upgrade: true, .. })
+    }
+}
