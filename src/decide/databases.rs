@@ -36,7 +36,7 @@ pub fn all_there(view: &View<'_>) -> bool {
     !restore::is_new(view.seen) && managed(view).all(|database| is_there(&database.name))
 }
 
-/// The most severe problem with databases, or the databases that are still being created.
+/// The most severe problem with databases.
 pub fn problem(view: &View<'_>) -> Option<(Reason, String)> {
     let gone: Vec<_> = missing(view).map(DatabaseName::as_str).collect();
     if !gone.is_empty() {
@@ -67,11 +67,13 @@ pub fn problem(view: &View<'_>) -> Option<(Reason, String)> {
     if let Some(message) = left_behind_in_words(view) {
         return Some((Reason::Suspended, message));
     }
-    if let Some(message) = blocked_in_words(view) {
-        return Some((Reason::NotSynchronizing, message));
-    }
-    let coming: Vec<_> = coming(view, own).map(|database| database.name.as_str()).collect();
-    (!coming.is_empty()).then(|| (Reason::Seeding, format!("{} is being created and added", coming.join(", "))))
+    blocked_in_words(view).map(|message| (Reason::NotSynchronizing, message))
+}
+
+/// A sentence about the databases that are still being created.
+pub fn being_added(view: &View<'_>) -> Option<String> {
+    let coming: Vec<_> = coming(view, view.primary()?).map(|database| database.name.as_str()).collect();
+    (!coming.is_empty()).then(|| format!("{} is being created and added", coming.join(", ")))
 }
 
 /// Managed databases that are not in the group yet. A basic group can hold only one (error 35200), which `requirements`

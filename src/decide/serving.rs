@@ -5,6 +5,7 @@ use super::{
     diagnose::{View, utc},
     election::Election,
     fence, housekeeping, logins, membership,
+    observation::Replica,
     plan::{Plan, Reason, Step},
     protection::{self, restore},
     rejoin, requirements, routing, setup, switchover,
@@ -12,7 +13,11 @@ use super::{
     twin, update,
 };
 use crate::model::{ReplicaName, Role, quorum};
-use std::collections::BTreeMap;
+
+/// The reasons of single replicas. The group reports the worst one, with the messages of all. Those that only take time
+/// come last, so that they hide no fault.
+const WORST_FIRST: [Reason; 5] =
+    [Reason::ReplicaDown, Reason::Rejoining, Reason::NotSynchronizing, Reason::Seeding, Reason::Lent];
 
 /// Stores the settled election on the primary and on its followers, unless they already have it.
 pub fn store_settled(view: &View<'_>, record: &Election) -> Vec<Step> {
@@ -99,34 +104,15 @@ fn condition(view: &View<'_>) -> (Reason, String) {
     if let Some(refused) = setup::refused(view.seen).or_else(|| requirements::unmet(view.seen)) {
         return refused;
     }
-    let primary = view.record.primary();
     let Some(own) = view.primary() else { return (Reason::NoPrimary, String::new()) };
-    let mut states = BTreeMap::new();
     // A replica that is not in the configuration has to join first. Another message reports that.
-    let members = view.seen.replicas.iter().filter(|(name, _)| *name != primary && own.members.contains_key(*name));
-    for (name, replica) in members.filter(|(_, replica)| replica.wanted) {
-        let state = if replica.facts().is_none() {
-            let since = replica.silent_since.map(utc).map_or_else(String::new, |since| format!(" since {since}"));
-            let trouble = Some(view.trouble_of(name)).filter(|trouble| !trouble.is_empty());
-            let trouble = trouble.map_or_else(String::new, |trouble| format!(": {trouble}"));
-            Some((Reason::ReplicaDown, format!("{name} does not answer{since}{trouble}")))
-        } else if !view.is_following(name) {
-            Some((Reason::Rejoining, not_following(view, name)))
-        } else if let Some(upgrade) = view.lent_to(name) {
-            Some((Reason::Lent, format!("{name} is lent to a rehearsal of RollingUpgrade {upgrade}")))
-        } else if let Some(database) = databases::copied_to(view, name).next() {
-            Some((Reason::Seeding, format!("{database} is being copied whole to {name}")))
-        } else if databases::is_incomplete(view, name) {
-            Some((Reason::NotSynchronizing, databases::incomplete_in_words(view, name)))
-        } else {
-            None
-        };
-        if let Some((reason, message)) = state {
-            states.entry(reason).or_insert_with(Vec::new).push(message);
-        }
-    }
-    if let Some((reason, messages)) = states.into_iter().next() {
-        return (reason, messages.join("; "));
+    let is_member = |name| name != view.record.primary() && own.members.contains_key(name);
+    let members = view.seen.replicas.iter().filter(|(name, replica)| replica.wanted && is_member(*name));
+    let mut problems: Vec<_> = members.filter_map(|(name, replica)| problem_of(view, name, replica)).collect();
+    problems.extend(databases::being_added(view).map(|message| (Reason::Seeding, message)));
+    problems.sort_by_key(|(reason, _)| WORST_FIRST.iter().position(|other| other == reason));
+    if let Some((reason, _)) = problems.first() {
+        return (*reason, problems.iter().map(|(_, message)| message.as_str()).collect::<Vec<_>>().join("; "));
     }
     if let Some(why) = commit_quorum::refused(view) {
         return (Reason::Refused, commit_quorum::refused_message(view, own.commit_quorum, why));
@@ -139,6 +125,25 @@ fn condition(view: &View<'_>) -> (Reason, String) {
         );
     }
     not_in_force(view).unwrap_or((Reason::Healthy, String::new()))
+}
+
+/// Why a secondary is not in order.
+fn problem_of(view: &View<'_>, name: &ReplicaName, replica: &Replica) -> Option<(Reason, String)> {
+    if replica.facts().is_none() {
+        let since = replica.silent_since.map(utc).map_or_else(String::new, |since| format!(" since {since}"));
+        let trouble = Some(view.trouble_of(name)).filter(|trouble| !trouble.is_empty());
+        let trouble = trouble.map_or_else(String::new, |trouble| format!(": {trouble}"));
+        Some((Reason::ReplicaDown, format!("{name} does not answer{since}{trouble}")))
+    } else if !view.is_following(name) {
+        Some((Reason::Rejoining, not_following(view, name)))
+    } else if let Some(upgrade) = view.lent_to(name) {
+        Some((Reason::Lent, format!("{name} is lent to a rehearsal of RollingUpgrade {upgrade}")))
+    } else if let Some(database) = databases::copied_to(view, name).next() {
+        Some((Reason::Seeding, format!("{database} is being copied whole to {name}")))
+    } else {
+        databases::is_incomplete(view, name)
+            .then(|| (Reason::NotSynchronizing, databases::incomplete_in_words(view, name)))
+    }
 }
 
 /// The most severe thing that the spec asks for and that is not in force yet, apart from replicas and databases.

@@ -139,3 +139,28 @@ fn a_group_is_ready_while_its_primary_shows_a_newer_configuration_than_the_looks
         "{ready:?}"
     );
 }
+
+#[test]
+fn a_database_that_is_being_copied_or_added_does_not_hide_a_replica_that_is_down() {
+    type Change = fn(&mut Observation);
+    let copied: Change = |seen| {
+        let Probe::Answered(facts) = &mut seen.replicas.get_mut(&name("orders-0")).unwrap().probe else {
+            panic!("silent")
+        };
+        for database in facts.group.as_mut().unwrap().databases.values_mut() {
+            std::sync::Arc::make_mut(database).seeding.insert(name("orders-1"));
+        }
+    };
+    let added: Change = |seen| seen.group.databases[0].name = DatabaseName::new("another").unwrap();
+    for (change, words) in [(copied, "is being copied whole to orders-1"), (added, "another is being created")] {
+        let mut world = World::new(group(3, false));
+        world.healthy();
+        let mut seen = world.observe();
+        change(&mut seen);
+        assert_eq!(decide::decide(&seen).reason, Reason::Seeding);
+        seen.replicas.get_mut(&name("orders-2")).unwrap().probe = Probe::silent("no connection");
+        let plan = decide::decide(&seen);
+        assert_eq!(plan.reason, Reason::ReplicaDown);
+        assert!(plan.message.starts_with("orders-2 does not answer") && plan.message.contains(words), "{plan:?}");
+    }
+}
