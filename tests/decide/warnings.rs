@@ -148,7 +148,7 @@ fn a_database_that_is_being_copied_or_added_does_not_hide_a_replica_that_is_down
             panic!("silent")
         };
         for database in facts.group.as_mut().unwrap().databases.values_mut() {
-            std::sync::Arc::make_mut(database).seeding.insert(name("orders-1"));
+            database.seeding.insert(name("orders-1"));
         }
     };
     let added: Change = |seen| seen.group.databases[0].name = DatabaseName::new("another").unwrap();

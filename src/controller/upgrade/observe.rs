@@ -94,7 +94,7 @@ impl Observer {
         let slots = self.slots(shared, &desired, &databases).await;
         let step = UpgradeStep::of(record.as_ref());
         let surroundings = self.surroundings(shared, &desired, step).await?;
-        let job = match record.as_ref().filter(|record| record.leader.is_none()) {
+        let job = match record.as_ref().filter(|record| record.cutover.leader().is_none()) {
             Some(record) if step == UpgradeStep::RunningScript => job(shared, &desired, record.attempt, false).await,
             Some(record) if rehearsal(record).is_some() => job(shared, &desired, record.attempt, true).await,
             _ => Job::Absent,

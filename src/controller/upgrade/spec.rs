@@ -23,7 +23,8 @@ pub fn read(object: &RollingUpgrade) -> Result<(Option<Record>, DesiredUpgrade, 
         return Err("status.record is about other groups than the spec; nothing is done; to open production delete this RollingUpgrade".into());
     }
     // After an attempt that was rolled back, the present spec belongs to the next attempt. An object that follows makes none.
-    let attempt = record.as_ref().filter(|record| record.step != UpgradeStep::RolledBack && record.leader.is_none());
+    let attempt =
+        record.as_ref().filter(|record| record.step != UpgradeStep::RolledBack && record.cutover.leader().is_none());
     let Some(frozen) = attempt.map(|record| record.inputs.desired.clone()) else {
         let desired = api::parse_upgrade(object).map_err(|errors| errors.to_string())?;
         return Ok((record, desired, None));

@@ -10,7 +10,7 @@ use crate::{
         },
     },
     decide::upgrade::{
-        Observation, Plan, Reason, Record, Said, UpgradeStep,
+        Approved, Observation, Plan, Reason, Record, UpgradeStep,
         facts::CopyFacts,
         link_name,
         observation::Slot,
@@ -39,7 +39,7 @@ pub fn status(
 ) -> RollingUpgradeStatus {
     let before = object.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default();
     let generation = object.metadata.generation.unwrap_or_default();
-    let (step, own) = (UpgradeStep::of(record), record.filter(|record| record.leader.is_none()));
+    let (step, own) = (UpgradeStep::of(record), record.filter(|record| record.cutover.leader().is_none()));
     let sentences = [&[plan.message.as_str()], besides].concat().into_iter();
     let message = sentences.map(|sentence| sentence.trim_end_matches('.')).collect::<Vec<_>>().join("; ");
     RollingUpgradeStatus {
@@ -102,19 +102,19 @@ fn conditions(
     let retire = ["the old version is not needed any more", "users may still be led back to the old version"];
     let ends = [fact("SafeToRetire", matches!(step, UpgradeStep::Retiring | UpgradeStep::Succeeded), retire)];
     let ends = ends.into_iter().chain(step.is_last().then(|| made("Succeeded", step == UpgradeStep::Succeeded)));
-    if record.leader.is_some() {
+    if record.cutover.leader().is_some() {
         return all.into_iter().chain(ends).collect();
     }
     let claim = seen.production.found.as_ref().and_then(|group| group.claim(&seen.desired.uid));
     let kept = claim.and_then(|claim| claim.fence.as_ref()).is_some_and(|fence| fence.state == FenceState::Kept);
-    let fenced = kept || record.read_only_since.is_some() && (switched || record.read_only_until.is_none());
+    let fenced = kept || record.cutover.window().is_some_and(|window| switched || window.until.is_none());
     let read_only = ["writers are kept out of production", "production takes writes"];
     all.push(fact("ProductionReadOnly", fenced, read_only));
     let level = ["the stage has everything that production has", "the stage does not have everything yet"];
-    all.push(fact("StageSynchronized", seen.level > 0 || record.terminating, level));
+    all.push(fact("StageSynchronized", seen.level > 0 || record.cutover.barrier().is_some(), level));
     let back =
         ["spec.abort gives production its writers back, and nothing is lost", "users were switched, or it is over"];
-    all.push(fact("RollbackPossible", !record.switching && !step.is_last(), back));
+    all.push(fact("RollbackPossible", !record.cutover.has_switched() && !step.is_last(), back));
     all.extend(ends);
     all
 }
@@ -169,15 +169,15 @@ fn restore_point(object: &RollingUpgrade, seen: &Observation, record: &Record) -
 fn read_only(record: &Record, at: i64) -> Option<ReadOnlyStatus> {
     let mut parts = BTreeMap::new();
     // A rollback after the switch is not part of the upgrade's own read-only time.
-    let own = |step: UpgradeStep| step != UpgradeStep::RollingBack || !record.switching;
+    let own = |step: UpgradeStep| step != UpgradeStep::RollingBack || !record.cutover.has_switched();
     for (step, took) in record.took.iter().filter(|(step, _)| own(*step)) {
         if let Some(part) = part(*step) {
             *parts.entry(part.to_string()).or_insert(0) += took;
         }
     }
     Some(ReadOnlyStatus {
-        since: time(record.read_only_since?),
-        until: record.read_only_until.and_then(time),
+        since: time(record.cutover.window()?.since),
+        until: record.cutover.window()?.until.and_then(time),
         seconds: i32::try_from(record.read_only_seconds(at)?).unwrap_or(i32::MAX),
         parts,
     })
@@ -231,7 +231,7 @@ fn databases(seen: &Observation, record: &Record) -> Vec<CopyStatus> {
 fn state(record: &Record, remote: Option<&CopyFacts>, seeding: bool) -> &'static str {
     match remote.map(|copy| copy.state.as_str()) {
         _ if record.failed_for(Reason::Discarded) => "Discarded",
-        _ if record.failure.is_some() && record.terminating => "Damaged",
+        _ if record.failure.is_some() && record.cutover.barrier().is_some() => "Damaged",
         // The barrier was found on every promoted copy before the script started.
         _ if record.step == UpgradeStep::RunningScript
             || record.took.iter().any(|(step, _)| *step == UpgradeStep::RunningScript) =>
@@ -246,10 +246,10 @@ fn state(record: &Record, remote: Option<&CopyFacts>, seeding: bool) -> &'static
 }
 
 fn approvals(record: &Record) -> Vec<ApprovalStatus> {
-    let line = |(step, said): (&Approval, &Said)| ApprovalStatus {
+    let line = |(step, approved): (&Approval, &Approved)| ApprovalStatus {
         step: format!("{step:?}"),
-        by: said.by.clone(),
-        at: time(said.at),
+        by: approved.by.clone(),
+        at: time(approved.at),
     };
     record.approved.iter().map(line).collect()
 }

@@ -2,8 +2,12 @@
 //! then. The stage stops accepting writes before production accepts them again, so that no two versions are written at once.
 
 use super::{
-    MARGIN, Observation, Plan, Reason, Record, SOON, Step, UpgradeStep, View, freeze, observation::Group,
-    preflight::databases, rollback, unfenced,
+    Observation, Plan, Reason, Record, Step, UpgradeStep,
+    give_up::{failed, lift_fence},
+    observation::Group,
+    preflight::databases,
+    sessions,
+    view::{MARGIN, SOON, View, unfenced},
 };
 use crate::model::{FenceState, Slot};
 
@@ -60,7 +64,7 @@ pub fn begin(view: &View<'_>) -> Plan {
         "spec.abort and spec.discardStageWrites are true: what was written on {} since the switch is lost to its users",
         view.stage.name
     );
-    let failed = rollback::failed(view, UpgradeStep::RollingBack, Reason::Discarded, &message);
+    let failed = failed(view, UpgradeStep::RollingBack, Reason::Discarded, &message);
     view.write(failed, Reason::Discarded, message.clone()).wave([Step::Announce(Reason::Discarded, message)])
 }
 
@@ -84,7 +88,7 @@ pub fn closes(view: &View<'_>) -> Option<Plan> {
         if !late.is_empty() {
             return waits(format!("waiting for the logon trigger on {}", late.join(", ")), None);
         }
-        if let Some((message, kill)) = freeze::kill_writers(view, stage) {
+        if let Some((message, kill)) = sessions::kill_writers(view, stage) {
             return waits(message, Some(kill));
         }
     } else if stage.primary().is_some() {
@@ -98,7 +102,7 @@ pub fn closes(view: &View<'_>) -> Option<Plan> {
     Some(
         view.wait(Reason::RollingBack, message)
             .wave([claim(fence(FenceState::Kept, 0))])
-            .wave(rollback::opens(view))
+            .wave(lift_fence(view))
             .recheck(SOON),
     )
 }

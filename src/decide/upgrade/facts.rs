@@ -11,6 +11,9 @@ use crate::{
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, time::Duration};
 
+/// State of a copy that is left in no group.
+pub const RESTORING: &str = "RESTORING";
+
 /// Everything that one instance reports, from a single round trip.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Facts {

@@ -2,11 +2,12 @@
 //! the work. It tells what has arrived, keeps its own front Service right, and says what to do if the other region is lost.
 
 use super::{
-    Failure, Mark, Observation, Plan, Reason, Record, SOON, Step, UpgradeStep, freeze, link_name,
+    Failure, Mark, Observation, Plan, Reason, Record, Step, UpgradeStep, links,
     observation::{self, Group},
     preflight, prepare,
     progress::{Following, Progress},
-    record::Leading,
+    record::{Cutover, Leading},
+    view::{SOON, link_name},
 };
 use crate::model::{ActiveUpgrade, DatabaseName, Slot};
 use std::time::Duration;
@@ -16,12 +17,12 @@ pub fn applies(seen: &Observation) -> bool {
     let follows = seen.production.found.as_ref().filter(|group| !group.leads());
     match &seen.record {
         None => follows.is_some(),
-        Some(record) if record.leader.is_some() => {
+        Some(record) if record.cutover.leader().is_some() => {
             !(record.step == UpgradeStep::Preflight && leads(&seen.production.found))
         }
         // A former leader first drops the link of its own attempt.
         Some(record) => {
-            let is_clear = |group| freeze::drops(group, &link_name(&seen.desired.uid)).is_empty();
+            let is_clear = |group| links::drops(group, &link_name(&seen.desired.uid)).is_empty();
             record.step == UpgradeStep::RolledBack && follows.is_some_and(is_clear)
         }
     }
@@ -55,7 +56,8 @@ fn next(seen: &Observation) -> Record {
         record.inputs.databases = inputs.databases;
     }
     record.inputs.desired = inputs.desired;
-    record.leader.get_or_insert_with(Leading::default);
+    let known = record.cutover.leader().cloned().unwrap_or_default();
+    record.cutover = Cutover::Elsewhere { leader: known.clone(), switched: record.cutover.has_switched() };
     let to = |step| if record.step == step { record.clone() } else { record.to(step, seen.at) };
     if record.step == UpgradeStep::Succeeded && leads(&seen.stage.found) {
         return record;
@@ -64,19 +66,26 @@ fn next(seen: &Observation) -> Record {
         let message = format!("{} was made the leader, and users are on the old version", seen.production.group);
         let failure =
             record.failure.clone().or(Some(Failure { step: record.step, reason: Reason::RegionLost, message }));
-        return Record { leader: None, switching: false, failure, ..to(UpgradeStep::RolledBack) };
+        return Record { cutover: Cutover::Pending, failure, ..to(UpgradeStep::RolledBack) };
     }
     let is_left = is_superseded(seen, &record) && seen.production.found.is_none();
-    if is_left || leads(&seen.stage.found) && (record.switching || new_version_is_whole(seen, &record)) {
-        return Record { switching: true, failure: None, ..to(UpgradeStep::Succeeded) };
+    if is_left || leads(&seen.stage.found) && (record.cutover.has_switched() || new_version_is_whole(seen, &record)) {
+        return Record {
+            cutover: Cutover::Elsewhere { leader: known, switched: true },
+            failure: None,
+            ..to(UpgradeStep::Succeeded)
+        };
     }
     let Some(Progress::Leads(leader, _)) = &seen.heard else { return record };
     // An object that was applied again knows nothing of the switch. Production's mark goes when it takes writes again.
-    if record.switching && leader.token != record.token() && marks(seen).is_none_or(|marks| !marks.is_empty()) {
+    if record.cutover.has_switched()
+        && leader.token != record.token()
+        && marks(seen).is_none_or(|marks| !marks.is_empty())
+    {
         return record;
     }
     let Leading { attempt, step, switched, failure, .. } = leader.clone();
-    Record { attempt, switching: switched, failure, leader: Some(leader.clone()), ..to(step) }
+    Record { attempt, failure, cutover: Cutover::Elsewhere { leader: leader.clone(), switched }, ..to(step) }
 }
 
 /// The marks that say of production's copies that they are superseded. `None`: no copy can be read.
@@ -91,7 +100,7 @@ fn is_superseded(seen: &Observation, record: &Record) -> bool {
     let own = Mark::Superseded.value(&seen.desired.name, &record.token());
     let claim = seen.stage.found.as_ref().and_then(|stage| stage.claim(&seen.desired.uid));
     let is_marked = marks(seen).map_or(claim.is_some_and(|claim| claim.switched), |marks| marks.contains(&&own));
-    record.switching || record.failure.is_none() && is_marked
+    record.cutover.has_switched() || record.failure.is_none() && is_marked
 }
 
 /// Whether a mark of the leader's attempt has arrived in every database in which it belongs.
@@ -112,7 +121,7 @@ fn has(seen: &Observation, record: &Record, mark: Mark) -> bool {
 /// Whether the last commit of production's copies is the barrier. It is not if the leader went back and took writes.
 fn ends_with_barrier(seen: &Observation, record: &Record) -> bool {
     let facts = seen.production.found.as_ref().and_then(Group::primary).map(|(_, facts)| facts);
-    let told = record.leader.as_ref().filter(|_| record.failure.is_none()).map(|leader| &leader.last_commits);
+    let told = record.cutover.leader().filter(|_| record.failure.is_none()).map(|leader| &leader.last_commits);
     facts.zip(told).is_some_and(|(facts, told)| {
         !told.is_empty() && told.iter().all(|(name, last)| facts.last_commit(name) == Some(*last))
     })
@@ -130,9 +139,9 @@ fn front(seen: &Observation, next: &Record) -> Option<Step> {
     let was = seen.record.as_ref();
     let front = seen.front.as_ref().map(|front| &front.selector);
     let is_ours = front.is_none() || seen.slots().any(|(_, slot)| slot.endpoint.selector.as_ref() == front);
-    let changes = is_ours && was.is_some_and(|was| was.switching) != next.switching;
+    let changes = is_ours && was.is_some_and(|was| was.cutover.has_switched()) != next.cutover.has_switched();
     let may = changes || was.is_some_and(goes_on) || goes_on(next);
-    let endpoint = if next.switching { &seen.stage.endpoint } else { &seen.production.endpoint };
+    let endpoint = if next.cutover.has_switched() { &seen.stage.endpoint } else { &seen.production.endpoint };
     let selector = endpoint.selector.clone().filter(|selector| may && !selector.is_empty())?;
     let is_due = seen.front.as_ref().is_none_or(|front| front.ours && front.selector != selector);
     is_due.then(|| Step::Lead { endpoint: endpoint.name.clone(), selector })
@@ -183,7 +192,7 @@ fn problem(seen: &Observation, record: &Record) -> Option<String> {
 
 /// What this object tells the one that does the work.
 pub fn tells(seen: &Observation) -> Option<Following> {
-    let record = seen.record.as_ref().filter(|record| record.leader.is_some())?;
+    let record = seen.record.as_ref().filter(|record| record.cutover.leader().is_some())?;
     let marks = [Mark::Barrier, Mark::Completion, Mark::Superseded];
     let (stage, _) = seen.desired.slot(Slot::Stage);
     Some(Following {
@@ -193,7 +202,7 @@ pub fn tells(seen: &Observation) -> Option<Following> {
         token: record.token(),
         marks: marks.into_iter().filter(|mark| has(seen, record, *mark)).collect(),
         urgent: seen.heard.as_ref().is_some_and(|heard| matches!(heard, Progress::Leads(..)) && heard.is_urgent()),
-        switched: record.switching,
+        switched: record.cutover.has_switched(),
     })
 }
 
@@ -202,7 +211,7 @@ fn report(seen: &Observation, record: &Record) -> (Reason, String) {
     if record.step == UpgradeStep::Succeeded {
         return (Reason::Retired, format!("users are on {}", seen.stage.endpoint.name));
     }
-    if let Some(failure) = record.failure.as_ref().filter(|_| record.leader.is_none()) {
+    if let Some(failure) = record.failure.as_ref().filter(|_| record.cutover.leader().is_none()) {
         return (failure.reason, failure.message.clone());
     }
     if leads(&seen.stage.found) && record.step != UpgradeStep::Preflight {

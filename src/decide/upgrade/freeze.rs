@@ -1,13 +1,16 @@
 //! ReadOnly, Synchronizing, Terminating: production is read-only, and the stage becomes independent of it.
 
 use super::{
-    DropAs, Facts, Instance, Mark, Observation, Plan, Reason, Record, SqlStep, Step, UpgradeStep, View, at,
+    Facts, Mark, Observation, Plan, Reason, Record, SqlStep, Step, UpgradeStep,
     facts::{LinkFacts, Session},
-    observation::Group,
-    rollback::give_up,
+    give_up::give_up,
+    links::{drops, resumes},
+    record::{Barrier, Cutover, Window},
+    sessions::{foreign, kill},
     twins,
+    view::{View, at, write_mark},
 };
-use crate::model::{DatabaseName, FenceState, GroupName, Mode, ReplicaName, Role, name::is_same, twin::LOGIN};
+use crate::model::{DatabaseName, FenceState, Mode, ReplicaName, Role};
 use std::collections::BTreeMap;
 
 /// Number of passes in a row that have to observe the same (docs/design/upgrades.md, steps 6 and 7).
@@ -38,14 +41,6 @@ fn view(seen: &Observation) -> Option<View<'_>> {
     let (record, production, stage) =
         (seen.record.as_ref()?, seen.production.found.as_ref()?, seen.stage.found.as_ref()?);
     Some(View { seen, record, production, stage })
-}
-
-/// Sessions on a group's primary that belong neither to the operator nor to a login that the fence admits.
-pub fn foreign<'a>(view: &View<'_>, group: &'a Group) -> BTreeMap<i64, &'a Session> {
-    let allowed =
-        |login: &str| login == LOGIN || view.seen.desired.allowed.iter().any(|name| is_same(name.as_str(), login));
-    let sessions = group.primary().into_iter().flat_map(|(_, facts)| &facts.sessions);
-    sessions.filter(|(_, session)| !allowed(&session.login)).map(|(id, session)| (*id, session)).collect()
 }
 
 /// Closes the fence, and ends the sessions that could still write.
@@ -82,27 +77,12 @@ pub fn fence(view: &View<'_>) -> Plan {
     view.wait(Reason::Fencing, message).wave(kill)
 }
 
-/// The step that ends these sessions of an instance. `None`: there are none.
-fn kill<'a>(at: Instance, sessions: impl Iterator<Item = (&'a i64, &'a &'a Session)>) -> Option<Step> {
-    let sessions: BTreeMap<_, _> = sessions.map(|(id, session)| (*id, session.since.clone())).collect();
-    (!sessions.is_empty()).then_some(Step::Sql(SqlStep::KillSessions { at, sessions }))
-}
-
-/// The step that ends the foreign sessions on a group's primary, and a sentence about them. `None`: none is left that could
-/// get a commit acknowledged. One that rolls back cannot.
-pub fn kill_writers(view: &View<'_>, group: &Group) -> Option<(String, Step)> {
-    let (primary, _) = group.primary()?;
-    let mut writers = foreign(view, group);
-    writers.retain(|_, session| !session.rolling_back);
-    Some((format!("{} sessions are left on {primary}", writers.len()), kill(at(group, primary), writers.iter())?))
-}
-
 fn list(names: &[&str]) -> String {
     if names.is_empty() { "none".into() } else { names.join(", ") }
 }
 
 /// Makes the link commit synchronously, writes the barrier into every database, and waits until both sides are in sync.
-pub fn synchronize(view: &View<'_>) -> Plan {
+pub fn synchronize(view: &View<'_>, window: Window) -> Plan {
     let (Some((global, own)), Some((forwarder, its))) = (view.production.primary(), view.stage.primary()) else {
         return view.wait(Reason::Unreachable, "a primary of the two groups does not answer");
     };
@@ -131,7 +111,7 @@ pub fn synchronize(view: &View<'_>) -> Plan {
     let token = view.token();
     for database in &view.record.inputs.databases {
         if own.marks(database).is_some_and(|marks| marks.barrier.as_ref() != Some(&token)) {
-            steps.push(mark(view.production, global, database, Mark::Barrier, &token));
+            steps.push(write_mark(view.production, global, database, Mark::Barrier, &token));
         }
     }
     if !steps.is_empty() {
@@ -156,7 +136,8 @@ pub fn synchronize(view: &View<'_>) -> Plan {
     if last_commits.len() < view.record.inputs.databases.len() {
         return view.wait(Reason::Synchronizing, "waiting for production's last commits to be told");
     }
-    let record = Record { last_commits, terminating: true, ..view.record.to(UpgradeStep::Terminating, view.seen.at) };
+    let cutover = Cutover::Terminated(window, Barrier { last_commits, superseded: false });
+    let record = Record { cutover, ..view.record.to(UpgradeStep::Terminating, view.seen.at) };
     view.write(record, Reason::Terminating, "the stage has everything, and the barrier is in every database")
 }
 
@@ -164,17 +145,13 @@ fn is_synchronous(link: &LinkFacts) -> bool {
     link.members.values().all(|member| member.mode == Mode::Synchronous)
 }
 
-pub fn mark(group: &Group, name: &ReplicaName, database: &DatabaseName, mark: Mark, value: &str) -> Step {
-    Step::Sql(SqlStep::WriteMark { at: at(group, name), database: database.clone(), mark, value: value.into() })
-}
-
 /// Drops the link on production, promotes the stage, and checks that it shows the barrier. Every pass concludes from
 /// the state of both sides what to do next.
 pub fn terminate(view: &View<'_>) -> Plan {
     let link = view.link();
-    let drops = drops(view.production, &link);
-    if !drops.is_empty() {
-        return view.wait(Reason::Terminating, "the link is cut on production").wave(drops);
+    let cuts = drops(view.production, &link);
+    if !cuts.is_empty() {
+        return view.wait(Reason::Terminating, "the link is cut on production").wave(cuts);
     }
     let (Some((_, own)), Some((forwarder, its))) = (view.production.primary(), view.stage.primary()) else {
         return view.wait(Reason::Unreachable, "a primary of the two groups does not answer");
@@ -205,9 +182,9 @@ pub fn terminate(view: &View<'_>) -> Plan {
     if let Some(plan) = proven(view, forwarder, its) {
         return plan;
     }
-    let drops = self::drops(view.stage, &link);
-    if !drops.is_empty() {
-        return view.wait(Reason::Terminating, "the link is cut on the stage").wave(drops);
+    let cuts = drops(view.stage, &link);
+    if !cuts.is_empty() {
+        return view.wait(Reason::Terminating, "the link is cut on the stage").wave(cuts);
     }
     view.next(UpgradeStep::RunningScript, Reason::RunningScript, "the stage is a copy of its own and shows the barrier")
 }
@@ -229,50 +206,9 @@ fn proven(view: &View<'_>, forwarder: &ReplicaName, its: &Facts) -> Option<Plan>
             return Some(give_up(view, Reason::BarrierMissing, message));
         }
         if inside.stage.as_ref() != Some(&token) {
-            marks.push(mark(view.stage, forwarder, database, Mark::Stage, &token));
+            marks.push(write_mark(view.stage, forwarder, database, Mark::Stage, &token));
         }
     }
     let message = "the barrier is in every database of the promoted copy";
     (!marks.is_empty()).then(|| view.wait(Reason::Terminating, message).wave(marks))
-}
-
-/// Drops a link on the replicas of the side that leads, where its definition still exists. The primary comes first.
-pub fn drops(group: &Group, link: &GroupName) -> Vec<Step> {
-    drops_as(group, link, DropAs::Leading)
-}
-
-/// Does the same, where the caller says what is dropped with the primary's definition.
-pub fn drops_as(group: &Group, link: &GroupName, primary: DropAs) -> Vec<Step> {
-    let having = group.facts.iter().filter(|(_, facts)| facts.links.contains_key(link));
-    let drop =
-        |name: &ReplicaName, as_what| Step::Sql(SqlStep::DropLink { at: at(group, name), link: link.clone(), as_what });
-    let (leading, others): (Vec<_>, Vec<_>) = having.partition(|(_, facts)| facts.leads());
-    if leading.is_empty() {
-        return others.into_iter().map(|(name, _)| drop(name, DropAs::Leftover)).collect();
-    }
-    leading.into_iter().map(|(name, _)| drop(name, primary)).collect()
-}
-
-/// Resumes copies that a promotion left suspended, on replicas of the group that answer. The primary's own copies come
-/// first, since the other replicas receive their data from it.
-pub fn resumes(group: &Group, its: &Facts) -> Vec<Step> {
-    let resume = |name: &ReplicaName, database: &DatabaseName| {
-        Step::Sql(SqlStep::Resume { at: at(group, name), database: database.clone() })
-    };
-    let own = its.databases.iter().filter(|(_, facts)| facts.own.as_ref().is_some_and(|own| own.suspended));
-    let first: Vec<_> = group
-        .primary()
-        .into_iter()
-        .flat_map(|(name, _)| own.clone().map(|(database, _)| resume(name, database)))
-        .collect();
-    if !first.is_empty() {
-        return first;
-    }
-    let members = its.group.iter().flat_map(|group| &group.members);
-    let answering = members.filter(|(name, _)| group.facts.contains_key(*name));
-    let suspended = answering.flat_map(|(name, member)| {
-        let copies = member.databases.iter().filter(|(_, copy)| copy.suspended);
-        copies.map(|(database, _)| resume(name, database))
-    });
-    suspended.collect()
 }

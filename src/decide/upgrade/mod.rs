@@ -10,6 +10,7 @@
 //! | `rollback.rs` | RollingBack: production gets its writers back |
 //! | `discard.rs` | the way back to production after the switch |
 //! | `twins.rs`, `follower.rs`, `progress.rs` | with twins: what they add to each step; the object in the other cluster; what the two tell each other |
+//! | `view.rs`, `give_up.rs`, `links.rs`, `sessions.rs` | what several steps need |
 //! | `retry.rs` | RolledBack, and the spec or script was corrected: the stage is emptied for another attempt |
 
 mod check;
@@ -17,6 +18,9 @@ mod discard;
 pub mod facts;
 mod follower;
 mod freeze;
+mod give_up;
+mod inputs;
+mod links;
 pub mod observation;
 mod plan;
 mod preflight;
@@ -29,36 +33,29 @@ mod rehearse;
 mod release;
 mod retry;
 mod rollback;
+mod sessions;
 pub mod sql_step;
 mod title;
 mod twins;
+mod view;
 
 pub use check::Check;
 pub use facts::{Facts, Mark};
 pub use freeze::{is_level, is_quiet};
+pub use inputs::Inputs;
 pub use observation::Observation;
 pub use plan::{Plan, Step};
 pub use reason::Reason;
-pub use record::{Failure, Inputs, Record, Said, UpgradeStep};
+pub use record::{Approved, Cutover, Failure, Record, UpgradeStep};
 pub use sql_step::{DropAs, Instance, Side, SqlStep};
+pub use view::link_name;
 
-use crate::model::{
-    ActiveUpgrade, DatabaseName, Fence, FenceState, GroupName, LoginName, ReplicaName, Slot, backup, twin,
-    upgrade::NEVER,
-};
+use crate::model::ReplicaName;
 use facts::trust_of;
-use observation::{Front, Group};
+use observation::Group;
 use progress::Progress;
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
-
-/// Time between two passes while production is read-only.
-const SOON: Duration = Duration::from_millis(250);
-/// The fence opens by itself this many seconds after the allowed read-only time. An operator that still runs has rolled
-/// back before that.
-const MARGIN: i64 = 30;
+use std::{collections::BTreeSet, time::Duration};
+use view::{View, at};
 
 /// What an administrator can do after an attempt was rolled back.
 const AGAIN: &str = "correct the script or the spec, and another attempt begins on a fresh copy";
@@ -111,172 +108,64 @@ fn plan(seen: &Observation) -> Plan {
         return groups_missing(seen);
     };
     let view = View { seen, record, production, stage };
-    if let Some(plan) = latch(&view).or_else(|| twins::lost(&view)).or_else(|| rollback::must(&view)) {
+    if let Some(plan) = record_approvals(&view).or_else(|| twins::lost(&view)).or_else(|| rollback::if_required(&view))
+    {
         return plan;
     }
     let plan = step(&view);
     // Copies that the promotion left suspended are resumed in every later step, too.
-    if record.terminating && record.step != UpgradeStep::RollingBack { plan.wave(resumes(&view)) } else { plan }
+    if record.cutover.barrier().is_some() && record.step != UpgradeStep::RollingBack {
+        plan.wave(resumes(&view))
+    } else {
+        plan
+    }
 }
 
 /// Resumes copies that the promotion left suspended. A secondary that was away then is resumed when it answers again.
 fn resumes(view: &View<'_>) -> Vec<Step> {
-    view.stage.primary().map(|(_, facts)| freeze::resumes(view.stage, facts)).unwrap_or_default()
+    view.stage.primary().map(|(_, facts)| links::resumes(view.stage, facts)).unwrap_or_default()
 }
 
 fn step(view: &View<'_>) -> Plan {
-    match view.record.step {
-        UpgradeStep::Preflight | UpgradeStep::PreparingStage => prepare::link(view),
-        UpgradeStep::Seeding => prepare::seed(view),
-        UpgradeStep::Rehearsing => rehearse::rehearse(view),
-        UpgradeStep::EndpointsOffline => prepare::endpoints(view),
-        UpgradeStep::ReadyForUpgrade => prepare::ready(view),
-        UpgradeStep::ReadOnly => freeze::fence(view),
-        UpgradeStep::Synchronizing => freeze::synchronize(view),
-        UpgradeStep::Terminating => freeze::terminate(view),
-        UpgradeStep::RunningScript => release::run(view),
-        UpgradeStep::Verifying => release::verify(view),
-        UpgradeStep::Switching => release::switch(view),
-        UpgradeStep::Soaking => release::soak(view),
-        UpgradeStep::Retiring => release::retire(view),
-        UpgradeStep::RollingBack => rollback::roll(view),
-        UpgradeStep::Succeeded | UpgradeStep::RolledBack => over(view.seen, view.record),
+    use UpgradeStep::*;
+    match (view.record.step, &view.record.cutover) {
+        (Preflight | PreparingStage, Cutover::Pending) => prepare::link(view),
+        (Seeding, Cutover::Pending) => prepare::seed(view),
+        (Rehearsing, Cutover::Pending) => rehearse::rehearse(view),
+        (EndpointsOffline, Cutover::Pending) => prepare::endpoints(view),
+        (ReadyForUpgrade, Cutover::Pending) => prepare::ready(view),
+        (ReadOnly, Cutover::ReadOnly(_)) => freeze::fence(view),
+        (Synchronizing, Cutover::ReadOnly(window)) => freeze::synchronize(view, *window),
+        (Terminating, Cutover::Terminated(..)) => freeze::terminate(view),
+        (RunningScript, Cutover::Terminated(..)) => release::run(view),
+        (Verifying, Cutover::Terminated(..)) => release::verify(view),
+        (Switching, Cutover::Terminated(window, barrier)) => release::switch(view, *window, barrier),
+        (Switching, Cutover::Switched(..)) => release::lead(view),
+        (Soaking, Cutover::Switched(..)) => release::soak(view),
+        (Retiring, Cutover::Switched(..)) => release::retire(view),
+        (RollingBack, _) => rollback::roll(view),
+        (Succeeded | RolledBack, _) => over(view.seen, view.record),
+        // Quorate writes no such record.
+        (step, _) => Plan::new(
+            Reason::InvalidSpec,
+            format!(
+                "status.record does not fit its step {step:?}; nothing is done; to open production delete this RollingUpgrade"
+            ),
+        ),
     }
-}
-
-/// An observation with its record and both groups. While rolling back, [`Group::absent`] may stand for the stage.
-struct View<'a> {
-    seen: &'a Observation,
-    record: &'a Record,
-    production: &'a Group,
-    stage: &'a Group,
-}
-
-impl View<'_> {
-    fn link(&self) -> GroupName {
-        link_name(&self.seen.desired.uid)
-    }
-
-    fn token(&self) -> String {
-        self.record.token()
-    }
-
-    /// The value of a mark in this attempt.
-    fn value(&self, mark: Mark) -> String {
-        mark.value(&self.seen.desired.name, &self.token())
-    }
-
-    /// Goes on to another step by writing it into the record.
-    fn next(&self, step: UpgradeStep, reason: Reason, message: impl Into<String>) -> Plan {
-        self.write(self.record.to(step, self.seen.at), reason, message)
-    }
-
-    /// Writes another record. The next pass follows at once.
-    fn write(&self, record: Record, reason: Reason, message: impl Into<String>) -> Plan {
-        Plan::new(reason, message).wave([Step::Record(Box::new(record))]).recheck(Duration::ZERO)
-    }
-
-    /// Stays in the same step.
-    fn wait(&self, reason: Reason, message: impl Into<String>) -> Plan {
-        let plan = Plan::new(reason, message);
-        if self.record.step.is_read_only() { plan.recheck(SOON) } else { plan }
-    }
-
-    /// Asks production's group for a fence in this state.
-    fn claim(&self, state: FenceState) -> Step {
-        let fence = self.fence(state);
-        Step::Claim(Slot::Production, Some(Box::new(self.active(Slot::Production, Some(fence)))))
-    }
-
-    fn active(&self, slot: Slot, fence: Option<Fence>) -> ActiveUpgrade {
-        self.seen.desired.claim(slot, fence)
-    }
-
-    fn fence(&self, state: FenceState) -> Fence {
-        let since = self.record.read_only_since.unwrap_or(self.seen.at) / 1_000;
-        let until = match state {
-            // Shortly before the switch, the time at which the fence opens by itself is moved to the year 9999.
-            FenceState::On if self.record.step == UpgradeStep::Switching => NEVER,
-            FenceState::On => since + self.seen.desired.read_only.as_secs() as i64 + MARGIN,
-            FenceState::Prepared | FenceState::Kept | FenceState::Lifted => 0,
-        };
-        self.fence_of(self.production, state, until)
-    }
-
-    /// The operator of a twin always gets in. A fence that stays for good lets the backup pod in again, which saves what
-    /// was committed last.
-    fn fence_of(&self, group: &Group, state: FenceState, until: i64) -> Fence {
-        let backs_up = state == FenceState::Kept && group.recoverable.is_some();
-        let own = [twin::LOGIN].into_iter().chain(backs_up.then_some(backup::LOGIN));
-        let allowed =
-            own.filter_map(|name| LoginName::new(name).ok()).chain(self.seen.desired.allowed.clone()).collect();
-        Fence { state, until, allowed }
-    }
-
-    /// Whether production's group was already asked for exactly this fence.
-    fn asked_for(&self, state: FenceState) -> bool {
-        let ours = self.production.claim(&self.seen.desired.uid);
-        ours.and_then(|upgrade| upgrade.fence.as_ref()) == Some(&self.fence(state))
-    }
-
-    /// Replicas of production that hold data, answer, and do not have this fence yet.
-    fn without_fence(&self, state: FenceState) -> Vec<&str> {
-        unfenced(self.production, &self.fence(state), &self.record.inputs.databases)
-    }
-
-    /// Releases a group from this upgrade, if it still takes part in it.
-    fn release(&self, slot: Slot) -> Option<Step> {
-        let group = if slot == Slot::Production { self.production } else { self.stage };
-        group.claim(&self.seen.desired.uid).map(|_| Step::Claim(slot, None))
-    }
-
-    /// Routes users to the endpoint of production or of the stage, by giving the front Service this selector.
-    fn lead(&self, slot: Slot, selector: BTreeMap<String, String>) -> Step {
-        let to = if slot == Slot::Production { &self.seen.production } else { &self.seen.stage };
-        Step::Lead { endpoint: to.endpoint.name.clone(), selector }
-    }
-
-    /// The front Service, if it already has this selector.
-    fn led(&self, selector: &BTreeMap<String, String>) -> Option<&Front> {
-        self.seen.front.as_ref().filter(|front| front.selector == *selector)
-    }
-}
-
-/// Replicas of a group that hold data, answer, and do not have this fence yet.
-fn unfenced<'a>(group: &'a Group, fence: &Fence, databases: &BTreeSet<DatabaseName>) -> Vec<&'a str> {
-    let (mark, enabled) = (fence.mark(databases), fence.state != FenceState::Prepared);
-    let has = |facts: &Facts| facts.fence.as_ref().is_some_and(|there| there.enabled == enabled && there.mark == mark);
-    let answering = group.with_data().filter_map(|name| Some((name, group.facts.get(name)?)));
-    answering.filter(|(_, facts)| !has(facts)).map(|(name, _)| name.as_str()).collect()
-}
-
-/// Names one replica of a group as the target of a step.
-fn at(group: &Group, replica: &ReplicaName) -> Instance {
-    Instance { namespace: group.namespace.clone(), group: group.name.clone(), replica: replica.clone() }
-}
-
-fn side(group: &Group) -> Side {
-    Side { group: group.name.clone(), namespace: group.namespace.clone() }
-}
-
-/// The name of an upgrade's link. It contains the upgrade's UID, so that no two upgrades share a link.
-pub fn link_name(uid: &str) -> GroupName {
-    // A real UID is short and consists of plain characters, but a status can contain any text in its place.
-    let uid: String = uid.chars().filter(char::is_ascii_graphic).take(64).collect();
-    GroupName::new(format!("quorate-{uid}")).unwrap_or_else(|_| unreachable!("a name of plain letters"))
 }
 
 /// Records what the spec approves or aborts, so that it still counts after it is removed from the spec. Other changes that
 /// count for this attempt are recorded, too.
-fn latch(view: &View<'_>) -> Option<Plan> {
+fn record_approvals(view: &View<'_>) -> Option<Plan> {
     let (desired, record) = (&view.seen.desired, view.record);
     let stale: BTreeSet<_> = record.stale.intersection(&desired.approved).copied().collect();
     let mut approved = record.approved.clone();
     for step in &desired.approved - &stale {
-        let said = || Said { by: view.seen.approver.clone().unwrap_or_default(), at: view.seen.at };
-        approved.entry(step).or_insert_with(said);
+        let given = || Approved { by: view.seen.approver.clone().unwrap_or_default(), at: view.seen.at };
+        approved.entry(step).or_insert_with(given);
     }
-    let aborted = record.aborted || (desired.abort && !record.switching);
+    let aborted = record.aborted || (desired.abort && !record.cutover.has_switched());
     let is_amended = desired.differs(&record.inputs.desired) || desired.manual != record.inputs.desired.manual;
     if (&approved, &stale, aborted) == (&record.approved, &record.stale, record.aborted) && !is_amended {
         return None;
@@ -299,7 +188,7 @@ fn groups_missing(seen: &Observation) -> Plan {
 
 /// Reports how the upgrade ended, or begins another attempt if something was corrected after a rollback.
 fn over(seen: &Observation, record: &Record) -> Plan {
-    if let Some(plan) = retry::again(seen, record) {
+    if let Some(plan) = retry::if_corrected(seen, record) {
         return plan;
     }
     let message = match &record.failure {
@@ -329,7 +218,7 @@ fn over(seen: &Observation, record: &Record) -> Plan {
     let groups = [&seen.production, &seen.stage].into_iter().filter_map(|slot| slot.found.as_ref());
     let groups = groups.take(if record.step == UpgradeStep::Succeeded { 2 } else { 1 });
     let link = link_name(&seen.desired.uid);
-    let leftovers: Vec<_> = groups.flat_map(|group| freeze::drops(group, &link)).collect();
+    let leftovers: Vec<_> = groups.flat_map(|group| links::drops(group, &link)).collect();
     let forgets = if leftovers.is_empty() && record.step == UpgradeStep::Succeeded { forgets(seen) } else { vec![] };
     Plan::new(reason, message).wave(leftovers).wave(forgets).recheck(Duration::from_secs(10))
 }

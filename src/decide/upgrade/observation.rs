@@ -172,7 +172,7 @@ impl Observation {
 
     /// The record of an attempt that this object has made itself, and not only heard of.
     pub fn own_record(&self) -> Option<&Record> {
-        self.record.as_ref().filter(|record| record.leader.is_none())
+        self.record.as_ref().filter(|record| record.cutover.leader().is_none())
     }
 
     /// Why the old version is still needed: its last commits, or the new version, are in no backup yet.

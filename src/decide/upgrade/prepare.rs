@@ -1,13 +1,15 @@
 //! PreparingStage to ReadyForUpgrade: everything that may take long, while production serves as before.
 
 use super::{
-    Facts, Inputs, Plan, Reason, Record, SqlStep, Step, UpgradeStep, View, at,
+    Facts, Inputs, Plan, Reason, Record, SqlStep, Step, UpgradeStep,
     facts::{CopyFacts, Seeding, Session, trust_of},
-    freeze,
+    give_up::give_up,
     observation::{Endpoint, Group, Script},
     preflight::{databases, script_problems},
+    record::{Cutover, Window},
     rehearsal::Verdict,
-    side, twins,
+    sessions, twins,
+    view::{SOON, View, at, side},
 };
 use crate::model::{DatabaseName, FenceState, GroupName, Mode, ReplicaName, Slot, upgrade::Approval};
 use std::time::Duration;
@@ -30,19 +32,19 @@ pub fn link(view: &View<'_>) -> Plan {
     let waits = |message: &str| view.wait(Reason::Linking, message);
     let claims = claims(view);
     if !claims.is_empty() {
-        return waits("the groups are told that they take part").wave(claims).recheck(super::SOON);
+        return waits("the groups are told that they take part").wave(claims).recheck(SOON);
     }
     let (Some((_, own)), Some(_)) = (production.primary(), stage.primary()) else {
         return view.wait(Reason::Unreachable, "a primary of the two groups does not answer");
     };
     let trusts: Vec<_> = trusts(production, stage).chain(trusts(stage, production)).collect();
     if !trusts.is_empty() {
-        return waits("each instance is told the certificates of the other group").wave(trusts).recheck(super::SOON);
+        return waits("each instance is told the certificates of the other group").wave(trusts).recheck(SOON);
     }
     let (mut work, link) = (logins(own, stage), view.link());
     work.extend(make(production, stage, &link));
     if !work.is_empty() {
-        return waits("logins are carried over, the link is made").wave(work).recheck(super::SOON);
+        return waits("logins are carried over, the link is made").wave(work).recheck(SOON);
     }
     let connected = own.links.get(&link).and_then(|link| link.members.get(&stage.name)).and_then(|it| it.connected);
     if connected != Some(true) {
@@ -131,7 +133,7 @@ pub fn seed(view: &View<'_>) -> Plan {
 }
 
 fn is_held_by_rehearsal(view: &View<'_>) -> bool {
-    Verdict::of(view.record, view.seen.at) != Verdict::GoOn
+    view.record.verdict(view.seen.at) != Verdict::GoOn
 }
 
 /// Gives the attempt up before the log that is held for the stage fills production's volume.
@@ -146,7 +148,7 @@ pub fn held_back(view: &View<'_>) -> Option<Plan> {
     let message = format!(
         "the log of {database} on {primary} is {used} % full and held for the stage, more than {LOG_LIMIT} %: the link is dropped"
     );
-    Some(super::rollback::give_up(view, Reason::LogHeldBack, message))
+    Some(give_up(view, Reason::LogHeldBack, message))
 }
 
 /// Says which database does not follow yet, and where.
@@ -194,7 +196,7 @@ pub fn endpoints(view: &View<'_>) -> Plan {
         _ if view.led(&selector).is_some() => {}
         _ => {
             let lead = view.lead(Slot::Production, selector);
-            return view.wait(Reason::EndpointsMissing, "the front Service is made").wave([lead]).recheck(super::SOON);
+            return view.wait(Reason::EndpointsMissing, "the front Service is made").wave([lead]).recheck(SOON);
         }
     }
     if let Some(message) = without_pods(stage) {
@@ -229,7 +231,8 @@ pub fn ready(view: &View<'_>) -> Plan {
     if let Some(plan) = twins::start(view) {
         return plan;
     }
-    let record = Record { read_only_since: Some(view.seen.at), ..view.record.to(UpgradeStep::ReadOnly, view.seen.at) };
+    let cutover = Cutover::ReadOnly(Window { since: view.seen.at, until: None });
+    let record = Record { cutover, ..view.record.to(UpgradeStep::ReadOnly, view.seen.at) };
     view.write(record, Reason::Fencing, "production becomes read-only")
 }
 
@@ -278,7 +281,7 @@ fn late(view: &View<'_>) -> Option<String> {
     }
     let (primary, own) = view.production.primary()?;
     if let Some((id, session)) =
-        freeze::foreign(view, view.production).into_iter().find(|(_, session)| is_long(session))
+        sessions::foreign(view, view.production).into_iter().find(|(_, session)| is_long(session))
     {
         return Some(format!(
             "session {id} of login {} on {primary} has had a transaction open for more than {} s; wait for it, or end it",

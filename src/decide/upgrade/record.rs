@@ -1,10 +1,10 @@
 //! The record of an upgrade: what no later pass can observe, and what the operator intends before it does it.
 
-use super::rehearsal::Rehearsal;
-use crate::model::{
-    DatabaseName, Lsn,
-    upgrade::{Approval, DesiredUpgrade},
+use super::{
+    Inputs,
+    rehearsal::{Rehearsal, Verdict},
 };
+use crate::model::{DatabaseName, Lsn, upgrade::Approval};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -101,7 +101,7 @@ pub struct Record {
     pub inputs: Inputs,
     /// The approvals that count for this attempt.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub approved: BTreeMap<Approval, Said>,
+    pub approved: BTreeMap<Approval, Approved>,
     /// Approvals that the spec already contained when this attempt began. They were meant for the attempt before, and
     /// count again only after they were removed from the spec and added once more.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
@@ -112,31 +112,128 @@ pub struct Record {
     /// The last rehearsal of this attempt.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rehearsal: Option<Rehearsal>,
-    /// When production became read-only, in milliseconds since 1970.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub read_only_since: Option<i64>,
-    /// When users could write again, in milliseconds since 1970.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub read_only_until: Option<i64>,
-    /// Production's last commit in each database at the moment when both sides were in sync. That commit is the barrier,
-    /// or later the mark that production is superseded.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub last_commits: BTreeMap<DatabaseName, Lsn>,
-    /// The link may be dropped on production. From here on the stage can only be promoted, or copied again from scratch.
-    #[serde(default)]
-    pub terminating: bool,
-    /// Production has a twin, and was marked as superseded.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub superseded: bool,
-    /// Users may be on the stage. From here on production no longer opens by itself.
-    #[serde(default)]
-    pub switching: bool,
+    #[serde(flatten)]
+    pub cutover: Cutover,
     /// Why the attempt was given up, or why it is paused.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<Failure>,
-    /// What the object in the other cluster has told last. `None`: this object does the work itself.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub leader: Option<Leading>,
+}
+
+/// How far an attempt has got with moving users from production to the stage. A rollback leaves it as it is, because it says
+/// what has to be undone.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(into = "Wire", try_from = "Wire")]
+pub enum Cutover {
+    /// Production has not been touched.
+    Pending,
+    /// Production is being fenced, or is read-only.
+    ReadOnly(Window),
+    /// The link may be dropped on production. From here on the stage can only be promoted, or copied again from scratch.
+    Terminated(Window, Barrier),
+    /// Users may be on the stage. From here on production no longer opens by itself.
+    Switched(Window, Barrier),
+    /// The object in the other cluster does the work.
+    Elsewhere {
+        /// What it has reported last.
+        leader: Leading,
+        /// Whether the users of this cluster may be on the stage.
+        switched: bool,
+    },
+}
+
+/// The time in which users cannot write, in milliseconds since 1970.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Window {
+    pub since: i64,
+    /// `None`: it lasts.
+    pub until: Option<i64>,
+}
+
+/// Where production's databases ended when both sides were in sync.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Barrier {
+    /// The commit of the barrier, or later that of the mark that production is superseded.
+    pub last_commits: BTreeMap<DatabaseName, Lsn>,
+    /// Production has a twin, and was marked as superseded.
+    pub superseded: bool,
+}
+
+impl Cutover {
+    pub fn window(&self) -> Option<Window> {
+        match self {
+            Self::ReadOnly(window) | Self::Terminated(window, _) | Self::Switched(window, _) => Some(*window),
+            Self::Pending | Self::Elsewhere { .. } => None,
+        }
+    }
+
+    /// `Some` once the link may be dropped.
+    pub fn barrier(&self) -> Option<&Barrier> {
+        match self {
+            Self::Terminated(_, barrier) | Self::Switched(_, barrier) => Some(barrier),
+            Self::Pending | Self::ReadOnly(_) | Self::Elsewhere { .. } => None,
+        }
+    }
+
+    /// `None`: this object does the work itself.
+    pub fn leader(&self) -> Option<&Leading> {
+        if let Self::Elsewhere { leader, .. } = self { Some(leader) } else { None }
+    }
+
+    /// Whether users were ever led to the stage, or may have been.
+    pub fn has_switched(&self) -> bool {
+        matches!(self, Self::Switched(..) | Self::Elsewhere { switched: true, .. })
+    }
+}
+
+/// The written form of a [`Cutover`], among the other fields of the record.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct Wire {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    read_only_since: Option<i64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    read_only_until: Option<i64>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    last_commits: BTreeMap<DatabaseName, Lsn>,
+    terminating: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    superseded: bool,
+    switching: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    leader: Option<Leading>,
+}
+
+impl From<Cutover> for Wire {
+    fn from(cutover: Cutover) -> Self {
+        let (window, barrier) = (cutover.window(), cutover.barrier());
+        Self {
+            read_only_since: window.map(|window| window.since),
+            read_only_until: window.and_then(|window| window.until),
+            last_commits: barrier.map(|barrier| barrier.last_commits.clone()).unwrap_or_default(),
+            terminating: barrier.is_some(),
+            superseded: barrier.is_some_and(|barrier| barrier.superseded),
+            switching: cutover.has_switched(),
+            leader: cutover.leader().cloned(),
+        }
+    }
+}
+
+impl TryFrom<Wire> for Cutover {
+    type Error = &'static str;
+
+    fn try_from(wire: Wire) -> Result<Self, Self::Error> {
+        let window = wire.read_only_since.map(|since| Window { since, until: wire.read_only_until });
+        let barrier = Barrier { last_commits: wire.last_commits, superseded: wire.superseded };
+        Ok(match (wire.leader, window, wire.terminating, wire.switching) {
+            (Some(leader), _, _, switched) => Self::Elsewhere { leader, switched },
+            (None, None, false, false) => Self::Pending,
+            (None, Some(window), false, false) => Self::ReadOnly(window),
+            (None, Some(window), true, false) => Self::Terminated(window, barrier),
+            (None, Some(window), true, true) => Self::Switched(window, barrier),
+            (None, None, ..) => return Err("a link was dropped, or users were switched, while production took writes"),
+            (None, _, false, true) => return Err("users were switched to a stage that was never promoted"),
+        })
+    }
 }
 
 /// Where an upgrade over twins stands, as the object that does the work tells it.
@@ -155,25 +252,9 @@ pub struct Leading {
     pub failure: Option<Failure>,
 }
 
-/// What an attempt uses.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Inputs {
-    /// UID of production's group.
-    pub production: String,
-    /// UID of the stage's group.
-    pub stage: String,
-    /// Databases of production's group.
-    pub databases: BTreeSet<DatabaseName>,
-    /// Hash of the script: of its files, or of the Job's template.
-    pub script: String,
-    /// The spec when the attempt began. Later changes count as [`DesiredUpgrade::amended`] says.
-    pub desired: DesiredUpgrade,
-}
-
 /// Who gave an approval, and when.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Said {
+pub struct Approved {
     /// The field manager that wrote it. Empty if Kubernetes does not say.
     pub by: String,
     /// When the operator observed it, in milliseconds since 1970.
@@ -204,26 +285,21 @@ impl Record {
             stale: BTreeSet::new(),
             aborted: false,
             rehearsal: None,
-            read_only_since: None,
-            read_only_until: None,
-            last_commits: BTreeMap::new(),
-            terminating: false,
-            superseded: false,
-            switching: false,
+            cutover: Cutover::Pending,
             failure: None,
-            leader: None,
         }
     }
 
     /// The token of this attempt. It is the barrier in production's databases, and the mark of a stage in the promoted ones.
     pub fn token(&self) -> String {
         let own = || format!("{}/{}", self.inputs.desired.uid, self.attempt);
-        self.leader.as_ref().map_or_else(own, |leader| leader.token.clone())
+        self.cutover.leader().map_or_else(own, |leader| leader.token.clone())
     }
 
     /// What the object in the other cluster is told of this record.
     pub fn leading(&self) -> Leading {
-        let Self { attempt, step, last_commits, failure, .. } = self.clone();
+        let Self { attempt, step, failure, .. } = self.clone();
+        let last_commits = self.cutover.barrier().map(|barrier| barrier.last_commits.clone()).unwrap_or_default();
         Leading { attempt, token: self.token(), step, last_commits, switched: self.is_switched(), failure }
     }
 
@@ -248,7 +324,7 @@ impl Record {
 
     /// Whether users are on the stage, or may be.
     pub fn is_switched(&self) -> bool {
-        self.switching && !self.failed_for(super::Reason::Discarded)
+        self.cutover.has_switched() && !self.failed_for(super::Reason::Discarded)
     }
 
     /// Whether the attempt was given up for this reason.
@@ -258,7 +334,42 @@ impl Record {
 
     /// For how many seconds production has been read-only at the time `at`. If that is over: for how many it was.
     pub fn read_only_seconds(&self, at: i64) -> Option<i64> {
-        let since = self.read_only_since?;
-        Some((self.read_only_until.unwrap_or(at) - since).max(0) / 1_000)
+        let Window { since, until } = self.cutover.window()?;
+        Some((until.unwrap_or(at) - since).max(0) / 1_000)
+    }
+
+    /// The same record once users can write again.
+    #[must_use]
+    pub fn writable(mut self, at: i64) -> Self {
+        if let Cutover::ReadOnly(window) | Cutover::Terminated(window, _) | Cutover::Switched(window, _) =
+            &mut self.cutover
+        {
+            window.until = Some(at);
+        }
+        self
+    }
+
+    /// What has to be done about rehearsals before production becomes read-only.
+    pub fn verdict(&self, at: i64) -> Verdict {
+        Verdict::of(self.rehearsal.as_ref(), &self.inputs, at)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn a_cutover_is_read_as_it_was_written_and_one_that_skips_a_stage_is_refused() {
+        for since in [None, Some(5)] {
+            for (terminating, switching) in [(false, false), (true, false), (true, true), (false, true)] {
+                let mut wire = json!({ "terminating": terminating, "switching": switching });
+                since.into_iter().for_each(|since| wire["readOnlySince"] = since.into());
+                let read = serde_json::from_value::<Cutover>(wire.clone()).ok().map(|cutover| json!(cutover));
+                let is_possible = (since.is_some() || !terminating) && (terminating || !switching);
+                assert_eq!(read, is_possible.then_some(wire));
+            }
+        }
     }
 }

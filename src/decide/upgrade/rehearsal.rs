@@ -1,6 +1,6 @@
 //! What is recorded of a rehearsal, and what follows from it (docs/design/upgrades.md, "Rehearsal").
 
-use super::{Inputs, Reason, Record};
+use super::{Inputs, Reason};
 use crate::model::{
     ReplicaName,
     name::hash,
@@ -181,10 +181,10 @@ impl Verdict {
     /// A prediction that is too long holds the upgrade even when `spec.rehearsal` was removed, which is how `Only` ends, and
     /// until there is a newer one. A failure does not: its cause may lie in the rehearsal itself, and the real run can be
     /// rolled back.
-    pub fn of(record: &Record, at: i64) -> Self {
-        let desired = &record.inputs.desired;
-        let counts = record.rehearsal.as_ref().is_some_and(|last| last.counts(&record.inputs, at));
-        match (record.rehearsal.as_ref().map(|last| &last.phase), desired.rehearsal) {
+    pub fn of(last: Option<&Rehearsal>, inputs: &Inputs, at: i64) -> Self {
+        let desired = &inputs.desired;
+        let counts = last.is_some_and(|last| last.counts(inputs, at));
+        match (last.map(|last| &last.phase), desired.rehearsal) {
             (_, Some(_)) if !counts => Self::Rehearse,
             (Some(Phase::Over(Outcome::Passed(measured))), mode) => match measured.too_long(desired) {
                 Some(message) => {

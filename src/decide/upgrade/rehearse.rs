@@ -2,13 +2,14 @@
 //! sent to production (docs/design/upgrades.md, "Rehearsal").
 
 use super::{
-    Facts, Mark, Plan, Reason, Record, SqlStep, Step, UpgradeStep, View, at,
+    Facts, Mark, Plan, Reason, Record, SqlStep, Step, UpgradeStep,
+    facts::RESTORING,
+    links,
     observation::{Group, Job, Script},
     prepare,
     rehearsal::{self, Measured, Outcome, Phase, Rehearsal, Verdict, subject},
     release::{self, Unverified},
-    retry::RESTORING,
-    twins,
+    view::{View, at},
 };
 use crate::model::{
     ActiveUpgrade, DatabaseName, ReplicaName, Slot,
@@ -46,7 +47,7 @@ fn between(view: &View<'_>) -> Plan {
     if let Some(plan) = prepare::changed(view) {
         return plan;
     }
-    match Verdict::of(view.record, view.seen.at) {
+    match view.record.verdict(view.seen.at) {
         Verdict::Rehearse => begin(view),
         Verdict::Wait(reason, message) => view.wait(reason, message),
         Verdict::GoOn => {
@@ -167,7 +168,7 @@ impl Run<'_> {
                 let (barrier, hash) = (self.token(), self.rehearsal.script.clone());
                 let completion = Mark::Completion.value(&view.seen.desired.name, &barrier);
                 let links =
-                    view.stage.facts.get(lent).into_iter().flat_map(twins::links).chain([view.link()]).collect();
+                    view.stage.facts.get(lent).into_iter().flat_map(links::to_twin).chain([view.link()]).collect();
                 let order = ScriptOrder { database, barrier, completion, hash, links, lent: Some(lent.clone()) };
                 self.wait("the script is started").waves(release::starts(view, lent, order))
             }

@@ -1,10 +1,13 @@
 //! RunningScript to Succeeded: the stage becomes the new version, and one write routes users to it.
 
 use super::{
-    Facts, Failure, Mark, Plan, Reason, Record, SqlStep, Step, UpgradeStep, View, at, discard, freeze,
+    Facts, Failure, Mark, Plan, Reason, Record, SqlStep, Step, UpgradeStep, discard,
+    give_up::give_up,
+    links,
     observation::{Answer, Job, REPORTED},
-    rollback::give_up,
+    record::{Barrier, Cutover, Window},
     sql_step, twins,
+    view::{View, at, write_mark},
 };
 use crate::{
     decide::diagnose::utc,
@@ -31,7 +34,7 @@ pub fn run(view: &View<'_>) -> Plan {
                 barrier: view.token(),
                 completion: view.value(Mark::Completion),
                 hash: view.record.inputs.script.clone(),
-                links: twins::links(its).collect(),
+                links: links::to_twin(its).collect(),
                 lent: None,
             };
             view.wait(Reason::RunningScript, "the script is started").waves(starts(view, primary, order))
@@ -72,7 +75,7 @@ fn ended(view: &View<'_>, primary: &ReplicaName, its: &Facts, database: &Databas
         return view.write(record, Reason::Verifying, how);
     }
     // A Job from the user's own template does not write this mark, nor does an administrator who completes the script by hand.
-    let mark = freeze::mark(view.stage, primary, database, Mark::Completion, &view.value(Mark::Completion));
+    let mark = write_mark(view.stage, primary, database, Mark::Completion, &view.value(Mark::Completion));
     view.wait(Reason::RunningScript, how).wave([mark])
 }
 
@@ -88,8 +91,7 @@ fn pause(view: &View<'_>, words: &str) -> Plan {
 }
 
 fn paused(view: &View<'_>, words: &str) -> String {
-    let since = view.record.read_only_since.unwrap_or(view.seen.at) / 1_000;
-    let limit = utc(since + view.seen.desired.read_only.as_secs() as i64);
+    let limit = utc(view.read_only_since() + view.seen.desired.read_only.as_secs() as i64);
     format!(
         "{words}; production stays read-only until {limit} at most: do on the stage what is left of the script, then add \
          Script to spec.approved; or set spec.abort"
@@ -172,10 +174,7 @@ pub fn forget_script(view: &View<'_>) -> Vec<Step> {
 }
 
 /// Makes the fence permanent, checks production's last commit, and routes users to the stage.
-pub fn switch(view: &View<'_>) -> Plan {
-    if view.record.switching {
-        return lead(view);
-    }
+pub fn switch(view: &View<'_>, window: Window, barrier: &Barrier) -> Plan {
     if !view.record.allows(Approval::Switch) {
         let message =
             "verified; to lead users to the stage, add Switch to spec.approved; production is read-only meanwhile";
@@ -194,7 +193,7 @@ pub fn switch(view: &View<'_>) -> Plan {
         let message = format!("waiting until the logon trigger on {} has no time limit", names.join(", "));
         return view.wait(Reason::Switching, message);
     }
-    if let Some(plan) = unchanged(view, primary, own) {
+    if let Some(plan) = unchanged(view, (primary, own), window, barrier) {
         return plan;
     }
     let Some(selector) = view.seen.stage.endpoint.selector.clone().filter(|selector| !selector.is_empty()) else {
@@ -203,7 +202,7 @@ pub fn switch(view: &View<'_>) -> Plan {
     if view.stage.primary().is_none() {
         return view.wait(Reason::Unreachable, "the stage's primary does not answer");
     }
-    let record = Record { switching: true, ..view.record.clone() };
+    let record = Record { cutover: Cutover::Switched(window, barrier.clone()), ..view.record.clone() };
     // The login is dropped once more, since an operator that died after the checks may not have done it.
     view.wait(Reason::Switching, "users are led to the stage")
         .wave(forget_script(view))
@@ -214,10 +213,15 @@ pub fn switch(view: &View<'_>) -> Plan {
 
 /// Checks that production has committed nothing since the barrier. If it has a twin, it is then marked as superseded, and
 /// that mark has to arrive there: nobody may make the old version the leader once users are on the new one. `None`: all is done.
-fn unchanged(view: &View<'_>, primary: &ReplicaName, own: &Facts) -> Option<Plan> {
-    let is_marking = view.production.twin.is_some() && !view.record.superseded;
+fn unchanged(
+    view: &View<'_>,
+    (primary, own): (&ReplicaName, &Facts),
+    window: Window,
+    barrier: &Barrier,
+) -> Option<Plan> {
+    let is_marking = view.production.twin.is_some() && !barrier.superseded;
     let value = view.value(Mark::Superseded);
-    for (database, last) in &view.record.last_commits {
+    for (database, last) in &barrier.last_commits {
         let may_be_marked =
             is_marking && own.marks(database).is_none_or(|marks| marks.of(Mark::Superseded) == Some(&value));
         match own.last_commit(database) {
@@ -233,8 +237,12 @@ fn unchanged(view: &View<'_>, primary: &ReplicaName, own: &Facts) -> Option<Plan
         return twins::lacks(view, Mark::Superseded).map(|waits| view.wait(Reason::Switching, waits));
     }
     let message = "production is marked as superseded";
-    Some(match twins::after_marks(view, own) {
-        Some(record) => view.write(record, Reason::Switching, message),
+    Some(match twins::after_marks(view, own, barrier) {
+        Some(barrier) => view.write(
+            Record { cutover: Cutover::Terminated(window, barrier), ..view.record.clone() },
+            Reason::Switching,
+            message,
+        ),
         None => view
             .wait(Reason::Switching, message)
             .wave(twins::marks(view, view.production, Mark::Superseded))
@@ -243,7 +251,7 @@ fn unchanged(view: &View<'_>, primary: &ReplicaName, own: &Facts) -> Option<Plan
 }
 
 /// The switch is recorded: whatever happens now, production stays fenced and users go to the stage.
-fn lead(view: &View<'_>) -> Plan {
+pub fn lead(view: &View<'_>) -> Plan {
     let endpoint = &view.seen.stage.endpoint;
     if !view.asked_for(FenceState::Kept) {
         return view.wait(Reason::Switching, "production stays fenced for good").wave([view.claim(FenceState::Kept)]);
@@ -263,7 +271,7 @@ fn lead(view: &View<'_>) -> Plan {
         let message = format!("the front Service leads to {ours} pods of {} and {others} others", endpoint.name);
         return view.wait(Reason::Switching, message);
     }
-    let record = Record { read_only_until: Some(view.seen.at), ..view.record.to(UpgradeStep::Soaking, view.seen.at) };
+    let record = view.record.to(UpgradeStep::Soaking, view.seen.at).writable(view.seen.at);
     let message = format!("users are on {}", endpoint.name);
     view.write(record, Reason::Switched, message.clone()).wave([Step::Announce(Reason::Switched, message)])
 }

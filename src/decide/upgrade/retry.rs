@@ -1,19 +1,19 @@
 //! Another attempt after a rollback: what the last attempt left on the stage is dropped, then everything begins from scratch.
 
 use super::{
-    DropAs, Facts, Observation, Plan, Reason, Record, SqlStep, Step, UpgradeStep, at, freeze, link_name,
+    DropAs, Facts, Observation, Plan, Reason, Record, SqlStep, Step, UpgradeStep,
+    facts::RESTORING,
+    links,
     observation::{Group, Script},
     preflight::preflight,
-    rehearse, twins,
+    rehearse,
+    view::{at, link_name},
 };
 use crate::model::{ActiveUpgrade, DatabaseName, GroupName, Role, Slot};
 use std::collections::BTreeSet;
 
-/// State of a copy that is left in no group.
-pub const RESTORING: &str = "RESTORING";
-
 /// Begins another attempt. `None`: nothing was corrected since the last one, or `spec.abort` is true.
-pub fn again(seen: &Observation, record: &Record) -> Option<Plan> {
+pub fn if_corrected(seen: &Observation, record: &Record) -> Option<Plan> {
     let other = match &seen.script {
         Script::Ready(hash) => *hash != record.inputs.script || seen.desired.differs(&record.inputs.desired),
         Script::Wrong(_) | Script::Unknown(_) => false,
@@ -42,10 +42,10 @@ pub fn again(seen: &Observation, record: &Record) -> Option<Plan> {
     if all.is_empty() {
         return Some(preflight(seen, record.attempt + 1));
     }
-    if stage.facts.values().any(|facts| twins::links(facts).next().is_some()) {
+    if stage.facts.values().any(|facts| links::to_twin(facts).next().is_some()) {
         return Some(Plan::new(Reason::Emptying, "waiting for the stage to drop the link to its twin"));
     }
-    let mut steps = freeze::drops(production, &link);
+    let mut steps = links::drops(production, &link);
     if steps.is_empty() {
         steps.extend(rehearse::left_over(stage, record));
     }
@@ -77,7 +77,7 @@ fn empties(seen: &Observation, stage: &Group, link: &GroupName, record: &Record)
     let leading = stage.facts.values().find(|facts| facts.leads());
     let role = leading.and_then(|facts| facts.links.get(link)).map(|link| link.role);
     let promoted = role == Some(Role::Primary);
-    let mut steps = freeze::drops_as(stage, link, if promoted { DropAs::Leading } else { DropAs::Abandoned });
+    let mut steps = links::drops_as(stage, link, if promoted { DropAs::Leading } else { DropAs::Abandoned });
     if !steps.is_empty() {
         return steps;
     }

@@ -1,15 +1,20 @@
 //! RollingBack: production gets its writers back before anything else. This needs no answer from the stage or the Job.
 
-use super::{Failure, Plan, Reason, Record, Step, UpgradeStep, View, discard, freeze, rehearse, release};
-use crate::model::{FenceState, Slot};
+use super::{
+    Plan, Reason, Step, UpgradeStep, discard,
+    give_up::{give_up, lift_fence},
+    links, rehearse, release,
+    view::{SOON, View},
+};
+use crate::model::Slot;
 
 /// Rolls back or ends an upgrade, whatever its step is, when one of these conditions demands it.
-pub fn must(view: &View<'_>) -> Option<Plan> {
+pub fn if_required(view: &View<'_>) -> Option<Plan> {
     let record = view.record;
     if record.step == UpgradeStep::RollingBack {
         return None;
     }
-    if record.switching {
+    if record.cutover.has_switched() {
         return discard::is_wanted(view.seen, record).then(|| discard::begin(view));
     }
     if record.aborted {
@@ -24,38 +29,13 @@ pub fn must(view: &View<'_>) -> Option<Plan> {
     (!same).then(|| give_up(view, Reason::StageLost, "a group was deleted, or applied again".into()))
 }
 
-/// Records why, then opens production at once.
-pub fn give_up(view: &View<'_>, reason: Reason, message: String) -> Plan {
-    let record = failed(view, UpgradeStep::RollingBack, reason, &message);
-    let opens = opens(view);
-    view.write(record, reason, message.clone()).wave([Step::Announce(reason, message)]).wave(opens)
-}
-
-pub fn failed(view: &View<'_>, step: UpgradeStep, reason: Reason, message: &str) -> Record {
-    let failure = Failure { step: view.record.step, reason, message: message.to_string() };
-    Record { failure: Some(failure), ..view.record.to(step, view.seen.at) }
-}
-
-/// Lifts the fence. A fence that was only prepared kept no client out, so removing it does not make readers reconnect.
-pub fn opens(view: &View<'_>) -> Option<Step> {
-    let ours = view.production.claim(&view.seen.desired.uid)?;
-    let fence = ours.fence.as_ref()?;
-    match fence.state {
-        FenceState::Lifted => None,
-        FenceState::Prepared => {
-            Some(Step::Claim(Slot::Production, Some(Box::new(view.active(Slot::Production, None)))))
-        }
-        FenceState::On | FenceState::Kept => Some(view.claim(FenceState::Lifted)),
-    }
-}
-
 /// Restores production as it was: without fence and link, and with its users.
 pub fn roll(view: &View<'_>) -> Plan {
     if let Some(closes) = discard::closes(view) {
         return closes;
     }
-    if let Some(open) = opens(view) {
-        return view.wait(Reason::RollingBack, "the fence is lifted").wave([open]).recheck(super::SOON);
+    if let Some(open) = lift_fence(view) {
+        return view.wait(Reason::RollingBack, "the fence is lifted").wave([open]).recheck(SOON);
     }
     let ours = view.production.claim(&view.seen.desired.uid);
     let mut steps = Vec::new();
@@ -65,23 +45,20 @@ pub fn roll(view: &View<'_>) -> Plan {
     {
         steps.push(view.lead(Slot::Production, selector.clone()));
     }
-    let drops = freeze::drops(view.production, &view.link());
+    let drops = links::drops(view.production, &view.link());
     steps.extend(drops);
     if ours.is_some_and(|upgrade| upgrade.fence.is_some()) || view.production.readers {
-        return view
-            .wait(Reason::RollingBack, "waiting for production to be writable")
-            .wave(steps)
-            .recheck(super::SOON);
+        return view.wait(Reason::RollingBack, "waiting for production to be writable").wave(steps).recheck(SOON);
     }
-    if view.record.read_only_since.is_some() && view.record.read_only_until.is_none() {
-        let record = Record { read_only_until: Some(view.seen.at), ..view.record.clone() };
+    if view.record.cutover.window().is_some_and(|window| window.until.is_none()) {
+        let record = view.record.clone().writable(view.seen.at);
         return view.write(record, Reason::RollingBack, "production is writable again").wave(steps);
     }
     if !steps.is_empty() || view.production.facts.is_empty() {
-        return view.wait(Reason::RollingBack, "the link is cut on production").wave(steps).recheck(super::SOON);
+        return view.wait(Reason::RollingBack, "the link is cut on production").wave(steps).recheck(SOON);
     }
     if let Some(release) = view.release(Slot::Production) {
-        return view.wait(Reason::RollingBack, "production takes part no more").wave([release]).recheck(super::SOON);
+        return view.wait(Reason::RollingBack, "production takes part no more").wave([release]).recheck(SOON);
     }
     let message = match view.record.failed_for(Reason::Discarded) {
         true => format!("users are on production as it was at the switch; {}", discard::KEPT),

@@ -1,12 +1,15 @@
 //! What twins add to each step, in the cluster whose production leads (docs/design/upgrades.md, "Two regions").
 
 use super::{
-    Check, Facts, Mark, Observation, Plan, Reason, Record, Step, UpgradeStep, View, freeze,
+    Check, Facts, Mark, Observation, Plan, Reason, Record, Step, UpgradeStep,
+    give_up::{failed, give_up},
     observation::{Group, Script},
     progress::{Following, Progress},
-    rollback,
+    record::{Barrier, Cutover},
+    sessions,
+    view::{View, write_mark},
 };
-use crate::model::{DatabaseName, FenceState, GroupName, Slot, twin::link_number, upgrade::Approval};
+use crate::model::{DatabaseName, FenceState, Slot, upgrade::Approval};
 
 /// Characters of what the other object says that get into a message.
 const QUOTED: usize = 1_000;
@@ -116,23 +119,18 @@ pub fn marks(view: &View<'_>, group: &Group, mark: Mark) -> Vec<Step> {
     let value = view.value(mark);
     let lacks = |name: &&DatabaseName| facts.marks(name).is_some_and(|marks| marks.of(mark) != Some(&value));
     let lacking = view.record.inputs.databases.iter().filter(lacks);
-    lacking.map(|database| freeze::mark(group, primary, database, mark, &value)).collect()
+    lacking.map(|database| write_mark(group, primary, database, mark, &value)).collect()
 }
 
 /// The last commits of production, if it has just been marked as superseded. Each mark was one more commit.
-pub fn after_marks(view: &View<'_>, own: &Facts) -> Option<Record> {
+pub fn after_marks(view: &View<'_>, own: &Facts, barrier: &Barrier) -> Option<Barrier> {
     let value = view.value(Mark::Superseded);
-    let mut record = Record { superseded: true, ..view.record.clone() };
-    for (database, last) in &mut record.last_commits {
+    let mut barrier = Barrier { superseded: true, ..barrier.clone() };
+    for (database, last) in &mut barrier.last_commits {
         own.marks(database).filter(|marks| marks.of(Mark::Superseded) == Some(&value))?;
         *last = own.last_commit(database).filter(|now| now != last)?;
     }
-    Some(record)
-}
-
-/// The links to a twin that an instance has.
-pub fn links(facts: &Facts) -> impl Iterator<Item = GroupName> {
-    facts.links.keys().filter(|link| link_number(link).is_some()).cloned()
+    Some(barrier)
 }
 
 /// Follows a person who has gone on with the new version in the other region, while this one was away. That counts even if
@@ -140,12 +138,11 @@ pub fn links(facts: &Facts) -> impl Iterator<Item = GroupName> {
 pub fn switched_by_twin(seen: &Observation, record: &Record) -> Option<Plan> {
     let there = heard(seen)?.ok().filter(|there| there.switched && there.token == record.token())?;
     // After a way back, the other region may just not have heard of it yet.
-    let is_news = !record.switching || !record.is_switched() && seen.stage.found.as_ref().is_some_and(|it| !it.leads());
-    if !is_news || !record.terminating {
-        return None;
-    }
-    let mut record = record.to(UpgradeStep::Switching, seen.at);
-    (record.switching, record.superseded, record.aborted, record.failure) = (true, false, false, None);
+    let is_news = !record.cutover.has_switched()
+        || !record.is_switched() && seen.stage.found.as_ref().is_some_and(|it| !it.leads());
+    let (window, barrier) = record.cutover.window().zip(record.cutover.barrier()).filter(|_| is_news)?;
+    let cutover = Cutover::Switched(window, Barrier { superseded: false, ..barrier.clone() });
+    let mut record = Record { cutover, aborted: false, failure: None, ..record.to(UpgradeStep::Switching, seen.at) };
     // Only a person can tell whether the old version has writes that are still needed.
     record.inputs.desired.manual.insert(Approval::Retire);
     record.approved.remove(&Approval::Retire);
@@ -157,7 +154,8 @@ pub fn switched_by_twin(seen: &Observation, record: &Record) -> Option<Plan> {
 
 /// Whether users were switched by [`switched_by_twin`].
 pub fn was_switched_by_twin(view: &View<'_>) -> bool {
-    view.production.twin.is_some() && view.record.switching && !view.record.superseded
+    view.production.twin.is_some()
+        && matches!(view.record.cutover, Cutover::Switched(_, Barrier { superseded: false, .. }))
 }
 
 /// After [`switched_by_twin`], production may have been open. A trigger keeps only new sessions out.
@@ -166,7 +164,7 @@ pub fn shuts_out(view: &View<'_>) -> Option<Plan> {
     if view.without_fence(FenceState::Kept).contains(&primary.as_str()) {
         return Some(view.wait(Reason::Switching, format!("waiting for the logon trigger on {primary}")));
     }
-    let (message, kill) = freeze::kill_writers(view, view.production)?;
+    let (message, kill) = sessions::kill_writers(view, view.production)?;
     Some(view.wait(Reason::Switching, message).wave([kill]))
 }
 
@@ -179,16 +177,14 @@ pub fn lost(view: &View<'_>) -> Option<Plan> {
     }
     if let Some(message) = lost(view.production) {
         // The group keeps its writers out by itself now.
-        let record = rollback::failed(view, UpgradeStep::RolledBack, Reason::RegionLost, &message);
-        let record = Record {
-            read_only_until: record.read_only_until.or(record.read_only_since.map(|_| view.seen.at)),
-            ..record
-        };
+        let record = failed(view, UpgradeStep::RolledBack, Reason::RegionLost, &message);
+        let until = record.cutover.window().and_then(|window| window.until);
+        let record = record.writable(until.unwrap_or(view.seen.at));
         let plan = Plan::new(Reason::RegionLost, message.clone()).wave(view.release(Slot::Production));
         return Some(plan.wave([Step::Record(Box::new(record))]).wave([Step::Announce(Reason::RegionLost, message)]));
     }
     // Production stays closed until it is known whether the other region has switched its users.
-    let waits = view.record.terminating && heard_of(view).is_some_and(|heard| heard.is_err());
+    let waits = view.record.cutover.barrier().is_some() && heard_of(view).is_some_and(|heard| heard.is_err());
     let message = lost(view.stage).filter(|_| !waits && view.record.step != UpgradeStep::RollingBack)?;
-    Some(rollback::give_up(view, Reason::StageLost, message))
+    Some(give_up(view, Reason::StageLost, message))
 }

@@ -31,7 +31,10 @@ fn rests_with(world: &mut World, reason: Reason) -> String {
     (0..20).for_each(|_| goes_on(world));
     let plan = world.pass(None);
     assert_eq!((plan.reason, plan.waves.len(), world.lent.runner), (reason, 0, None), "{}", plan.message);
-    world.check(world.is_open(0) && world.record.as_ref().unwrap().read_only_since.is_none(), "production was touched");
+    world.check(
+        world.is_open(0) && world.record.as_ref().unwrap().cutover == quorate::decide::upgrade::Cutover::Pending,
+        "production was touched",
+    );
     plan.message
 }
 
@@ -85,7 +88,7 @@ fn every_result_has_its_verdict() {
             record.inputs.desired.rehearsal = mode;
             record.rehearsal.as_mut().unwrap().phase = Phase::Over(outcome.clone());
             let began = record.rehearsal.as_ref().unwrap().at;
-            let reason = |at| match Verdict::of(&record, at) {
+            let reason = |at| match record.verdict(at) {
                 Verdict::GoOn => on,
                 Verdict::Rehearse => again,
                 Verdict::Wait(reason, _) => Some(reason),

@@ -6,7 +6,7 @@ use super::{
 };
 use quorate::{
     decide::upgrade::{
-        Failure, Mark, Observation, Plan, Reason, Record, Step, UpgradeStep, decide,
+        Cutover, Failure, Mark, Observation, Plan, Reason, Record, Step, UpgradeStep, decide,
         facts::{Facts, Inside, Marks},
         observation::{Slot, Twin},
         progress::{Following, Progress},
@@ -144,7 +144,8 @@ fn users_are_switched_only_when_the_twin_knows_that_production_is_superseded_and
         change(&mut seen);
         assert!(decide(&seen).waves.is_empty(), "{:?}", seen.heard);
     }
-    seen.record.as_mut().unwrap().last_commits.insert(database(), Lsn::new("999998").unwrap());
+    let Cutover::Terminated(_, barrier) = &mut seen.record.as_mut().unwrap().cutover else { panic!("not terminated") };
+    barrier.last_commits.insert(database(), Lsn::new("999998").unwrap());
     assert_eq!(decide(&seen).reason, Reason::LateCommit, "a commit after the mark");
 }
 
@@ -185,7 +186,7 @@ fn the_follower_names_the_group_to_force_and_leads_users_to_the_new_version_only
 #[test]
 fn a_follower_that_has_switched_goes_back_only_when_production_takes_writes_again() {
     let mut seen = follower(UpgradeStep::Soaking);
-    assert!(seen.record.as_ref().unwrap().switching);
+    assert!(seen.record.as_ref().unwrap().cutover.has_switched());
     marks(&mut seen.production).superseded = Some("shop-v2 u/1".into());
     seen.heard = Some(Progress::Leads(Default::default(), Reason::PreflightFailed));
     assert_eq!(

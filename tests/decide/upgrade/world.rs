@@ -235,7 +235,7 @@ impl World {
 
     /// A login that may pass the fence writes to production.
     pub fn slips_through(&mut self) {
-        if self.record.as_ref().is_some_and(|record| !record.switching) {
+        if self.record.as_ref().is_some_and(|record| !record.cutover.has_switched()) {
             self.commit(PRODUCTION);
             self.journal.push(format!("{}: a write past the fence", self.at));
         }
@@ -349,12 +349,12 @@ impl World {
             self.check(!self.is_open(PRODUCTION) || back, "production is open though users left it");
         }
         // An instance that is down when its fence closes has the fence closed when it comes back.
-        let switched = self.record.as_ref().is_some_and(|record| record.switching);
+        let switched = self.record.as_ref().is_some_and(|record| record.cutover.has_switched());
         let stage = self.stage_session || self.is_open(STAGE) && self.sides[STAGE].writable;
         self.check(!(switched && stage && self.is_open(PRODUCTION)), "two versions take writes");
         if self.fence() == Some(FenceState::Kept) {
             self.check(
-                self.record.as_ref().is_some_and(|record| record.switching),
+                self.record.as_ref().is_some_and(|record| record.cutover.has_switched()),
                 "kept for good before the decision",
             );
         }

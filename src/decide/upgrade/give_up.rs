@@ -1,0 +1,28 @@
+//! How any step gives an attempt up. `rollback.rs` does the rest.
+
+use super::{Failure, Plan, Reason, Record, Step, UpgradeStep, view::View};
+use crate::model::{FenceState, Slot};
+
+/// Records why, then opens production at once.
+pub fn give_up(view: &View<'_>, reason: Reason, message: String) -> Plan {
+    let record = failed(view, UpgradeStep::RollingBack, reason, &message);
+    view.write(record, reason, message.clone()).wave([Step::Announce(reason, message)]).wave(lift_fence(view))
+}
+
+pub fn failed(view: &View<'_>, step: UpgradeStep, reason: Reason, message: &str) -> Record {
+    let failure = Failure { step: view.record.step, reason, message: message.to_string() };
+    Record { failure: Some(failure), ..view.record.to(step, view.seen.at) }
+}
+
+/// Lifts the fence. A fence that was only prepared kept no client out, so removing it does not make readers reconnect.
+pub fn lift_fence(view: &View<'_>) -> Option<Step> {
+    let ours = view.production.claim(&view.seen.desired.uid)?;
+    let fence = ours.fence.as_ref()?;
+    match fence.state {
+        FenceState::Lifted => None,
+        FenceState::Prepared => {
+            Some(Step::Claim(Slot::Production, Some(Box::new(view.active(Slot::Production, None)))))
+        }
+        FenceState::On | FenceState::Kept => Some(view.claim(FenceState::Lifted)),
+    }
+}

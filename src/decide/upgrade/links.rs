@@ -1,0 +1,50 @@
+//! What is left of links, and of their promotion, on the replicas of a group.
+
+use super::{DropAs, Facts, SqlStep, Step, observation::Group, view::at};
+use crate::model::{DatabaseName, GroupName, ReplicaName, twin::link_number};
+
+/// Drops a link on the replicas of the side that leads, where its definition still exists. The primary comes first.
+pub fn drops(group: &Group, link: &GroupName) -> Vec<Step> {
+    drops_as(group, link, DropAs::Leading)
+}
+
+/// Does the same, where the caller says what is dropped with the primary's definition.
+pub fn drops_as(group: &Group, link: &GroupName, primary: DropAs) -> Vec<Step> {
+    let having = group.facts.iter().filter(|(_, facts)| facts.links.contains_key(link));
+    let drop =
+        |name: &ReplicaName, as_what| Step::Sql(SqlStep::DropLink { at: at(group, name), link: link.clone(), as_what });
+    let (leading, others): (Vec<_>, Vec<_>) = having.partition(|(_, facts)| facts.leads());
+    if leading.is_empty() {
+        return others.into_iter().map(|(name, _)| drop(name, DropAs::Leftover)).collect();
+    }
+    leading.into_iter().map(|(name, _)| drop(name, primary)).collect()
+}
+
+/// Resumes copies that a promotion left suspended, on replicas of the group that answer. The primary's own copies come
+/// first, since the other replicas receive their data from it.
+pub fn resumes(group: &Group, its: &Facts) -> Vec<Step> {
+    let resume = |name: &ReplicaName, database: &DatabaseName| {
+        Step::Sql(SqlStep::Resume { at: at(group, name), database: database.clone() })
+    };
+    let own = its.databases.iter().filter(|(_, facts)| facts.own.as_ref().is_some_and(|own| own.suspended));
+    let first: Vec<_> = group
+        .primary()
+        .into_iter()
+        .flat_map(|(name, _)| own.clone().map(|(database, _)| resume(name, database)))
+        .collect();
+    if !first.is_empty() {
+        return first;
+    }
+    let members = its.group.iter().flat_map(|group| &group.members);
+    let answering = members.filter(|(name, _)| group.facts.contains_key(*name));
+    let suspended = answering.flat_map(|(name, member)| {
+        let copies = member.databases.iter().filter(|(_, copy)| copy.suspended);
+        copies.map(|(database, _)| resume(name, database))
+    });
+    suspended.collect()
+}
+
+/// The links to a twin that an instance has.
+pub fn to_twin(facts: &Facts) -> impl Iterator<Item = GroupName> {
+    facts.links.keys().filter(|link| link_number(link).is_some()).cloned()
+}

@@ -1,0 +1,152 @@
+//! What the rules of all steps ask about an upgrade, and the plans that they all need.
+
+use super::{
+    Facts, Instance, Mark, Observation, Plan, Reason, Record, Side, SqlStep, Step, UpgradeStep,
+    observation::{Front, Group},
+};
+use crate::model::{
+    ActiveUpgrade, DatabaseName, Fence, FenceState, GroupName, LoginName, ReplicaName, Slot, backup, twin,
+    upgrade::NEVER,
+};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+/// Time between two passes while production is read-only.
+pub const SOON: Duration = Duration::from_millis(250);
+
+/// The fence opens by itself this many seconds after the allowed read-only time. An operator that still runs has rolled
+/// back before that.
+pub const MARGIN: i64 = 30;
+
+/// An observation with its record and both groups. While rolling back, [`Group::absent`] may stand for the stage.
+pub struct View<'a> {
+    pub seen: &'a Observation,
+    pub record: &'a Record,
+    pub production: &'a Group,
+    pub stage: &'a Group,
+}
+
+impl View<'_> {
+    pub fn link(&self) -> GroupName {
+        link_name(&self.seen.desired.uid)
+    }
+
+    pub fn token(&self) -> String {
+        self.record.token()
+    }
+
+    /// The value of a mark in this attempt.
+    pub fn value(&self, mark: Mark) -> String {
+        mark.value(&self.seen.desired.name, &self.token())
+    }
+
+    /// Goes on to another step by writing it into the record.
+    pub fn next(&self, step: UpgradeStep, reason: Reason, message: impl Into<String>) -> Plan {
+        self.write(self.record.to(step, self.seen.at), reason, message)
+    }
+
+    /// Writes another record. The next pass follows at once.
+    pub fn write(&self, record: Record, reason: Reason, message: impl Into<String>) -> Plan {
+        Plan::new(reason, message).wave([Step::Record(Box::new(record))]).recheck(Duration::ZERO)
+    }
+
+    /// Stays in the same step.
+    pub fn wait(&self, reason: Reason, message: impl Into<String>) -> Plan {
+        let plan = Plan::new(reason, message);
+        if self.record.step.is_read_only() { plan.recheck(SOON) } else { plan }
+    }
+
+    /// Asks production's group for a fence in this state.
+    pub fn claim(&self, state: FenceState) -> Step {
+        let fence = self.fence(state);
+        Step::Claim(Slot::Production, Some(Box::new(self.active(Slot::Production, Some(fence)))))
+    }
+
+    pub fn active(&self, slot: Slot, fence: Option<Fence>) -> ActiveUpgrade {
+        self.seen.desired.claim(slot, fence)
+    }
+
+    /// When production became read-only, or else now, in seconds since 1970.
+    pub fn read_only_since(&self) -> i64 {
+        self.record.cutover.window().map_or(self.seen.at, |window| window.since) / 1_000
+    }
+
+    pub fn fence(&self, state: FenceState) -> Fence {
+        let since = self.read_only_since();
+        let until = match state {
+            // Shortly before the switch, the time at which the fence opens by itself is moved to the year 9999.
+            FenceState::On if self.record.step == UpgradeStep::Switching => NEVER,
+            FenceState::On => since + self.seen.desired.read_only.as_secs() as i64 + MARGIN,
+            FenceState::Prepared | FenceState::Kept | FenceState::Lifted => 0,
+        };
+        self.fence_of(self.production, state, until)
+    }
+
+    /// The operator of a twin always gets in. A fence that stays for good lets the backup pod in again, which saves what
+    /// was committed last.
+    pub fn fence_of(&self, group: &Group, state: FenceState, until: i64) -> Fence {
+        let backs_up = state == FenceState::Kept && group.recoverable.is_some();
+        let own = [twin::LOGIN].into_iter().chain(backs_up.then_some(backup::LOGIN));
+        let allowed =
+            own.filter_map(|name| LoginName::new(name).ok()).chain(self.seen.desired.allowed.clone()).collect();
+        Fence { state, until, allowed }
+    }
+
+    /// Whether production's group was already asked for exactly this fence.
+    pub fn asked_for(&self, state: FenceState) -> bool {
+        let ours = self.production.claim(&self.seen.desired.uid);
+        ours.and_then(|upgrade| upgrade.fence.as_ref()) == Some(&self.fence(state))
+    }
+
+    /// Replicas of production that hold data, answer, and do not have this fence yet.
+    pub fn without_fence(&self, state: FenceState) -> Vec<&str> {
+        unfenced(self.production, &self.fence(state), &self.record.inputs.databases)
+    }
+
+    /// Releases a group from this upgrade, if it still takes part in it.
+    pub fn release(&self, slot: Slot) -> Option<Step> {
+        let group = if slot == Slot::Production { self.production } else { self.stage };
+        group.claim(&self.seen.desired.uid).map(|_| Step::Claim(slot, None))
+    }
+
+    /// Routes users to the endpoint of production or of the stage, by giving the front Service this selector.
+    pub fn lead(&self, slot: Slot, selector: BTreeMap<String, String>) -> Step {
+        let to = if slot == Slot::Production { &self.seen.production } else { &self.seen.stage };
+        Step::Lead { endpoint: to.endpoint.name.clone(), selector }
+    }
+
+    /// The front Service, if it already has this selector.
+    pub fn led(&self, selector: &BTreeMap<String, String>) -> Option<&Front> {
+        self.seen.front.as_ref().filter(|front| front.selector == *selector)
+    }
+}
+
+/// Replicas of a group that hold data, answer, and do not have this fence yet.
+pub fn unfenced<'a>(group: &'a Group, fence: &Fence, databases: &BTreeSet<DatabaseName>) -> Vec<&'a str> {
+    let (mark, enabled) = (fence.mark(databases), fence.state != FenceState::Prepared);
+    let has = |facts: &Facts| facts.fence.as_ref().is_some_and(|there| there.enabled == enabled && there.mark == mark);
+    let answering = group.with_data().filter_map(|name| Some((name, group.facts.get(name)?)));
+    answering.filter(|(_, facts)| !has(facts)).map(|(name, _)| name.as_str()).collect()
+}
+
+/// Names one replica of a group as the target of a step.
+pub fn at(group: &Group, replica: &ReplicaName) -> Instance {
+    Instance { namespace: group.namespace.clone(), group: group.name.clone(), replica: replica.clone() }
+}
+
+pub fn side(group: &Group) -> Side {
+    Side { group: group.name.clone(), namespace: group.namespace.clone() }
+}
+
+/// The name of an upgrade's link. It contains the upgrade's UID, so that no two upgrades share a link.
+pub fn link_name(uid: &str) -> GroupName {
+    // A real UID is short and consists of plain characters, but a status can contain any text in its place.
+    let uid: String = uid.chars().filter(char::is_ascii_graphic).take(64).collect();
+    GroupName::new(format!("quorate-{uid}")).unwrap_or_else(|_| unreachable!("a name of plain letters"))
+}
+
+pub fn write_mark(group: &Group, name: &ReplicaName, database: &DatabaseName, mark: Mark, value: &str) -> Step {
+    Step::Sql(SqlStep::WriteMark { at: at(group, name), database: database.clone(), mark, value: value.into() })
+}
