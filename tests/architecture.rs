@@ -2,6 +2,9 @@
 
 #![allow(clippy::panic, clippy::unwrap_used)]
 
+#[path = "architecture/imports.rs"]
+mod imports;
+
 use std::{
     collections::BTreeMap,
     fs,
@@ -50,48 +53,6 @@ fn module(path: &Path) -> String {
     second.trim_end_matches(".rs").to_string()
 }
 
-/// The modules of this crate that a text names after `root`. Comments and unit tests do not count.
-fn uses(text: &str, root: &str) -> Vec<String> {
-    let code = text.split("#[cfg(test)]").next().unwrap_or_default();
-    let code: String = code.lines().filter(|line| !line.trim_start().starts_with("//")).collect::<Vec<_>>().join("\n");
-    let mut found = Vec::new();
-    for (at, _) in code.match_indices(root) {
-        let rest = code.get(at + root.len()..).unwrap_or_default();
-        if let Some(list) = rest.strip_prefix('{') {
-            found.extend(first_words(list));
-        } else {
-            found.extend(word(rest));
-        }
-    }
-    found
-}
-
-fn word(text: &str) -> Option<String> {
-    let word: String = text.trim_start().chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect();
-    (!word.is_empty()).then_some(word)
-}
-
-/// The first word of each item in a `use` list, up to the closing brace of the list.
-fn first_words(list: &str) -> Vec<String> {
-    let (mut depth, mut start, mut found) = (0, 0, Vec::new());
-    for (at, c) in list.char_indices() {
-        match c {
-            '{' => depth += 1,
-            '}' if depth == 0 => {
-                found.extend(word(list.get(start..at).unwrap_or_default()));
-                return found;
-            }
-            '}' => depth -= 1,
-            ',' if depth == 0 => {
-                found.extend(word(list.get(start..at).unwrap_or_default()));
-                start = at + 1;
-            }
-            _ => {}
-        }
-    }
-    found
-}
-
 #[test]
 fn every_module_uses_only_those_below_it() {
     let allowed: BTreeMap<&str, &[&str]> = BTreeMap::from([
@@ -116,7 +77,7 @@ fn every_module_uses_only_those_below_it() {
         let below = allowed
             .get(module.as_str())
             .unwrap_or_else(|| panic!("{} is a new module: say what it may use", path.display()));
-        for used in uses(&text, "crate::") {
+        for used in imports::paths(&path, &text).into_iter().filter_map(|used| used.path.into_iter().next()) {
             if used != module && !below.contains(&used.as_str()) {
                 wrong.push(format!("{} uses {used}", path.display()));
             }
@@ -126,17 +87,23 @@ fn every_module_uses_only_those_below_it() {
 }
 
 #[test]
-fn no_file_of_the_policy_uses_one_that_uses_it() {
-    let name = |path: &Path| path.file_stem().unwrap().to_string_lossy().into_owned();
-    let files = sources("src/decide").into_iter().filter(|(path, _)| path.parent() == Some(Path::new("src/decide")));
-    let files = files.map(|(path, text)| (name(&path), uses(&text, "super::"))).filter(|(name, _)| name != "mod");
-    let mut left: BTreeMap<_, _> = files.collect();
-    // A file that uses none of the remaining files is not part of a cycle.
-    while let Some(free) = left.iter().find(|(_, uses)| !uses.iter().any(|used| left.contains_key(used))) {
-        let free = free.0.clone();
-        left.remove(&free);
+fn no_file_uses_one_that_uses_it() {
+    assert_eq!(imports::circles(&sources("src")), BTreeMap::new());
+}
+
+#[test]
+fn a_circle_is_found_however_its_imports_are_written() {
+    let root = ("src/a/mod.rs", "mod b; mod c; pub use c::C;");
+    for (b, c, is_circle) in [
+        ("use super::c::C;", "use super::b::B;", true),
+        ("use super::C;", "fn f() { crate::a::b::f() }", true),
+        ("use super::{c::{self, D}};", "use super::b;\nfn f() { b::f() }", true),
+        ("use crate::a::c as other;\nfn f() { other::f() }", "use super::b::*;", true),
+        ("use super::C;", "// super::b::B\n#[cfg(test)]\nuse super::b::B;", false),
+    ] {
+        let files = [root, ("src/a/b.rs", b), ("src/a/c.rs", c)].map(|(path, text)| (path.into(), text.into()));
+        assert_eq!(!imports::circles(&files).is_empty(), is_circle, "{b} {c}");
     }
-    assert!(left.is_empty(), "circles: {left:#?}");
 }
 
 #[test]

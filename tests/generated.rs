@@ -64,10 +64,31 @@ fn every_reason_is_explained_in_the_documentation() {
 
 #[test]
 fn every_check_of_an_upgrade_is_in_the_documentation() {
-    let rows =
-        quorate::decide::upgrade::Check::ALL.iter().map(|check| format!("| `{check:?}` | {} |\n", check.needs()));
+    let rows = quorate::decide::upgrade::Check::ALL.iter().map(|check| format!("| `{check}` | {} |\n", check.needs()));
     let rows = format!("| Code | What an upgrade needs |\n|---|---|\n{}", rows.collect::<String>());
     table("docs/upgrades.md", "src/decide/upgrade/check.rs", &rows);
+}
+
+#[test]
+fn the_words_of_a_status_are_in_the_documentation() {
+    use quorate::{
+        decide::upgrade::UpgradeStep,
+        model::{FailoverMode, Mode, SecondaryConnections, condition::ConditionType, upgrade::Approval},
+    };
+    use strum::VariantArray;
+    fn row<T: VariantArray + std::fmt::Display>(field: &str) -> String {
+        format!("| `{field}` | {} |\n", T::VARIANTS.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "))
+    }
+    let rows = [
+        "| Field | Values |\n|---|---|\n".into(),
+        row::<ConditionType>("conditions[].type"),
+        row::<Mode>("replicas[].mode"),
+        row::<FailoverMode>("effective.failoverMode"),
+        row::<SecondaryConnections>("effective.secondaryConnections"),
+        row::<UpgradeStep>("step"),
+        row::<Approval>("approvals[].step"),
+    ];
+    table("docs/design/product.md", "the enums of src/model and src/decide", &rows.concat());
 }
 
 #[test]

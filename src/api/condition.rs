@@ -1,9 +1,11 @@
 //! Conditions of a status, in the form that users and kstatus expect.
 
+use crate::model::condition::ConditionType;
 use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::{Condition, Time},
     jiff::Timestamp,
 };
+use std::fmt::Display;
 
 /// Sets the times of the conditions in `wanted`. A condition keeps the transition time that it has in `before`, unless
 /// its status has changed.
@@ -21,17 +23,49 @@ pub fn renew(before: &[Condition], wanted: Vec<Condition>, generation: i64, now:
         .collect()
 }
 
-/// A condition without its times. `status` is `True`, `False` or `Unknown`.
-pub fn condition(kind: &str, status: &str, reason: &str, message: &str) -> Condition {
+/// A condition without its times. If `holds` is `None`, its status is `Unknown`.
+pub fn condition(
+    kind: ConditionType,
+    holds: impl Into<Option<bool>>,
+    reason: impl Display,
+    message: &str,
+) -> Condition {
     // The API server refuses messages of more than 32768 characters.
     Condition {
-        type_: kind.into(),
-        status: status.into(),
-        reason: reason.into(),
+        type_: <&str>::from(kind).into(),
+        status: holds.into().map_or("Unknown", |holds| if holds { "True" } else { "False" }).into(),
+        reason: reason.to_string(),
         message: message.chars().take(32_000).collect(),
         last_transition_time: Time(Timestamp::UNIX_EPOCH),
         observed_generation: None,
     }
+}
+
+/// The conditions of an object for which nothing is done until a user acts.
+pub fn stalled(reason: impl Display, message: &str) -> Vec<Condition> {
+    vec![
+        condition(ConditionType::Ready, false, &reason, message),
+        condition(ConditionType::Stalled, true, &reason, message),
+    ]
+}
+
+/// The condition of a type.
+pub fn find(conditions: &[Condition], kind: ConditionType) -> Option<&Condition> {
+    conditions.iter().find(|condition| condition.type_ == <&str>::from(kind))
+}
+
+/// The status of a condition. `None`: it is `Unknown`.
+pub fn holds(condition: &Condition) -> Option<bool> {
+    match condition.status.as_str() {
+        "True" => Some(true),
+        "False" => Some(false),
+        _ => None,
+    }
+}
+
+/// Whether its status is `True`.
+pub fn is_true(condition: &Condition) -> bool {
+    holds(condition) == Some(true)
 }
 
 #[cfg(test)]
@@ -41,17 +75,18 @@ mod tests {
     #[test]
     fn the_transition_time_moves_only_when_the_status_flips() {
         let at = |second| Timestamp::from_second(second).unwrap();
-        let first = renew(&[], vec![condition("Ready", "False", "Seeding", "a")], 1, at(10));
-        let same = renew(&first, vec![condition("Ready", "False", "ReplicaDown", "b")], 2, at(20));
+        let first = renew(&[], vec![condition(ConditionType::Ready, false, "Seeding", "a")], 1, at(10));
+        let same = renew(&first, vec![condition(ConditionType::Ready, false, "ReplicaDown", "b")], 2, at(20));
         assert_eq!(same[0].last_transition_time, Time(at(10)));
         assert_eq!((same[0].reason.as_str(), same[0].observed_generation), ("ReplicaDown", Some(2)));
-        let flipped = renew(&same, vec![condition("Ready", "True", "Healthy", "")], 2, at(30));
+        let flipped = renew(&same, vec![condition(ConditionType::Ready, true, "Healthy", "")], 2, at(30));
         assert_eq!(flipped[0].last_transition_time, Time(at(30)));
     }
 
     #[test]
     fn a_condition_that_is_not_wanted_any_more_is_gone() {
-        let first = renew(&[], vec![condition("Stalled", "True", "InvalidSpec", "a")], 1, Timestamp::UNIX_EPOCH);
+        let first =
+            renew(&[], vec![condition(ConditionType::Stalled, true, "InvalidSpec", "a")], 1, Timestamp::UNIX_EPOCH);
         assert!(renew(&first, vec![], 1, Timestamp::UNIX_EPOCH).is_empty());
     }
 }

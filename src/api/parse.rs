@@ -6,17 +6,23 @@ mod pods;
 mod protection;
 mod services;
 mod upgrade;
+mod validator;
 
+pub use names::LONGEST_NAME;
 pub use upgrade::parse_upgrade;
+pub use validator::{FieldError, FieldErrors};
 
-use super::v1alpha1::{AvailabilityGroup, AvailabilityGroupSpec, availability_group as spec, status::Effective};
+use super::v1alpha1::{AvailabilityGroup, AvailabilityGroupSpec, status::Effective};
 use crate::model::{
-    Database, FailoverMode, Group, GroupName, Management, Mode, ReplicaName, SecondaryConnections,
+    Database, Group, GroupName, Mode, ReplicaName, SecondaryConnections,
     group::{Failover, Pods},
     name::is_same,
     quorum,
 };
-use std::{collections::BTreeMap, fmt, time::Duration};
+use pods::counts;
+use services::is_standard;
+use std::{collections::BTreeMap, time::Duration};
+use validator::Validator;
 
 /// Default collation of the instances, which is SQL Server's own default on Linux.
 pub const DEFAULT_COLLATION: &str = "SQL_Latin1_General_CP1_CI_AS";
@@ -24,58 +30,8 @@ pub const DEFAULT_COLLATION: &str = "SQL_Latin1_General_CP1_CI_AS";
 pub const SUSPECT_AFTER_SECONDS: i32 = 3;
 /// Default of `spec.failover.minimumIntervalSeconds`.
 pub const MINIMUM_INTERVAL_SECONDS: i32 = 60;
-/// Longest name of a group. The longest text that is built from it, a label of a pod, still fits into Kubernetes' limits.
-pub const LONGEST_NAME: usize = 40;
 /// Most replicas with data that SQL Server allows.
 const MOST_DATA_REPLICAS: i64 = 9;
-
-/// One problem of a spec.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FieldError {
-    /// The field, as in a manifest: `spec.synchronous.replicas`.
-    pub field: String,
-    /// What is wrong with it.
-    pub message: String,
-    /// How to correct it.
-    pub remedy: String,
-}
-
-impl fmt::Display for FieldError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}; {}", self.field, self.message, self.remedy)
-    }
-}
-
-/// All problems of a spec. There is at least one.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FieldErrors(pub Vec<FieldError>);
-
-impl fmt::Display for FieldErrors {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (i, refusal) in self.0.iter().enumerate() {
-            write!(f, "{}{refusal}", if i == 0 { "" } else { "; " })?;
-        }
-        Ok(())
-    }
-}
-
-impl std::error::Error for FieldErrors {}
-
-/// Collects problems while the spec is read, so that the user sees all of them at once.
-#[derive(Default)]
-struct Validator(Vec<FieldError>);
-
-impl Validator {
-    fn reject(&mut self, field: impl Into<String>, message: impl Into<String>, remedy: impl Into<String>) {
-        self.0.push(FieldError { field: field.into(), message: message.into(), remedy: remedy.into() });
-    }
-
-    fn require(&mut self, good: bool, field: &str, message: &str, remedy: &str) {
-        if !good {
-            self.reject(field, message, remedy);
-        }
-    }
-}
 
 /// Reads a group. `prepare_image` is the image with `quorate prepare`, which is the operator's own.
 ///
@@ -101,13 +57,12 @@ pub fn parse(object: &AvailabilityGroup, prepare_image: &str) -> Result<Group, F
         logins: logins::logins(&mut validator, spec, &name),
         protection: protection::protection(&mut validator, object, &name),
         twin: services::twin(&mut validator, spec),
-        secondary_connections: match spec.secondary_connections {
-            // The secondary of a basic group cannot be read.
-            None if is_standard(spec) => SecondaryConnections::No,
-            None | Some(spec::SecondaryConnections::All) => SecondaryConnections::All,
-            Some(spec::SecondaryConnections::ReadIntentOnly) => SecondaryConnections::ReadIntentOnly,
-            Some(spec::SecondaryConnections::No) => SecondaryConnections::No,
-        },
+        // The secondary of a basic group cannot be read.
+        secondary_connections: spec.secondary_connections.unwrap_or(if is_standard(spec) {
+            SecondaryConnections::No
+        } else {
+            SecondaryConnections::All
+        }),
         failover: failover(&mut validator, spec),
         update: pods::update(&mut validator, spec),
         certificate_rotation: names::certificate_rotation(&mut validator, spec.certificate_rotation.as_deref()),
@@ -135,28 +90,19 @@ pub fn effective(group: &Group) -> Effective {
             .contains_key(&Mode::ConfigurationOnly)
             .then(|| pods.configuration_only_edition.clone()),
         collation: pods.collation.clone(),
-        secondary_connections: format!("{:?}", group.secondary_connections),
-        failover_mode: format!("{:?}", group.failover.mode),
+        secondary_connections: group.secondary_connections.to_string(),
+        failover_mode: group.failover.mode.to_string(),
         suspect_after_seconds: seconds(group.failover.suspect_after),
         minimum_interval_seconds: seconds(group.failover.minimum_interval),
         admin_secret: format!("{}/{}", pods.admin_secret.0, pods.admin_secret.1),
-        tls_secret: pods.tls_secret.clone().unwrap_or_else(|| format!("{}-tls", group.name)),
+        tls_secret: pods.tls_secret.clone().unwrap_or_else(|| group.name.tls_secret()),
         memory_limit_mib: pods
             .by_mode
             .iter()
-            .map(|(mode, settings)| {
-                (format!("{mode:?}"), i64::try_from(settings.server_memory_mib()).unwrap_or(i64::MAX))
-            })
+            .map(|(mode, settings)| (mode.to_string(), i64::try_from(settings.server_memory_mib()).unwrap_or(i64::MAX)))
             .collect(),
         deletion_policy: if pods.delete_volumes { "Delete" } else { "Retain" }.into(),
     }
-}
-
-/// Numbers of replicas that the spec asks for: synchronous, asynchronous, configuration-only.
-fn counts(spec: &AvailabilityGroupSpec) -> (i64, i64, i64) {
-    let asynchronous = spec.asynchronous.as_ref().map_or(0, |block| block.replicas);
-    let configuration_only = spec.configuration_only.as_ref().map_or(0, |block| block.replicas);
-    (spec.synchronous.replicas.into(), asynchronous.into(), configuration_only.into())
 }
 
 fn check_counts(validator: &mut Validator, spec: &AvailabilityGroupSpec) {
@@ -201,10 +147,6 @@ fn check_counts(validator: &mut Validator, spec: &AvailabilityGroupSpec) {
     }
 }
 
-fn is_standard(spec: &AvailabilityGroupSpec) -> bool {
-    crate::model::group::is_standard(spec.edition.unwrap_or_default().as_str())
-}
-
 /// Standard only has basic availability groups (SQL Server docs, "Basic availability groups for a single database").
 fn check_basic(validator: &mut Validator, spec: &AvailabilityGroupSpec, data: i64) {
     validator.require(
@@ -220,7 +162,7 @@ fn check_basic(validator: &mut Validator, spec: &AvailabilityGroupSpec, data: i6
         "make a group for each database, or set spec.edition to Enterprise",
     );
     validator.require(
-        matches!(spec.secondary_connections, None | Some(spec::SecondaryConnections::No)),
+        matches!(spec.secondary_connections, None | Some(SecondaryConnections::No)),
         "spec.secondaryConnections",
         "must be No with edition Standard, whose secondaries cannot be read",
         "leave it out, or set spec.edition to Enterprise",
@@ -234,7 +176,7 @@ fn replicas(name: &GroupName, spec: &AvailabilityGroupSpec) -> BTreeMap<ReplicaN
     sets.into_iter()
         .flat_map(|(count, mode)| (0..count.clamp(0, MOST_DATA_REPLICAS)).map(move |ordinal| (ordinal, mode)))
         .filter_map(|(ordinal, mode)| {
-            let text = format!("{}-{ordinal}", crate::model::group::set_name(name, mode));
+            let text = format!("{}-{ordinal}", name.stateful_set(mode));
             Some((ReplicaName::new(text).ok()?, mode))
         })
         .collect()
@@ -253,11 +195,7 @@ fn databases(validator: &mut Validator, spec: &AvailabilityGroupSpec) -> Vec<Dat
             );
             continue;
         }
-        let management = match database.management.unwrap_or_default() {
-            spec::Management::Managed => Management::Managed,
-            spec::Management::Ignore => Management::Ignore,
-        };
-        found.push(Database { name, management });
+        found.push(Database { name, management: database.management.unwrap_or_default() });
     }
     found
 }
@@ -280,11 +218,7 @@ fn failover(validator: &mut Validator, spec: &AvailabilityGroupSpec) -> Failover
     );
     let seconds = |value: i32| Duration::from_secs(u64::try_from(value).unwrap_or(0));
     Failover {
-        mode: match policy.mode.unwrap_or_default() {
-            spec::FailoverMode::Automatic => FailoverMode::Automatic,
-            spec::FailoverMode::RequireCommitQuorum => FailoverMode::RequireCommitQuorum,
-            spec::FailoverMode::Manual => FailoverMode::Manual,
-        },
+        mode: policy.mode.unwrap_or_default(),
         suspect_after: seconds(suspect),
         minimum_interval: seconds(interval),
     }
@@ -329,7 +263,7 @@ fn pods(validator: &mut Validator, spec: &AvailabilityGroupSpec, name: &GroupNam
         restart: spec.update.as_ref().and_then(|update| update.restart.clone()),
         admin_secret: match &spec.admin_secret {
             Some(secret) => names::secret_key(validator, "spec.adminSecret", secret),
-            None => (format!("{name}-admin"), "password".into()),
+            None => (name.admin_secret(), "password".into()),
         },
         admin_generated: spec.admin_secret.is_none(),
         tls_secret,

@@ -1,10 +1,8 @@
 //! Commands that change one field of a spec: `kubectl quorate pause`, `resume`, `restart`, `approve` and `abort`.
 
 use super::cluster::{find, in_words};
-use crate::api::{
-    AvailabilityGroup, RollingUpgrade, to_yaml,
-    v1alpha1::{availability_group::UpdateMode, rolling_upgrade::Approval},
-};
+use crate::api::{AvailabilityGroup, RollingUpgrade, to_yaml};
+use crate::model::{update::UpdateMode, upgrade::Approval};
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::ObjectMeta, jiff::Timestamp};
 use kube::{
     Api, Client, Resource, ResourceExt as _,
@@ -14,12 +12,11 @@ use kube::{
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use std::{fmt::Debug, time::Duration};
+use strum::VariantArray as _;
 use tokio::time::{Instant, sleep};
 
 /// The field manager of these changes.
 const MANAGER: &str = "kubectl-quorate";
-/// The steps of an upgrade that people approve.
-const STEPS: [Approval; 4] = [Approval::Start, Approval::Script, Approval::Switch, Approval::Retire];
 /// How long Quorate may take to notice that an old approval is gone, and how often the command looks.
 const NOTICES: Duration = Duration::from_secs(30);
 const LOOKS: Duration = Duration::from_millis(500);
@@ -64,7 +61,7 @@ pub async fn restart(client: Client, namespace: String, name: String) -> Result<
 
 /// A step of an upgrade by its name.
 pub fn step(text: &str) -> Result<Approval, String> {
-    let found = STEPS.into_iter().find(|step| format!("{step:?}").eq_ignore_ascii_case(text));
+    let found = Approval::VARIANTS.iter().copied().find(|step| step.to_string().eq_ignore_ascii_case(text));
     found.ok_or_else(|| "take Start, Script, Switch or Retire".into())
 }
 
@@ -73,13 +70,13 @@ pub async fn approve(client: Client, namespace: String, name: String, step: Appr
     let upgrade: RollingUpgrade = find(client.clone(), &namespace, &name).await?;
     let mut steps: Vec<_> = upgrade.spec.approved.iter().copied().filter(|other| *other != step).collect();
     if is_old(&upgrade, step) {
-        let first = |error: String| format!("{step:?} was approved for an earlier attempt. First take it out: {error}");
+        let first = |error: String| format!("{step} was approved for an earlier attempt. First take it out: {error}");
         change(client.clone(), &upgrade, json!({ "approved": steps })).await.map_err(first)?;
         let began = Instant::now();
         while is_old(&find(client.clone(), &namespace, &name).await?, step) {
             if began.elapsed() > NOTICES {
                 return Err(format!(
-                    "{step:?} was approved for an earlier attempt. It was taken out, and Quorate does not notice: see whether it runs, then approve {step:?} again"
+                    "{step} was approved for an earlier attempt. It was taken out, and Quorate does not notice: see whether it runs, then approve {step} again"
                 ));
             }
             sleep(LOOKS).await;
@@ -87,7 +84,7 @@ pub async fn approve(client: Client, namespace: String, name: String, step: Appr
     }
     steps.push(step);
     change(client, &upgrade, json!({ "approved": steps })).await?;
-    Ok(format!("{step:?} is approved. To see how {name} goes on: kubectl get rup {name} -n {namespace} -w"))
+    Ok(format!("{step} is approved. To see how {name} goes on: kubectl get rup {name} -n {namespace} -w"))
 }
 
 /// Whether an approval belongs to an earlier attempt. It counts again when it was taken out of the spec and put back.

@@ -112,7 +112,7 @@ fn upgrade_in_words(seen: &upgrade::Observation, plan: &upgrade::Plan) -> String
     let desired = &seen.desired;
     let attempt = seen.record.as_ref().map_or(1, |record| record.attempt);
     let head = format!(
-        "{}/{}: attempt {attempt}, step {:?}\n",
+        "{}/{}: attempt {attempt}, step {}\n",
         desired.namespace,
         desired.name,
         plan.upgrade_step(seen.record.as_ref())

@@ -1,10 +1,12 @@
 //! `kubectl quorate failover`: asks for a planned switchover and waits for its end.
 
 use super::{cluster::in_words, status::silence};
+use crate::api::condition::{find, holds};
 use crate::api::{
     AvailabilityGroup, Failover,
     v1alpha1::failover::{EXPIRES_AFTER_SECONDS, FailoverRequestMode, FailoverSpec},
 };
+use crate::model::condition::ConditionType;
 use k8s_openapi::jiff::Timestamp;
 use kube::{
     Api, Client, ResourceExt as _,
@@ -87,9 +89,9 @@ pub async fn ask(
         }
     };
     let status = ended.status.unwrap_or_default();
-    let succeeded = status.conditions.iter().find(|condition| condition.type_ == "Succeeded");
+    let succeeded = find(&status.conditions, ConditionType::Succeeded);
     let message = succeeded.map(|succeeded| succeeded.message.clone()).unwrap_or_default();
-    if succeeded.is_none_or(|succeeded| succeeded.status != "True") {
+    if succeeded.and_then(holds) != Some(true) {
         return Err(message);
     }
     let groups: Api<AvailabilityGroup> = Api::namespaced(client, &namespace);

@@ -7,6 +7,7 @@ use super::{
     status::{condition, missing},
     why::paragraph,
 };
+use crate::api::condition::holds;
 use crate::api::{
     AvailabilityGroup,
     v1alpha1::{
@@ -14,6 +15,7 @@ use crate::api::{
         status::ReplicaStatus,
     },
 };
+use crate::model::condition::ConditionType;
 use k8s_openapi::jiff::Timestamp;
 use kube::{Client, ResourceExt as _};
 
@@ -54,7 +56,7 @@ pub(super) fn forced(
 pub fn known(group: &AvailabilityGroup, target: &str, now: Timestamp) -> Result<String, String> {
     let (name, namespace) = (group.name_any(), group.namespace().unwrap_or_default());
     let status = group.status.clone().unwrap_or_default();
-    if condition(&status, "FailoverBlocked").is_none_or(|blocked| blocked.status != "True") {
+    if condition(&status, ConditionType::FailoverBlocked).and_then(holds) != Some(true) {
         return Err(format!(
             "a failover can only be forced while {name} has no primary and Quorate may promote nobody. To move the primary without loss: kubectl quorate failover {name} --to {target} -n {namespace}"
         ));

@@ -9,7 +9,7 @@ use super::{
     screen::wrapped,
     sql, status, twin, why,
 };
-use crate::api::v1alpha1::rolling_upgrade::Approval;
+use crate::model::upgrade::Approval;
 use std::{
     io::{IsTerminal as _, stdin},
     path::PathBuf,

@@ -6,6 +6,7 @@ use super::{
     screen::wrapped,
     status::silence,
 };
+use crate::api::condition::holds;
 use crate::api::{
     AvailabilityGroup, Backup, to_yaml,
     v1alpha1::{
@@ -13,6 +14,7 @@ use crate::api::{
         backup::{BackupPolicy, BackupSpec, DatabaseRestore, RestoreFrom, Store},
     },
 };
+use crate::model::condition::ConditionType;
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 use kube::{Api, Client, Resource, ResourceExt as _, api::PostParams};
 use serde::de::DeserializeOwned;
@@ -93,9 +95,9 @@ pub async fn backup(
     let requests: Api<Backup> = Api::namespaced(client, &namespace);
     let name = requests.create(&PostParams::default(), &request).await.map_err(|error| in_words(&error))?.name_any();
     tell(&format!("Backup {name} asks for it, and goes on if you end this command"));
-    let look = |request: Backup| match request.answer().map(|answer| (answer.status.as_str(), answer.message.clone())) {
-        Some(("True", message)) => ControlFlow::Break(Ok(format!("{group} is backed up: {message}"))),
-        Some(("False", message)) => ControlFlow::Break(Err(message)),
+    let look = |request: Backup| match request.answer().map(|answer| (holds(answer), answer.message.clone())) {
+        Some((Some(true), message)) => ControlFlow::Break(Ok(format!("{group} is backed up: {message}"))),
+        Some((Some(false), message)) => ControlFlow::Break(Err(message)),
         other => ControlFlow::Continue(other.unwrap_or_default().1),
     };
     follow(&requests, &name, tell, look).await
@@ -136,19 +138,19 @@ pub async fn restore(
     let look = |now: AvailabilityGroup| {
         let status =
             now.status.filter(|status| status.observed_generation == now.metadata.generation).unwrap_or_default();
-        let message = |kind: &str| status.conditions.iter().find(|it| it.type_ == kind).map(|it| it.message.clone());
+        let message = |kind| crate::api::condition::find(&status.conditions, kind).map(|it| it.message.clone());
         if status.databases.iter().any(|database| database.name == into && database.known) {
             let done = format!(
                 "{into} is restored and in the group. To copy rows back: kubectl quorate sql {name} -n {namespace}"
             );
             return ControlFlow::Break(Ok(wrapped("", &done)));
         }
-        match message("Stalled") {
+        match message(ConditionType::Stalled) {
             Some(why) => ControlFlow::Break(Err(format!(
                 "{why}. Quorate tries again each minute, so a moment of the last {} s comes by itself; to give up, take {into} out of spec.databases",
                 interval.unwrap_or(300)
             ))),
-            None => ControlFlow::Continue(message("Reconciling").unwrap_or_default()),
+            None => ControlFlow::Continue(message(ConditionType::Reconciling).unwrap_or_default()),
         }
     };
     follow(&Api::namespaced(client, &namespace), &name, tell, look).await

@@ -5,6 +5,8 @@ use super::{
     operator::{Leader, SYSTEM, leader},
     screen::{ago, printable, wrapped},
 };
+use crate::api::condition::{holds, is_true};
+use crate::model::condition::ConditionType;
 use crate::{
     api::{
         AvailabilityGroup,
@@ -69,7 +71,7 @@ pub(super) async fn silence(client: Client, namespace: &str, now: Timestamp) -> 
 fn backups(status: &AvailabilityGroupStatus, recoverable: &Condition) -> String {
     let backup = status.backup.clone().unwrap_or_default();
     let mut parts =
-        vec![format!("{}{}", if recoverable.status == "True" { "" } else { "NOT RECOVERABLE: " }, recoverable.message)];
+        vec![format!("{}{}", if is_true(recoverable) { "" } else { "NOT RECOVERABLE: " }, recoverable.message)];
     parts.extend(backup.recoverable_from.map(|from| format!("the first moment is {}", from.0)));
     parts.extend(backup.recoverable_to.map(|to| format!("the last one is {}", to.0)));
     parts.extend(backup.holes.iter().map(|hole| format!("{} lacks {} to {}", hole.database, hole.from.0, hole.to.0)));
@@ -89,13 +91,13 @@ pub fn screen(group: &AvailabilityGroup, now: Timestamp) -> String {
     out += &replicas(status, now);
     out.push('\n');
     let mut line = |name: &str, text: &str| out += &wrapped(&format!("{name:<15}"), text);
-    match condition(status, "Available").map(|available| (available.status.as_str(), &available.message)) {
-        Some(("True", _)) => line("Clients", "can write"),
-        Some(("False", why)) => line("Clients", &format!("CANNOT WRITE: {why}")),
+    match condition(status, ConditionType::Available).map(|available| (holds(available), &available.message)) {
+        Some((Some(true), _)) => line("Clients", "can write"),
+        Some((Some(false), why)) => line("Clients", &format!("CANNOT WRITE: {why}")),
         _ => line("Clients", "nobody knows whether they can write"),
     }
-    match condition(status, "FailoverReady") {
-        Some(ready) if ready.status == "True" => line("Failover", &format!("ready: {}", ready.message)),
+    match condition(status, ConditionType::FailoverReady) {
+        Some(ready) if is_true(ready) => line("Failover", &format!("ready: {}", ready.message)),
         Some(ready) => line("Failover", &format!("NOT READY: {}", ready.message)),
         None => line("Failover", "NONE: Quorate does nothing for this group at present"),
     }
@@ -111,11 +113,11 @@ pub fn screen(group: &AvailabilityGroup, now: Timestamp) -> String {
             &format!("{at}, from {from} to {}, {}, {seconds:.1} s", last.to, last.kind.to_lowercase()),
         );
     }
-    if let Some(found) = condition(status, "Recoverable") {
+    if let Some(found) = condition(status, ConditionType::Recoverable) {
         line("Backups", &backups(status, found));
     }
-    if let Some(found) = condition(status, "Proven") {
-        line("Drill", &format!("{}{}", if found.status == "True" { "" } else { "NOT PROVEN: " }, found.message));
+    if let Some(found) = condition(status, ConditionType::Proven) {
+        line("Drill", &format!("{}{}", if is_true(found) { "" } else { "NOT PROVEN: " }, found.message));
     }
     if let Some(update) = &status.update {
         line("Update", &format!("{} pods have the settings of the spec; {}", update.updated, update.message));
@@ -131,14 +133,14 @@ pub fn screen(group: &AvailabilityGroup, now: Timestamp) -> String {
     out
 }
 
-pub(super) fn condition<'a>(status: &'a AvailabilityGroupStatus, kind: &str) -> Option<&'a Condition> {
-    status.conditions.iter().find(|condition| condition.type_ == kind)
+pub(super) fn condition(status: &AvailabilityGroupStatus, kind: ConditionType) -> Option<&Condition> {
+    crate::api::condition::find(&status.conditions, kind)
 }
 
 /// The condition that says what is wrong. A lost primary comes before everything else.
 pub(super) fn trouble(status: &AvailabilityGroupStatus) -> Option<&Condition> {
-    let blocked = condition(status, "FailoverBlocked").filter(|blocked| blocked.status == "True");
-    blocked.or_else(|| condition(status, "Ready").filter(|ready| ready.status != "True"))
+    let blocked = condition(status, ConditionType::FailoverBlocked).filter(|blocked| is_true(blocked));
+    blocked.or_else(|| condition(status, ConditionType::Ready).filter(|ready| !is_true(ready)))
 }
 
 /// The cause of a condition's reason, what Quorate does, and what a person does.
@@ -154,7 +156,7 @@ pub(super) fn is_current(group: &AvailabilityGroup, ready: &Condition) -> bool {
 /// Whether the group is ready, and why not.
 pub(super) fn summary(group: &AvailabilityGroup) -> String {
     let status = group.status.as_ref();
-    let Some(ready) = status.and_then(|status| condition(status, "Ready")) else {
+    let Some(ready) = status.and_then(|status| condition(status, ConditionType::Ready)) else {
         return format!("no operator has looked at it yet; see whether Quorate runs: kubectl get pods -n {SYSTEM}");
     };
     let changed = match is_current(group, ready) {
@@ -172,7 +174,8 @@ fn replicas(status: &AvailabilityGroupStatus, now: Timestamp) -> String {
     let width = status.replicas.iter().map(|replica| replica.name.len()).max().unwrap_or_default().max("REPLICA".len());
     let mut out = format!("{:<width$}  ROLE       MODE               FOLLOWS  SYNCED  VERSION\n", "REPLICA");
     // Only the primary knows who follows it.
-    let is_known = condition(status, "Ready").is_none_or(|ready| ready.reason != Reason::PrimaryUnreachable.as_str());
+    let is_known =
+        condition(status, ConditionType::Ready).is_none_or(|ready| ready.reason != Reason::PrimaryUnreachable.as_str());
     let word = |holds| match holds {
         _ if !is_known => "?",
         true => "yes",

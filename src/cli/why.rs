@@ -6,6 +6,8 @@ use super::{
     status::{condition, explained, is_current, silence, summary, trouble},
 };
 use crate::api::AvailabilityGroup;
+use crate::api::condition::is_true;
+use crate::model::condition::ConditionType;
 use k8s_openapi::jiff::Timestamp;
 use kube::{Client, ResourceExt as _};
 
@@ -22,7 +24,7 @@ pub async fn why(client: Client, namespace: String, name: String) -> Result<(Str
 pub fn paragraph(group: &AvailabilityGroup, now: Timestamp) -> (String, bool) {
     let name = group.name_any();
     let mut text = format!("{name}: {}", summary(group));
-    let found = group.status.as_ref().and_then(|status| Some((status, condition(status, "Ready")?)));
+    let found = group.status.as_ref().and_then(|status| Some((status, condition(status, ConditionType::Ready)?)));
     let Some((status, ready)) = found else { return (wrapped("", &text), false) };
     let trouble = trouble(status);
     if let Some(told) = trouble {
@@ -34,9 +36,11 @@ pub fn paragraph(group: &AvailabilityGroup, now: Timestamp) -> (String, bool) {
     if let Some([.., person]) = explained(told).filter(|_| told.reason != "Healthy") {
         text += &format!(". What to do: {person}");
     }
-    let failover = condition(status, "FailoverReady").filter(|failover| failover.status == "True");
+    let failover = condition(status, ConditionType::FailoverReady).filter(|failover| is_true(failover));
     if trouble.is_none() && failover.is_none() {
-        let why = condition(status, "FailoverReady").map(|failover| failover.message.as_str()).unwrap_or_default();
+        let why = condition(status, ConditionType::FailoverReady)
+            .map(|failover| failover.message.as_str())
+            .unwrap_or_default();
         let end = if text.ends_with('.') { "" } else { "." };
         text += &format!("{end} If the primary failed now, no replica would take over: {why}");
     }

@@ -1,7 +1,10 @@
 //! The numbers about a group that the metrics show: its status, and how far its secondaries are behind.
 
 use crate::{
-    api::v1alpha1::AvailabilityGroupStatus,
+    api::{
+        condition::{holds, is_true},
+        v1alpha1::AvailabilityGroupStatus,
+    },
     decide::{
         Observation,
         observation::{Behind, GroupFacts, SYNCHRONIZED},
@@ -18,10 +21,10 @@ const KIB: f64 = 1_024.0;
 /// Everything that is known about a group. `seen` is absent if the operator does nothing for it: the status then has
 /// old facts, and only its conditions count.
 pub fn samples(status: &AvailabilityGroupStatus, seen: Option<&Observation>, wall: Timestamp) -> Vec<Sample> {
-    let known = status.conditions.iter().filter(|condition| condition.status != "Unknown");
+    let known = status.conditions.iter().filter(|condition| holds(condition).is_some());
     let conditions = known.map(|condition| {
         let labels = [("type", &condition.type_), ("reason", &condition.reason)];
-        sample(Figure::Condition, labels, number(condition.status == "True"))
+        sample(Figure::Condition, labels, number(is_true(condition)))
     });
     let mut samples: Vec<_> = conditions.collect();
     samples.push(sample(Figure::Observed, [], seconds(&Time(wall))));

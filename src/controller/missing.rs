@@ -2,7 +2,7 @@
 //! example because a quota is used up.
 
 use super::{background::Background, snapshot::Snapshot};
-use crate::{k8s::Kube, model::Group, resources};
+use crate::{k8s::Kube, model::Group};
 use std::{collections::BTreeSet, time::Duration};
 use tokio::time::Instant;
 
@@ -34,7 +34,7 @@ impl Missing {
             return;
         }
         let ask = || {
-            let sets: BTreeSet<_> = group.replicas.values().map(|mode| resources::stateful_set(group, *mode)).collect();
+            let sets: BTreeSet<_> = group.replicas.values().map(|mode| group.name.stateful_set(*mode)).collect();
             let (kube, namespace) = (kube.clone(), group.namespace.clone());
             async move { Some(kube.refused_pod(&namespace, "StatefulSet", &sets).await) }
         };

@@ -10,10 +10,11 @@ use super::{
     watched::Guarded,
     writes::Writes,
 };
+use crate::model::condition::ConditionType;
 use crate::{
     api::{
         AvailabilityGroup,
-        condition::condition,
+        condition::{find, stalled},
         v1alpha1::{AvailabilityGroupStatus, status::LastFailover},
     },
     decide::{Observation, Reason, Step, reason::Severity, report},
@@ -93,8 +94,7 @@ pub async fn refused(shared: &Shared, object: &AvailabilityGroup, reason: Reason
 /// Reports that an object does not fit its type.
 pub async fn unreadable(shared: &Shared, object: &Guarded, why: &str, errors: &mut ErrorEvents) {
     errors.unreadable(shared, object, why).await;
-    let fault = |kind, word| condition(kind, word, Reason::InvalidSpec.as_str(), "");
-    let conditions = vec![fault("Ready", "False"), fault("Stalled", "True")];
+    let conditions = stalled(Reason::InvalidSpec, "");
     show(shared, object, &AvailabilityGroupStatus { conditions, ..AvailabilityGroupStatus::default() });
 }
 
@@ -148,7 +148,7 @@ fn announce_others(status: &AvailabilityGroupStatus, before: Option<&Availabilit
         );
     }
     let told = |status: &AvailabilityGroupStatus, reason: Reason| {
-        let ready = status.conditions.iter().find(|it| it.type_ == "Ready" && it.reason == reason.as_str());
+        let ready = find(&status.conditions, ConditionType::Ready).filter(|it| it.reason == reason.as_str());
         ready.map(|ready| ready.message.clone())
     };
     for reason in

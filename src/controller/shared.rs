@@ -9,7 +9,7 @@ use super::{
     watch::Stores,
 };
 use crate::{
-    api::condition::{condition, renew},
+    api::condition::{renew, stalled},
     decide::Reason,
     k8s::{self, Kube},
     leader::Permits,
@@ -104,8 +104,7 @@ impl ErrorEvents {
         }
         let (reason, generation) = (Reason::InvalidSpec.as_str(), object.meta().generation.unwrap_or_default());
         let why = format!("it cannot be read: {why}; nothing is done; to go on: correct what the error names");
-        let wanted = [("Ready", "False"), ("Stalled", "True")].map(|(kind, word)| condition(kind, word, reason, &why));
-        let written = shared.kube.condemn(object, &renew(&[], wanted.into(), generation, shared.wall())).await;
+        let written = shared.kube.condemn(object, &renew(&[], stalled(reason, &why), generation, shared.wall())).await;
         let (name, namespace) = (&object.meta().name, &object.meta().namespace);
         tracing::warn!(name, namespace, why, status = ?written, "an object cannot be read");
         // If the status could not be written, the next pass tries again, except after a refusal.

@@ -41,7 +41,7 @@ impl Snapshot {
             pods: named.collect(),
             read_write: service(resources::read_write_service(group)),
             read_only: service(resources::read_only_service(group)),
-            primary: service(resources::primary_service(group)),
+            primary: service(group.name.primary_service()),
             twin: service(resources::twin_service(group)),
             request: oldest_request(stores, group, false),
             leader_request: oldest_request(stores, group, true),

@@ -1,10 +1,11 @@
 //! Translates the report of a pass into the status that users see.
 
 use super::{protection::status as protection, twin::status as twin, update::revision_of};
+use crate::model::condition::ConditionType;
 use crate::{
     api::{
         self, AvailabilityGroup,
-        condition::{condition, renew},
+        condition::{condition, find, is_true, renew, stalled},
         v1alpha1::status::{
             AvailabilityGroupStatus, DatabaseStatus, FailedPod, FailoverStep, LastFailover, ReplicaStatus, Update,
             Warning,
@@ -13,7 +14,7 @@ use crate::{
     decide::{
         self, Election, Observation, Part, Reason,
         observation::Probe,
-        report::{ConditionStatus, Report, served},
+        report::{Report, served},
     },
 };
 use k8s_openapi::{
@@ -34,7 +35,7 @@ impl LastStatus {
 
     /// Whether it says that a failover would succeed.
     pub fn may_fail_over(&self) -> bool {
-        self.get().is_some_and(|status| status.failover.as_deref() == Some("Ready"))
+        self.get().and_then(|status| find(&status.conditions, ConditionType::FailoverReady)).is_some_and(is_true)
     }
 
     pub fn is_younger_than(&self, age: Duration) -> bool {
@@ -103,11 +104,10 @@ pub fn status(
 pub fn refused(object: &AvailabilityGroup, reason: &str, message: &str, wall: Timestamp) -> AvailabilityGroupStatus {
     let before = object.status.clone().unwrap_or_default();
     let generation = object.metadata.generation.unwrap_or_default();
-    let wanted = vec![condition("Ready", "False", reason, message), condition("Stalled", "True", reason, message)];
     AvailabilityGroupStatus {
         observed_generation: Some(generation),
         failover: Some(reason.into()),
-        conditions: renew(&before.conditions, wanted, generation, wall),
+        conditions: renew(&before.conditions, stalled(reason, message), generation, wall),
         election: None,
         upgrade: None,
         ..before
@@ -115,36 +115,29 @@ pub fn refused(object: &AvailabilityGroup, reason: &str, message: &str, wall: Ti
 }
 
 fn conditions(report: &Report, spec_error: Option<&str>) -> Vec<Condition> {
-    let word = |truth| match truth {
-        ConditionStatus::True => "True",
-        ConditionStatus::False => "False",
-        ConditionStatus::Unknown => "Unknown",
-    };
-    let made = report.conditions.iter();
-    let mut all: Vec<_> =
-        made.map(|made| condition(made.kind, word(made.status), made.reason.as_str(), &made.message)).collect();
+    use ConditionType::{Ready, Reconciling, Stalled, Updated};
+    let is_replaced = |kind| spec_error.is_some() && [Ready, Stalled, Reconciling, Updated].contains(&kind);
+    let made = report.conditions.iter().filter(|made| !is_replaced(made.kind));
+    let mut all: Vec<_> = made.map(|made| condition(made.kind, made.status, made.reason, &made.message)).collect();
     if let Some(spec_error) = spec_error {
-        all.retain(|condition| !["Ready", "Stalled", "Reconciling", "Updated"].contains(&condition.type_.as_str()));
-        all.insert(0, condition("Ready", "False", "InvalidSpec", spec_error));
-        all.push(condition("Updated", "Unknown", "InvalidSpec", "nobody knows which settings the spec asks for"));
-        all.push(condition("Stalled", "True", "InvalidSpec", spec_error));
+        all.insert(0, condition(Ready, false, Reason::InvalidSpec, spec_error));
+        all.push(condition(Updated, None, Reason::InvalidSpec, "nobody knows which settings the spec asks for"));
+        all.push(condition(Stalled, true, Reason::InvalidSpec, spec_error));
     }
     all
 }
 
+/// Column FAILOVER.
 fn failover_word(report: &Report) -> String {
-    let ready = report.conditions.iter().find(|condition| condition.kind == "FailoverReady");
-    ready.map_or_else(
-        || "Unknown".into(),
-        |ready| if ready.status == ConditionStatus::True { "Ready".into() } else { ready.reason.as_str().into() },
-    )
+    let ready = report.conditions.iter().find(|condition| condition.kind == ConditionType::FailoverReady);
+    ready.map_or("Unknown", |ready| if ready.status == Some(true) { "Ready" } else { ready.reason.as_str() }).into()
 }
 
 fn replicas(report: &Report) -> Vec<ReplicaStatus> {
     let lines = report.replicas.iter().map(|replica| ReplicaStatus {
         name: replica.name.to_string(),
         role: Some(replica.role.clone()),
-        mode: Some(format!("{:?}", replica.mode)),
+        mode: Some(replica.mode.to_string()),
         synchronized: replica.synchronized,
         connected: replica.connected,
         sequence_number: replica.sequence_number.clone(),

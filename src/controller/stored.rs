@@ -11,14 +11,8 @@ use std::{collections::BTreeSet, time::Duration};
 /// The record in the status of the object. A record that cannot be read counts as lost.
 pub fn record_of(object: &AvailabilityGroup) -> Option<Election> {
     let election = object.status.as_ref()?.election.as_ref()?;
-    let value = serde_json::to_value(election).ok()?;
-    match serde_json::from_value(value) {
-        Ok(record) => Some(record),
-        Err(error) => {
-            tracing::warn!(%error, group = object.metadata.name, "status.election cannot be read");
-            None
-        }
-    }
+    let warn = |error: &_| tracing::warn!(%error, group = object.metadata.name, "status.election cannot be read");
+    Election::try_from(election.clone()).inspect_err(warn).ok()
 }
 
 /// The upgrade in which a group takes part, according to its status.

@@ -175,7 +175,7 @@ impl Update {
     }
 
     async fn read(&mut self, kube: &Kube, group: &Group) -> Result<(), k8s::Error> {
-        let set = resources::stateful_set(group, Mode::Synchronous);
+        let set = group.name.stateful_set(Mode::Synchronous);
         let former = kube.annotation_of_set(&group.namespace, &set, resources::FORMER).await?;
         let pods = former.and_then(|former| serde_json::from_str(&former).ok());
         self.settled = pods.map(|pods| Arc::new(Group { pods, ..group.clone() }));

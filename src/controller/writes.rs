@@ -1,6 +1,7 @@
 //! The steps of a plan that write to Kubernetes.
 
 use super::{objects, shared::Shared, snapshot::Snapshot, wakeups::Wakeup};
+use crate::model::condition::ConditionType;
 use crate::{
     api::{
         self, AvailabilityGroup, Backup, Failover,
@@ -213,16 +214,12 @@ pub fn answered_backup(request: &Backup, outcome: Option<&Outcome>, message: &st
 
 /// The conditions of a request. `finished` says whether it has succeeded.
 fn conditions(finished: Option<bool>, reason: &str, message: &str) -> Vec<Condition> {
-    let word = |truth: Option<bool>| match truth {
-        Some(true) => "True",
-        Some(false) => "False",
-        None => "Unknown",
-    };
-    let kind = |kind: &str, status: &str| condition(kind, status, reason, message);
-    let mut wanted = vec![kind("Succeeded", word(finished)), kind("Ready", word(Some(finished == Some(true))))];
+    let kind = |kind, holds: Option<bool>| condition(kind, holds, reason, message);
+    let mut wanted =
+        vec![kind(ConditionType::Succeeded, finished), kind(ConditionType::Ready, Some(finished == Some(true)))];
     match finished {
-        None => wanted.push(kind("Reconciling", "True")),
-        Some(false) => wanted.push(kind("Stalled", "True")),
+        None => wanted.push(kind(ConditionType::Reconciling, Some(true))),
+        Some(false) => wanted.push(kind(ConditionType::Stalled, Some(true))),
         Some(true) => {}
     }
     wanted

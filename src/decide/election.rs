@@ -2,20 +2,21 @@
 //!
 //! An [`Election`] says which replica is primary, or how far the search for a new one has got. The operator writes it
 //! before it acts on it. The API server refuses the write if the object has changed since it was read. Its written form
-//! is flat ([`wire`]). A record that contradicts itself is refused when it is read.
+//! is flat ([`WrittenElection`]). A record that contradicts itself is refused when it is read.
 
 mod times;
 mod wire;
 
-pub use times::{Part, Times};
+pub use crate::model::election::{Forced, Process, Times};
+pub use times::Part;
 
-use crate::model::{ReplicaName, SequenceNumber, twin};
+use crate::model::{ReplicaName, SequenceNumber, election::WrittenElection, twin};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The record of role changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(try_from = "wire::Wire", into = "wire::Wire")]
+#[serde(try_from = "WrittenElection", into = "WrittenElection")]
 pub struct Election {
     /// The number of the election. It only grows. Instances store it and refuse statements that carry an older one.
     pub epoch: u64,
@@ -78,18 +79,8 @@ pub struct Leadership {
     pub followers: BTreeSet<ReplicaName>,
 }
 
-/// One process of SQL Server.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Process {
-    /// The UID of the pod.
-    pub pod: String,
-    /// When the process started, by the clock of the instance: milliseconds since 1970.
-    pub started: i64,
-}
-
 /// Why the last primary cannot acknowledge commits while the voters are compared.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::EnumString)]
 pub enum OldPrimary {
     /// It may still be alive. Before their numbers count, enough voters are cut off from it by stopping their
     /// endpoints.
@@ -115,31 +106,6 @@ pub struct Cause {
     /// When the update began whose switchover the election repeats, because the first one has brought the role back. In
     /// seconds since 1970.
     pub again: Option<i64>,
-}
-
-/// The details of a forced failover.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Forced {
-    /// Whether data movement to the other replicas is resumed. They then discard what only they have.
-    #[serde(default)]
-    pub resume: bool,
-    /// What was known about all replicas when `target` was elected. Empty until then.
-    #[serde(default)]
-    pub evidence: String,
-}
-
-impl Process {
-    /// Whether `other` is a different process.
-    pub fn is_another(&self, other: &Self) -> bool {
-        self.pod != other.pod || self.is_over(other.started)
-    }
-
-    /// Whether an instance whose process started at `started` runs in a different process than this one. The times may
-    /// differ by up to one second, because they are computed from two clocks.
-    pub fn is_over(&self, started: i64) -> bool {
-        self.started.abs_diff(started) > 1_000
-    }
 }
 
 impl Leadership {

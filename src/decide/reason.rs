@@ -1,6 +1,7 @@
 //! Every reason that the operator gives for what it does with a group.
 
 mod define;
+mod rest;
 
 pub use define::Severity;
 pub(in crate::decide) use define::reasons;

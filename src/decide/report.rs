@@ -14,28 +14,15 @@ use super::{
     routing, spread, twin,
     update::{self, Progress},
 };
-use crate::model::{FailoverMode, Mode, ReplicaName, Role, quorum};
-use serde::{Deserialize, Serialize};
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ConditionStatus {
-    True,
-    False,
-    Unknown,
-}
-
-impl From<bool> for ConditionStatus {
-    fn from(value: bool) -> Self {
-        if value { Self::True } else { Self::False }
-    }
-}
+use crate::model::{FailoverMode, Mode, ReplicaName, Role, condition::ConditionType, quorum};
+use serde::Serialize;
 
 /// A condition in the status. Some conditions are present only while they are True.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Condition {
-    /// The type of the condition, for example `Ready` or `Available`.
-    pub kind: &'static str,
-    pub status: ConditionStatus,
+    pub kind: ConditionType,
+    /// `None`: nobody knows.
+    pub status: Option<bool>,
     pub reason: Reason,
     /// One sentence.
     pub message: String,
@@ -109,7 +96,7 @@ fn updated(update: Option<&Progress>, plan: &Plan) -> Condition {
         Some(update) => (plan.reason, format!("{} pods have the settings of the spec", update.updated)),
         None => (Reason::Healthy, "no pod has older settings than the spec".into()),
     };
-    Condition { kind: "Updated", status: update.is_none().into(), reason, message }
+    Condition { kind: ConditionType::Updated, status: update.is_none().into(), reason, message }
 }
 
 fn unnamed() -> ReplicaName {
@@ -135,30 +122,28 @@ fn conditions(view: &View<'_>, plan: &Plan, routed: bool, synchronized: u32, wan
         None => (plan.reason, plan.message.clone()),
     };
     let complete = reason.is_rest() || reason == Reason::Paused && !view.seen.postponed;
-    let all = available.status == ConditionStatus::True
-        && in_sync.status == ConditionStatus::True
-        && quorum.status == ConditionStatus::True;
+    let all = available.status == Some(true) && in_sync.status == Some(true) && quorum.status == Some(true);
     let healthy = || format!("{}; {}", available.message, in_sync.message);
     let message = match (told.is_empty(), failing) {
         (true, _) => healthy(),
         (false, Some(failing)) if reason == plan.reason => format!("{told}; {failing}"),
         (false, _) => told.clone(),
     };
-    let ready = Condition { kind: "Ready", status: (all && complete).into(), reason, message };
-    let because = |kind| Condition { kind, status: ConditionStatus::True, reason, message: told.clone() };
+    let ready = Condition { kind: ConditionType::Ready, status: (all && complete).into(), reason, message };
+    let because = |kind| Condition { kind, status: Some(true), reason, message: told.clone() };
     let mut conditions = vec![ready, available, in_sync, ready_to_fail_over, quorum];
     conditions.extend(spread::of(view.seen).map(|(reason, message)| Condition {
-        kind: "Spread",
+        kind: ConditionType::Spread,
         status: (reason == Reason::Spread).into(),
         reason,
         message,
     }));
-    conditions.extend((plan.reason.severity() == Severity::Blocked).then(|| because("FailoverBlocked")));
-    conditions.extend((!complete && !stalled).then(|| because("Reconciling")));
-    conditions.extend(stalled.then(|| because("Stalled")));
+    conditions.extend((plan.reason.severity() == Severity::Blocked).then(|| because(ConditionType::FailoverBlocked)));
+    conditions.extend((!complete && !stalled).then(|| because(ConditionType::Reconciling)));
+    conditions.extend(stalled.then(|| because(ConditionType::Stalled)));
     conditions.extend(logins::differing_logins(view).map(|message| Condition {
-        kind: "LoginsDiffer",
-        status: ConditionStatus::True,
+        kind: ConditionType::LoginsDiffer,
+        status: Some(true),
         reason: Reason::LoginsDiffer,
         message,
     }));
@@ -166,36 +151,37 @@ fn conditions(view: &View<'_>, plan: &Plan, routed: bool, synchronized: u32, wan
 }
 
 fn available(view: &View<'_>, plan: &Plan, routed: bool) -> Condition {
-    let condition = |status, reason, message: String| Condition { kind: "Available", status, reason, message };
+    let condition =
+        |status, reason, message: String| Condition { kind: ConditionType::Available, status, reason, message };
     if plan.reason == Reason::PrimaryUnreachable {
-        return condition(ConditionStatus::Unknown, Reason::PrimaryUnreachable, plan.message.clone());
+        return condition(None, Reason::PrimaryUnreachable, plan.message.clone());
     }
     let own = view.primary().filter(|own| own.role == Role::Primary);
     let Some(own) = own.filter(|_| routed) else {
         let (reason, message) = routing::not_routed(view)
             .map_or_else(|| (Reason::NoPrimary, plan.message.clone()), |told| (Reason::NotRouted, told));
-        return condition(ConditionStatus::False, reason, message);
+        return condition(Some(false), reason, message);
     };
     if let Some((holds, reason, message)) = twin::available(view) {
         return condition(holds.into(), reason, message);
     }
     if let Some(message) = super::fence::in_words(view.seen) {
-        return condition(ConditionStatus::False, Reason::ReadOnly, message);
+        return condition(Some(false), Reason::ReadOnly, message);
     }
     if restore::is_new(view.seen) {
-        return condition(ConditionStatus::False, Reason::Restoring, "the databases are not restored yet".into());
+        return condition(Some(false), Reason::Restoring, "the databases are not restored yet".into());
     }
     if let Some(message) = databases::not_online(view) {
-        return condition(ConditionStatus::False, Reason::NotOnline, message);
+        return condition(Some(false), Reason::NotOnline, message);
     }
     // The cause of the error that clients get comes first.
     if let Some(message) = below_commit_quorum(view) {
-        return condition(ConditionStatus::False, Reason::CommitQuorumLost, message);
+        return condition(Some(false), Reason::CommitQuorumLost, message);
     }
     let present = view.connected_to_primary().len() as u32 + 1;
     if own.commit_pending && present < quorum::majority(view.voters()) {
         return condition(
-            ConditionStatus::False,
+            Some(false),
             Reason::ConfigurationQuorumLost,
             format!(
                 "writes wait: only {present} of the {} voters (with the primary) that SQL Server needs to change the group's configuration are there; start a missing replica",
@@ -203,7 +189,7 @@ fn available(view: &View<'_>, plan: &Plan, routed: bool) -> Condition {
             ),
         );
     }
-    condition(ConditionStatus::True, Reason::Healthy, format!("{} is primary", view.record.primary()))
+    condition(Some(true), Reason::Healthy, format!("{} is primary", view.record.primary()))
 }
 
 fn below_commit_quorum(view: &View<'_>) -> Option<String> {
@@ -258,13 +244,17 @@ fn synchronized_condition(view: &View<'_>, plan: &Plan, synchronized: u32, wante
         true => "a database of the spec is not in the group".into(),
         false => format!("{synchronized} of {wanted} synchronous secondaries have every database synchronized"),
     };
-    Condition { kind: "Synchronized", status: good.into(), reason, message }
+    Condition { kind: ConditionType::Synchronized, status: good.into(), reason, message }
 }
 
 /// Whether another replica would be promoted if the primary failed now.
 fn failover_ready(view: &View<'_>) -> Condition {
-    let condition =
-        |good: bool, reason, message: String| Condition { kind: "FailoverReady", status: good.into(), reason, message };
+    let condition = |good: bool, reason, message: String| Condition {
+        kind: ConditionType::FailoverReady,
+        status: good.into(),
+        reason,
+        message,
+    };
     let group = &view.seen.group;
     if group.paused {
         return condition(false, Reason::Paused, "spec.paused is true".into());
@@ -310,7 +300,7 @@ fn failover_ready(view: &View<'_>) -> Condition {
 
 fn commit_quorum_met(view: &View<'_>, synchronized: u32) -> Condition {
     let condition = |good: bool, reason, message: String| Condition {
-        kind: "CommitQuorumMet",
+        kind: ConditionType::CommitQuorumMet,
         status: good.into(),
         reason,
         message,

@@ -16,7 +16,7 @@ use std::collections::BTreeSet;
 /// A step for SQL Server runs on `replica`, unless its comment says that it runs on the primary. The instance itself
 /// checks the conditions of the step. In particular, it refuses a step if it has stored a newer `epoch` than that of
 /// the step.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, strum::IntoStaticStr)]
 pub enum Step {
     /// Write the record. The API server refuses it if the object has changed since this pass read it.
     Record(Box<Election>),
@@ -296,52 +296,7 @@ pub enum Step {
 impl Step {
     /// The name of the step, for metrics and logs.
     pub fn word(&self) -> &'static str {
-        match self {
-            Self::Record(_) => "Record",
-            Self::Provision(_) => "Provision",
-            Self::RotateCertificate(_) => "RotateCertificate",
-            Self::SetPasswords { .. } => "SetPasswords",
-            Self::ImportPartner { .. } => "ImportPartner",
-            Self::KeepCertificate { .. } => "KeepCertificate",
-            Self::CreateGroup { .. } => "CreateGroup",
-            Self::Join { .. } => "Join",
-            Self::AddReplica { .. } => "AddReplica",
-            Self::RemoveReplica { .. } => "RemoveReplica",
-            Self::SetMode { .. } => "SetMode",
-            Self::SetConnections { .. } => "SetConnections",
-            Self::SetSeeding { .. } => "SetSeeding",
-            Self::StoreEpoch { .. } => "StoreEpoch",
-            Self::StopEndpoint { .. } => "StopEndpoint",
-            Self::Offline { .. } => "Offline",
-            Self::StartEndpoint { .. } => "StartEndpoint",
-            Self::Follow { .. } => "Follow",
-            Self::Leave { .. } => "Leave",
-            Self::Failover { .. } => "Failover",
-            Self::StoreSettled { .. } => "StoreSettled",
-            Self::SetCommitQuorum { .. } => "SetCommitQuorum",
-            Self::RestartEndpoint { .. } => "RestartEndpoint",
-            Self::DeletePod(_) => "DeletePod",
-            Self::CheckImage(_) => "CheckImage",
-            Self::CreateDatabase { .. } => "CreateDatabase",
-            Self::AddDatabase { .. } => "AddDatabase",
-            Self::Checkpoint { .. } => "Checkpoint",
-            Self::Resume { .. } => "Resume",
-            Self::EnsureLogin { .. } => "EnsureLogin",
-            Self::EnsureUsers { .. } => "EnsureUsers",
-            Self::SetFence { .. } => "SetFence",
-            Self::EndSessions { .. } => "EndSessions",
-            Self::DropLink { .. } => "DropLink",
-            Self::Twin { step, .. } => step.word(),
-            Self::SetUpgrade(_) => "SetUpgrade",
-            Self::Route(_) => "Route",
-            Self::Label { .. } => "Label",
-            Self::SetReadiness { .. } => "SetReadiness",
-            Self::Answer { .. } => "Answer",
-            Self::StartJob(_) => "StartJob",
-            Self::DeleteJob(_) => "DeleteJob",
-            Self::AnswerBackup { .. } => "AnswerBackup",
-            Self::Announce { .. } => "Announce",
-        }
+        if let Self::Twin { step, .. } = self { step.word() } else { self.into() }
     }
 
     /// Whether the step belongs to a change of roles. Such a step uses the login `quorate_act`, which has fewer rights

@@ -1,7 +1,11 @@
 //! Server-side apply of a group's objects. Each object carries the hash of what was last applied, and is compared with
 //! the wanted one before anything is sent. So nothing is written when nothing has changed.
 
-use super::{Error, Kube, manager, sets};
+use super::{
+    Error, Kube,
+    compare::{contains, fitted, makes_other_claims},
+    manager,
+};
 use crate::model::name::hash;
 use k8s_openapi::api::core::v1::Secret;
 use kube::{
@@ -43,10 +47,10 @@ impl Kube {
             let live = serde_json::to_value(&live).map_err(|error| Error::Retry(error.to_string()))?;
             ours(wanted, &live, &what)?;
             if wanted.get("kind").and_then(Value::as_str) == Some("StatefulSet") {
-                if sets::makes_other_claims(wanted, &live) {
+                if makes_other_claims(wanted, &live) {
                     self.replace(&api, wanted, &live, &what).await?;
                 }
-                stamped = stamp(&sets::fitted(wanted, &live));
+                stamped = stamp(&fitted(wanted, &live));
             }
             if contains(&live, &stamped) {
                 return Ok(Outcome::Unchanged);
@@ -196,36 +200,6 @@ fn lacking(live: &Value, made: &Value) -> Option<Value> {
     let mut added = made.clone();
     added.as_object_mut()?.insert("stringData".into(), Value::Object(values.clone()));
     (!values.is_empty()).then_some(added)
-}
-
-/// Whether a live object has everything that is wanted. It may have more fields, since the API server adds defaults.
-/// Lists must have the same length and order.
-pub(super) fn contains(live: &Value, wanted: &Value) -> bool {
-    match (live, wanted) {
-        (Value::Object(live), Value::Object(wanted)) => wanted.iter().all(|(key, wanted)| {
-            if key == "stringData" {
-                return true;
-            }
-            live.get(key).is_some_and(|live| contains(live, wanted)) || is_empty(wanted)
-        }),
-        (Value::Array(live), Value::Array(wanted)) => {
-            live.len() == wanted.len() && live.iter().zip(wanted).all(|(live, wanted)| contains(live, wanted))
-        }
-        (live, wanted) => live == wanted || quantity(live) == quantity(wanted) && quantity(wanted).is_some(),
-    }
-}
-
-fn is_empty(value: &Value) -> bool {
-    match value {
-        Value::Object(map) => map.is_empty(),
-        Value::Array(items) => items.is_empty(),
-        other => other.is_null(),
-    }
-}
-
-/// The number that a quantity stands for: `4096Mi` and `4Gi` are the same.
-fn quantity(value: &Value) -> Option<f64> {
-    crate::model::quantity::parse(value.as_str()?)
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 //! repeats a call by itself.
 
 pub mod apply;
+mod compare;
 mod error;
 pub mod pods;
 pub mod read;

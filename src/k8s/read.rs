@@ -2,7 +2,7 @@
 
 use super::{AGAIN, Error, Kube};
 use crate::api::AvailabilityGroup;
-use k8s_openapi::api::core::v1::{Secret, Service};
+use k8s_openapi::api::core::v1::Secret;
 use kube::{
     Api, ResourceExt,
     api::{ApiResource, DynamicObject},
@@ -72,12 +72,5 @@ impl Kube {
                 format!("{}/{}", secret.uid().unwrap_or_default(), secret.resource_version().unwrap_or_default());
             (secret.data.unwrap_or_default().into_iter().map(|(key, value)| (key, value.0)).collect(), version)
         }))
-    }
-
-    /// Selector of a Service. Empty if the Service has none or does not exist.
-    pub async fn selector(&self, namespace: &str, name: &str) -> Result<BTreeMap<String, String>, Error> {
-        let api: Api<Service> = Api::namespaced(self.client(), namespace);
-        let service = self.read(api.namespace(), &format!("Service {namespace}/{name}"), api.get_opt(name)).await?;
-        Ok(service.and_then(|service| service.spec).and_then(|spec| spec.selector).unwrap_or_default())
     }
 }

@@ -1,6 +1,6 @@
 //! Writes statuses, the record of elections, answers to `Failover` objects, and events.
 
-use super::{Error, Kube, apply::contains, manager};
+use super::{Error, Kube, compare::contains, manager};
 use crate::api::AvailabilityGroup;
 use k8s_openapi::{
     api::{core::v1::ObjectReference, events::v1::Event},

@@ -13,39 +13,6 @@ use kube::{
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-const CLAIMS: &str = "/spec/volumeClaimTemplates";
-
-/// A StatefulSet in the form in which it can be applied over a live one. Its claim templates stay as they are, because
-/// Kubernetes does not let them change. The claims themselves can grow, see [`Kube::grow`].
-pub(super) fn fitted(wanted: &Value, live: &Value) -> Value {
-    let mut fitted = wanted.clone();
-    let claims = live.pointer(CLAIMS).and_then(Value::as_array).cloned().unwrap_or_default();
-    for claim in fitted.pointer_mut(CLAIMS).and_then(Value::as_array_mut).into_iter().flatten() {
-        let name = claim.pointer("/metadata/name");
-        let Some(there) = claims.iter().find(|there| there.pointer("/metadata/name") == name) else { continue };
-        for field in ["metadata", "spec"] {
-            let mut live = there.get(field).cloned().unwrap_or_default();
-            live.as_object_mut().into_iter().for_each(|live| live.retain(|_, value| !value.is_null()));
-            claim[field] = live;
-        }
-    }
-    fitted
-}
-
-/// Whether the claim templates need another storage class, or labels or annotations that the live ones lack. Kubernetes
-/// does not allow that change: the StatefulSet has to be re-created, and then takes over the pods of the old one.
-/// Values that only the live templates have make no difference.
-pub(super) fn makes_other_claims(wanted: &Value, live: &Value) -> bool {
-    let [wanted, live] = [wanted, live].map(|set| set.pointer(CLAIMS).and_then(Value::as_array));
-    let lacks = |(wanted, live): (&Value, &Value)| {
-        ["/spec/storageClassName", "/metadata/labels", "/metadata/annotations"].iter().any(|field| {
-            let live = live.pointer(field).unwrap_or(&Value::Null);
-            wanted.pointer(field).is_some_and(|wanted| !super::apply::contains(live, wanted))
-        })
-    };
-    wanted.into_iter().flatten().zip(live.into_iter().flatten()).any(lacks)
-}
-
 impl Kube {
     /// Refuses a claim that lacks this label. Another StatefulSet then left it behind under a name of this group, and
     /// the group's pods would mount its data. A claim that does not exist yet will be created and labelled by the
@@ -229,6 +196,7 @@ fn resized(asked: Option<f64>, there: Option<f64>, wanted: Option<f64>) -> Resiz
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::k8s::compare::{fitted, makes_other_claims};
 
     fn set(size: &str, prepare: &str) -> Value {
         json!({ "spec": {

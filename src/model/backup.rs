@@ -234,3 +234,11 @@ pub fn size_in_words(bytes: u64) -> String {
     let number = bytes as f64 / size;
     format!("{number:.*} {unit}", usize::from(number < 10.0))
 }
+
+impl Done {
+    /// "212 GB as of 2026-03-01T02:10:00Z in 38m 5s"
+    pub fn in_words(&self) -> String {
+        let took = jiff::SignedDuration::from_secs(i64::try_from(self.seconds).unwrap_or(i64::MAX));
+        format!("{} as of {:.0} in {took:#}", size_in_words(self.bytes), self.moment)
+    }
+}

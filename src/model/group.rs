@@ -1,15 +1,17 @@
 //! An `AvailabilityGroup` as its spec asks for it, after `api::parse` has refused every spec that is invalid.
 
+pub use super::service::{SQL_PORT, ServiceSettings};
+
 use super::{
     DatabaseName, GroupName, LoginName, Mode, ReplicaName, protection::Protection, quorum, twin::Twin, update::Update,
 };
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
 };
 
-pub const SQL_PORT: u16 = 1433;
 /// The port of the mirroring endpoint, through which replicas talk to each other.
 pub const ENDPOINT_PORT: u16 = 5022;
 
@@ -53,12 +55,30 @@ pub struct Group {
     pub pods: Pods,
 }
 
-/// The name of the StatefulSet that holds the replicas of one mode: `<name>`, `<name>-a` or `<name>-c`.
-pub fn set_name(group: &GroupName, mode: Mode) -> String {
-    match mode {
-        Mode::Synchronous => group.to_string(),
-        Mode::Asynchronous => format!("{group}-a"),
-        Mode::ConfigurationOnly => format!("{group}-c"),
+/// The names of objects that other modules need, too. All others are in `resources/names.rs`.
+impl GroupName {
+    /// The StatefulSet that holds the replicas of one mode.
+    pub fn stateful_set(&self, mode: Mode) -> String {
+        match mode {
+            Mode::Synchronous => self.to_string(),
+            Mode::Asynchronous => format!("{self}-a"),
+            Mode::ConfigurationOnly => format!("{self}-c"),
+        }
+    }
+
+    /// The Service of the primary's mirroring endpoint.
+    pub fn primary_service(&self) -> String {
+        format!("{self}-primary")
+    }
+
+    /// The Secret with the password of `sa`, unless the spec names one.
+    pub fn admin_secret(&self) -> String {
+        format!("{self}-admin")
+    }
+
+    /// The Secret with the servers' certificate, unless the spec names one.
+    pub fn tls_secret(&self) -> String {
+        format!("{self}-tls")
     }
 }
 
@@ -89,12 +109,13 @@ pub struct Database {
     pub management: Management,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// Whether the operator manages a database.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Management {
-    /// The operator creates the database, adds it to the group and reports its state.
+    // The operator creates the database, adds it to the group and reports its state.
     #[default]
     Managed,
-    /// The operator leaves the database alone.
+    // The operator leaves the database alone.
     Ignore,
 }
 
@@ -126,15 +147,17 @@ pub fn unwanted_roles(wanted: &[String]) -> impl Iterator<Item = &'static str> {
     FIXED_ROLES.into_iter().filter(is_unwanted)
 }
 
-/// The option `SECONDARY_ROLE (ALLOW_CONNECTIONS = ..)` of a replica.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// Which clients may connect to secondaries.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema, strum::Display, strum::VariantArray,
+)]
 pub enum SecondaryConnections {
-    /// `ALL`
+    // `ALL`
     #[default]
     All,
-    /// `READ_ONLY`: only clients that connect with `ApplicationIntent=ReadOnly`.
+    // `READ_ONLY`: only clients that connect with `ApplicationIntent=ReadOnly`.
     ReadIntentOnly,
-    /// `NO`
+    // `NO`
     No,
 }
 
@@ -169,15 +192,17 @@ pub struct Failover {
     pub minimum_interval: Duration,
 }
 
-/// When the operator promotes a replica without being asked.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// When the operator promotes a secondary without being asked.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema, strum::Display, strum::VariantArray,
+)]
 pub enum FailoverMode {
-    /// Whenever the gate (`decide::gate`) allows it.
+    // Whenever the gate (`decide::gate`) allows it.
     #[default]
     Automatic,
-    /// Only while the recorded commit quorum is 1 or more.
+    // Only while the recorded commit quorum is 1 or more.
     RequireCommitQuorum,
-    /// Never. After all replicas were restarted, the operator still makes the recorded primary the primary again.
+    // Never. After all replicas were restarted, the operator still makes the recorded primary the primary again.
     Manual,
 }
 
@@ -270,27 +295,6 @@ pub struct Claim {
     pub size: String,
     /// The storage class. `None`: the default of the cluster.
     pub class: Option<String>,
-}
-
-/// The user's settings for a Service.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ServiceSettings {
-    /// The type of the Service. `None`: `ClusterIP`.
-    pub kind: Option<String>,
-    pub annotations: BTreeMap<String, String>,
-    /// The port that clients use. `None`: [`SQL_PORT`].
-    #[serde(default)]
-    pub port: Option<u16>,
-    /// Other fields of the Service's spec, which the operator passes on without reading them.
-    #[serde(default)]
-    pub more: serde_json::Map<String, serde_json::Value>,
-}
-
-impl ServiceSettings {
-    /// The port that clients use.
-    pub fn port(&self) -> u16 {
-        self.port.unwrap_or(SQL_PORT)
-    }
 }
 
 /// Whether this `MSSQL_PID` is Standard, or a Developer edition that behaves like Standard.

@@ -1,6 +1,8 @@
 //! The vocabulary of Quorate: what a group consists of, and how its parts are named. It uses no other module.
 
 pub mod backup;
+pub mod condition;
+pub mod election;
 pub mod group;
 pub mod lsn;
 pub mod name;
@@ -10,6 +12,7 @@ pub mod quorum;
 pub mod replica;
 pub mod schedule;
 pub mod sequence;
+mod service;
 pub mod twin;
 pub mod update;
 pub mod upgrade;

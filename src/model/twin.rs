@@ -1,7 +1,7 @@
 //! Twins: two groups with the same databases, usually in two clusters. One of them leads, and the other one follows it
 //! (docs/design/regions.md).
 
-use super::{DatabaseName, GroupName, Lsn, group::ServiceSettings};
+use super::{DatabaseName, GroupName, Lsn, service::ServiceSettings};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -2,6 +2,7 @@
 
 use super::schedule::Schedule;
 use jiff::{Timestamp, tz::TimeZone};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The settings of `spec.update`.
@@ -12,15 +13,15 @@ pub struct Update {
     pub window: Option<Window>,
 }
 
-/// Who restarts pods whose settings are older than the spec.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// Who restarts pods with older settings.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum UpdateMode {
-    /// The operator, which also moves the role of the primary.
+    // The operator, which also moves the role of the primary.
     #[default]
     Automatic,
-    /// The operator, but the role moves only when a user asks for it.
+    // The operator, but the role moves only when a user asks for it.
     Supervised,
-    /// Users, who delete the pods.
+    // Users, who delete the pods.
     Manual,
 }
 

@@ -91,21 +91,35 @@ impl Fence {
     pub fn mark(&self, databases: &BTreeSet<DatabaseName>) -> String {
         let names = databases.iter().map(DatabaseName::as_str).chain([""]);
         let allowed = self.allowed.iter().map(LoginName::as_str);
-        let parts: Vec<_> = names.chain(allowed).collect();
-        hash(&format!("{} {parts:?}", self.opens()))
+        let parts: Vec<_> = names.chain(allowed).map(|name| serde_json::json!(name).to_string()).collect();
+        hash(&format!("{} [{}]", self.opens(), parts.join(", ")))
     }
 }
 
-/// A step of an upgrade that a user may have to approve.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+/// An approval of a step.
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+    strum::Display,
+    strum::VariantArray,
+)]
 pub enum Approval {
-    /// Making production read-only.
+    // Making production read-only.
     Start,
-    /// Going on after a script that failed and that the user completed by hand.
+    // Going on after a script that failed and that the user completed by hand.
     Script,
-    /// Leading users to the new version.
+    // Leading users to the new version.
     Switch,
-    /// Giving up the old version.
+    // Giving up the old version.
     Retire,
 }
 

@@ -23,7 +23,7 @@ pub use names::*;
 pub use network_policy::{network_policy, unwanted_network_policy};
 pub use revision::revision;
 pub use secrets::{admin_secret, card, operator_secret, own_secret};
-pub use services::{pod_selector, route, services, unwanted_twin_service};
+pub use services::{route, services, unwanted_twin_service};
 pub use workload::{claims, disruption_budget, former, node_selector, pod_metadata, retired_sets, stateful_sets};
 
 use crate::model::Group;

@@ -1,6 +1,6 @@
-//! Names and labels of the group's objects. They are defined here and nowhere else.
+//! Names and labels of the group's objects. Four more names are methods of [`crate::model::GroupName`].
 
-use crate::model::{Group, Mode};
+use crate::model::Group;
 use serde_json::{Map, Value, json};
 
 /// Label with the group's name, on all of its objects.
@@ -40,23 +40,9 @@ pub fn labels(group: &Group) -> Map<String, Value> {
     theirs.chain(ours).map(|(key, value)| (key.to_string(), json!(value))).collect()
 }
 
-/// Name of the StatefulSet for a mode.
-pub fn stateful_set(group: &Group, mode: Mode) -> String {
-    match mode {
-        Mode::Synchronous => group.name.to_string(),
-        Mode::Asynchronous => format!("{}-a", group.name),
-        Mode::ConfigurationOnly => format!("{}-c", group.name),
-    }
-}
-
 /// Headless Service of all replicas.
 pub fn replicas_service(group: &Group) -> String {
     format!("{}-replicas", group.name)
-}
-
-/// Service of the primary's mirroring endpoint.
-pub fn primary_service(group: &Group) -> String {
-    format!("{}-primary", group.name)
 }
 
 /// Service for clients that write.
@@ -67,11 +53,6 @@ pub fn read_write_service(group: &Group) -> String {
 /// Service for clients that only read.
 pub fn read_only_service(group: &Group) -> String {
     format!("{}-ro", group.name)
-}
-
-/// Secret with the password of `sa`, unless the spec names one.
-pub fn admin_secret_name(group: &Group) -> String {
-    format!("{}-admin", group.name)
 }
 
 /// Secret with the passwords of the operator's own logins.
@@ -93,7 +74,7 @@ pub fn authority_secret_name(group: &Group) -> String {
 pub fn server_secret_name(group: &Group) -> String {
     match &group.pods.tls_secret {
         Some(name) => name.clone(),
-        None => format!("{}-tls", group.name),
+        None => group.name.tls_secret(),
     }
 }
 

@@ -1,7 +1,7 @@
 //! Secrets that the operator generates. They belong to the volumes: they stay when the group is deleted, unless its
 //! volumes are deleted, too.
 
-use super::{PASSWORD, admin_secret_name, card_name, object, operator_secret_name, with};
+use super::{PASSWORD, card_name, object, operator_secret_name, with};
 use crate::model::{
     Group,
     twin::{CARD, Card},
@@ -23,7 +23,7 @@ pub(super) fn password(random: &[u8; 24]) -> String {
 
 /// Secret with a generated password for `sa`.
 pub fn admin_secret(group: &Group, random: &[u8; 24]) -> Value {
-    let secret = object(group, "v1", "Secret", &admin_secret_name(group), group.pods.delete_volumes);
+    let secret = object(group, "v1", "Secret", &group.name.admin_secret(), group.pods.delete_volumes);
     with(secret, "stringData", json!({ PASSWORD: password(random) }))
 }
 

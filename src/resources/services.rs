@@ -1,8 +1,8 @@
 //! Services. `-rw` and `-primary` select one pod by name. [`route`] sets their selectors, not the apply of these objects.
 
 use super::{
-    GROUP, MODE, NOBODY, POD_NAME, READABLE, object, primary_service, read_only_service, read_write_service,
-    replicas_service, twin_service, with,
+    GROUP, NOBODY, POD_NAME, READABLE, object, read_only_service, read_write_service, replicas_service, twin_service,
+    with,
 };
 use crate::model::{
     Group, ReplicaName, Writers,
@@ -31,7 +31,7 @@ pub fn services(group: &Group) -> Vec<Value> {
     let read_only = spec(&group.pods.read_only, Some(json!({ GROUP: name, READABLE: "true" })));
     let mut services = vec![
         with(object(group, "v1", "Service", &replicas_service(group), true), "spec", replicas),
-        with(object(group, "v1", "Service", &primary_service(group), true), "spec", primary),
+        with(object(group, "v1", "Service", &group.name.primary_service(), true), "spec", primary),
         annotated(
             with(object(group, "v1", "Service", &read_write_service(group), true), "spec", read_write),
             &group.pods.read_write,
@@ -73,7 +73,7 @@ pub fn route(group: &Group, to: Option<&ReplicaName>, writers: Writers) -> [Valu
     };
     [
         bare(read_write_service(group), read_write),
-        bare(primary_service(group), primary.clone()),
+        bare(group.name.primary_service(), primary.clone()),
         bare(twin_service(group), primary),
     ]
 }
@@ -101,9 +101,4 @@ fn annotated(mut service: Value, settings: &ServiceSettings) -> Value {
         all.extend(settings.annotations.iter().map(|(key, value)| (key.clone(), json!(value))));
     }
     service
-}
-
-/// Label selector that lists the pods of the group.
-pub fn pod_selector(group: &Group) -> String {
-    format!("{GROUP}={},{MODE}", group.name)
 }

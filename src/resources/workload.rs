@@ -1,8 +1,8 @@
 //! StatefulSets and the disruption budget.
 
 use super::{
-    CONTAINER, FORMER, GATE, GROUP, MODE, REVISION, admin_secret_name, labels, object, replicas_service, revision,
-    server_secret_name, stateful_set, with,
+    CONTAINER, FORMER, GATE, GROUP, MODE, REVISION, labels, object, replicas_service, revision, server_secret_name,
+    with,
 };
 use crate::model::{
     Group, Mode, ReplicaName,
@@ -45,7 +45,7 @@ pub fn former(group: &Group, settings: &str) -> Value {
         "apiVersion": "apps/v1",
         "kind": "StatefulSet",
         "metadata": {
-            "name": stateful_set(group, Mode::Synchronous),
+            "name": group.name.stateful_set(Mode::Synchronous),
             "namespace": group.namespace,
             "annotations": { FORMER: settings },
         },
@@ -79,7 +79,7 @@ pub fn retired_sets(group: &Group, members: &BTreeSet<ReplicaName>) -> Vec<Value
     [Mode::Asynchronous, Mode::ConfigurationOnly]
         .into_iter()
         .filter(unwanted)
-        .map(|mode| stateful_set(group, mode))
+        .map(|mode| group.name.stateful_set(mode))
         .filter(|name| !left(name))
         .map(|name| object(group, "apps/v1", "StatefulSet", &name, true))
         .collect()
@@ -113,7 +113,7 @@ fn one(group: &Group, mode: Mode, settings: &PodSettings) -> Value {
         "template": template(group, mode, settings),
         "volumeClaimTemplates": claims,
     });
-    with(object(group, "apps/v1", "StatefulSet", &stateful_set(group, mode), true), "spec", spec)
+    with(object(group, "apps/v1", "StatefulSet", &group.name.stateful_set(mode), true), "spec", spec)
 }
 
 fn word(mode: Mode) -> &'static str {
@@ -312,7 +312,7 @@ pub(super) fn server(group: &Group, mode: Mode, settings: &PodSettings) -> Value
     let pods = &group.pods;
     let edition = if mode.holds_data() { &pods.edition } else { &pods.configuration_only_edition };
     let (secret, key) = if pods.admin_generated {
-        (admin_secret_name(group), super::PASSWORD.to_string())
+        (group.name.admin_secret(), super::PASSWORD.to_string())
     } else {
         pods.admin_secret.clone()
     };

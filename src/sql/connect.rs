@@ -8,7 +8,7 @@
 use super::{
     Secret,
     error::{self, Error},
-    limits::{Budget, Held, Limited, Shared},
+    limits::{Budget, Held, Limited, Shared, Stream},
 };
 use futures::{FutureExt, TryStreamExt, future::BoxFuture};
 use std::{
@@ -20,17 +20,10 @@ use std::{
 };
 use tiberius::{AuthMethod, Client, Config, EncryptionLevel, QueryItem, Row};
 use tokio::{
-    io::{AsyncRead, AsyncWrite},
     net::TcpStream,
     time::{Instant, timeout_at},
 };
 use tokio_util::compat::{Compat, TokioAsyncWriteCompatExt};
-
-/// A byte stream in both directions.
-pub trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
-impl<T: AsyncRead + AsyncWrite + Send + Unpin> Duplex for T {}
-
-pub type Stream = Box<dyn Duplex>;
 
 /// Opens byte streams to instances.
 pub trait Dial: Send + Sync + 'static {

@@ -3,7 +3,6 @@
 
 use super::{
     hex,
-    probe::partner_of,
     statement::{
         fence,
         name::{self, ENDPOINT},
@@ -274,7 +273,6 @@ fn read_databases(rows: &[Row]) -> Result<BTreeMap<DatabaseName, DatabaseFacts>,
             state: row.text("state_desc")?.unwrap_or_default(),
             full_recovery: row.number("recovery_model")? == Some(1),
             in_group: row.number("in_group")? == Some(1),
-            log_chain: row.number("log_chain")? == Some(1),
             replicates: row.number("replicates")? == Some(1),
             users: None,
         };
@@ -297,6 +295,11 @@ pub(super) fn read_fence(rows: &[Row]) -> Result<Option<FenceFacts>, String> {
     let text = row.text("definition")?.unwrap_or_default();
     let (enabled, lasts) = (row.number("disabled")? == Some(0), fence::lasts(&text));
     Ok(Some(FenceFacts { enabled, mark: fence::mark_of(&text), lasts }))
+}
+
+/// The replica to which the name of a partner's login or certificate belongs.
+fn partner_of(text: &str) -> Option<ReplicaName> {
+    ReplicaName::new(text.strip_prefix(super::statement::name::PARTNER)?).ok()
 }
 
 /// Upper-case hex, the form in which SIDs are written.

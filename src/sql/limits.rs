@@ -1,7 +1,6 @@
 //! Limits for the answers of instances. Every answer has its own limit. Large answers also share one, since many
 //! instances may answer at once.
 
-use super::Stream;
 use std::{
     io,
     pin::Pin,
@@ -12,6 +11,12 @@ use std::{
     task::{Context, Poll, Waker},
 };
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+
+/// A byte stream in both directions.
+pub trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Duplex for T {}
+
+pub type Stream = Box<dyn Duplex>;
 
 /// Bytes that all large answers may have together.
 const TOGETHER: usize = 16 * 1024 * 1024;

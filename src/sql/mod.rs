@@ -13,8 +13,9 @@ pub mod statement;
 pub mod twin;
 pub mod upgrade;
 
-pub use connect::{Dial, Duplex, Servers, Stream, Target, Tcp};
+pub use connect::{Dial, Servers, Target, Tcp};
 pub use error::Error;
+pub use limits::{Duplex, Stream};
 pub use secret::Secret;
 pub use statement::{Batch, Context, Login};
 

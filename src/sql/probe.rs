@@ -129,10 +129,8 @@ WHERE p.name LIKE N'quorate%';";
 const DATABASES: &str = "\
 SELECT d.name, d.state_desc, CAST(d.recovery_model AS int) AS recovery_model,
        CASE WHEN d.group_database_id IS NULL THEN 0 ELSE 1 END AS in_group,
-       CASE WHEN r.last_log_backup_lsn IS NULL THEN 0 ELSE 1 END AS log_chain,
        CASE WHEN d.is_cdc_enabled = 1 OR d.is_published = 1 OR d.is_merge_published = 1 THEN 1 ELSE 0 END AS replicates
 FROM sys.databases AS d
-LEFT JOIN sys.database_recovery_status AS r ON r.database_id = d.database_id
 WHERE d.database_id > 4;";
 
 /// The record that elections have stored is read before the group's own state, because a sequence number only counts if
@@ -317,11 +315,6 @@ pub fn databases_with_users(group: &Group) -> impl Iterator<Item = &DatabaseName
 /// Whether `facts` come from the instance of `replica`. A Service or a host name may lead to another one.
 pub fn is_from(facts: &Facts, replica: &ReplicaName) -> bool {
     facts.server.name.eq_ignore_ascii_case(replica.as_str())
-}
-
-/// The replica to which the name of a partner's login or certificate belongs.
-pub(super) fn partner_of(text: &str) -> Option<ReplicaName> {
-    ReplicaName::new(text.strip_prefix(name::PARTNER)?).ok()
 }
 
 #[cfg(test)]

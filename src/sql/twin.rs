@@ -4,7 +4,7 @@ use super::{
     Error, Secret,
     facts::{AHEAD, Cells, ahead, upper_hex},
     hex, is_hex,
-    statement::twin::Carried,
+    statement::Carried,
     upgrade::{ProbeQuery, read::read_logins},
 };
 use crate::{

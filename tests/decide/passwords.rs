@@ -6,6 +6,7 @@ use quorate::decide::{
     observation::{Probe, Refusal},
     report,
 };
+use quorate::model::condition::ConditionType;
 use std::time::Duration;
 
 /// A healthy group while the Secrets are at version 2. `told` has the password version that each instance has stored.
@@ -48,7 +49,7 @@ fn one_that_goes_on_refusing_sa_needs_a_person_and_is_asked_again_each_minute_on
         seen.replicas.get_mut(&name("orders-1")).unwrap().admin_refused = Some(Refusal { lasting, asked });
         let plan = decide::decide(&seen);
         let report = report::report(&seen, &plan);
-        let stalled = report.conditions.iter().any(|condition| condition.kind == "Stalled");
+        let stalled = report.conditions.iter().any(|condition| condition.kind == ConditionType::Stalled);
         assert_eq!((plan.reason == Reason::CredentialsRefused, stalled), (stalls, stalls), "{lasting:?} {asked:?}");
         assert_eq!(told(&plan).len(), steps, "{lasting:?} {asked:?}");
     }

@@ -3,6 +3,7 @@
 mod versions;
 
 use super::world::{World, group, name};
+use quorate::model::condition::ConditionType;
 use quorate::{
     decide::{
         self, Observation, Step,
@@ -300,7 +301,8 @@ fn a_pod_that_does_not_come_back_stops_the_update_after_its_time_and_is_named() 
         let plan = decide::decide(&seen);
         assert_eq!(plan.reason.as_str(), wanted, "{what}: {}", plan.message);
         assert!(plan.message.contains("orders-2"), "{what}: {}", plan.message);
-        let stalled = report::report(&seen, &plan).conditions.iter().any(|condition| condition.kind == "Stalled");
+        let stalled =
+            report::report(&seen, &plan).conditions.iter().any(|condition| condition.kind == ConditionType::Stalled);
         assert_eq!(stalled, wanted == "UpdateStopped", "{what}");
     }
 }

@@ -1,11 +1,12 @@
 //! Warnings in the status of a group.
 
 use super::world::{World, group, name};
+use quorate::model::condition::ConditionType;
 use quorate::{
     decide::{
         self, Observation, Reason,
         observation::{Failing, LogBackup, Probe},
-        report::{self, ConditionStatus},
+        report,
     },
     model::{DatabaseName, Management, SequenceNumber},
 };
@@ -58,9 +59,8 @@ fn a_step_that_fails_for_half_a_minute_is_told_with_the_error() {
         let report = report::report(&seen, &decide::decide(&seen));
         let warning = report.warnings.iter().find(|(reason, _)| *reason == Reason::StepFails);
         assert_eq!(warning.is_some(), told, "{lasting} s");
-        let ready = report.conditions.iter().find(|condition| condition.kind == "Ready").unwrap();
-        let wanted =
-            if told { (ConditionStatus::False, Reason::StepFails) } else { (ConditionStatus::True, Reason::Healthy) };
+        let ready = report.conditions.iter().find(|condition| condition.kind == ConditionType::Ready).unwrap();
+        let wanted = if told { (Some(false), Reason::StepFails) } else { (Some(true), Reason::Healthy) };
         assert_eq!((ready.status, ready.reason), wanted, "{}", ready.message);
         let words = "orders-1: changing the passwords of logins fails: error 15118: Password validation failed.x";
         assert!(warning.is_none_or(|(_, message)| message.starts_with(words) && message.len() < 450), "{warning:?}");
@@ -113,7 +113,7 @@ fn an_overdue_log_backup_stalls_nothing_and_its_sentence_does_not_change_as_time
     let first = seen(None, 0);
     let report = report::report(&first, &decide::decide(&first));
     assert_eq!(report.reason, Reason::Healthy);
-    assert!(report.conditions.iter().all(|condition| condition.kind != "Stalled"));
+    assert!(report.conditions.iter().all(|condition| condition.kind != ConditionType::Stalled));
     let mut later = first.clone();
     later.at += 60_000;
     later.log_backups.iter_mut().flatten().for_each(|(_, backup)| backup.read += 60);
@@ -132,12 +132,8 @@ fn a_group_is_ready_while_its_primary_shows_a_newer_configuration_than_the_looks
     own.number = SequenceNumber(own.number.0 + 1);
     let plan = decide::decide(&seen);
     let report = report::report(&seen, &plan);
-    let ready = report.conditions.iter().find(|condition| condition.kind == "Ready").unwrap();
-    assert_eq!(
-        (ready.status, report.synced.as_str(), plan.reason),
-        (ConditionStatus::True, "2/2", Reason::Healthy),
-        "{ready:?}"
-    );
+    let ready = report.conditions.iter().find(|condition| condition.kind == ConditionType::Ready).unwrap();
+    assert_eq!((ready.status, report.synced.as_str(), plan.reason), (Some(true), "2/2", Reason::Healthy), "{ready:?}");
 }
 
 #[test]

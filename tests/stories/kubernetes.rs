@@ -57,7 +57,7 @@ async fn a_selector_of_the_router_survives_the_ordinary_apply() {
     let route = json!({ "apiVersion": "v1", "kind": "Service", "metadata": { "name": "a", "namespace": "shop" }, "spec": { "selector": { "x": "orders-1" } } });
     assert_eq!(kube.apply_fields(&route, manager::ROUTE).await.unwrap(), Outcome::Written);
     kube.apply(&service("a", 1434)).await.unwrap();
-    assert_eq!(kube.selector("shop", "a").await.unwrap()["x"], "orders-1");
+    assert_eq!(plane.api.find("services", "shop", "a").unwrap()["spec"]["selector"]["x"], "orders-1");
     assert_eq!(kube.apply_fields(&route, manager::ROUTE).await.unwrap(), Outcome::Unchanged);
 }
 

@@ -1,7 +1,10 @@
 //! `spec.logins`, and the login that takes backups.
 
-use super::{AvailabilityGroupSpec, Validator, names, spec};
-use crate::model::{DatabaseName, GroupName, Login, LoginName, backup::LOGIN, name::is_same, protection::login_secret};
+use super::{names, validator::Validator};
+use crate::{
+    api::v1alpha1::{AvailabilityGroupSpec, availability_group as spec},
+    model::{DatabaseName, GroupName, Login, LoginName, backup::LOGIN, name::is_same, protection::login_secret},
+};
 use std::collections::BTreeMap;
 
 pub(super) fn logins(validator: &mut Validator, spec: &AvailabilityGroupSpec, group: &GroupName) -> Vec<Login> {

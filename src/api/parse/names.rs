@@ -1,12 +1,14 @@
 //! Checks the names and texts of a spec.
 
-use super::{LONGEST_NAME, Validator};
+use super::validator::Validator;
 use crate::{
     api::v1alpha1::availability_group::{ConfigurationValue, SecretKey},
     model::{DatabaseName, GroupName, LoginName},
 };
 use std::collections::BTreeMap;
 
+/// Longest name of a group. The longest text that is built from it, a label of a pod, still fits into Kubernetes' limits.
+pub const LONGEST_NAME: usize = 40;
 /// SQL Server's own databases.
 const SYSTEM_DATABASES: &[&str] = &["master", "model", "msdb", "tempdb", "distribution"];
 

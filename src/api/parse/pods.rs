@@ -1,16 +1,16 @@
 //! Reads the volumes, resources and pod fields of a spec, by mode.
 
-use super::{Validator, counts};
+use super::validator::Validator;
 use crate::{
     api::v1alpha1::{
-        AvailabilityGroupSpec, availability_group as spec,
+        AvailabilityGroupSpec,
         pods::{PodTemplate, Resources, Storage},
     },
     model::{
         Mode,
         group::PodSettings,
         quantity,
-        update::{Update, UpdateMode, Window},
+        update::{Update, Window},
     },
 };
 use k8s_openapi::jiff::Timestamp;
@@ -39,12 +39,7 @@ pub(super) fn update(validator: &mut Validator, spec: &AvailabilityGroupSpec) ->
     if let Some(Err(why)) = window.as_ref().map(|window| window.opens(Timestamp::UNIX_EPOCH)) {
         validator.reject("spec.update.window", why, "write it as in `0 2 * * 6` and `Europe/Berlin`");
     }
-    let mode = match policy.mode.unwrap_or_default() {
-        spec::UpdateMode::Automatic => UpdateMode::Automatic,
-        spec::UpdateMode::Supervised => UpdateMode::Supervised,
-        spec::UpdateMode::Manual => UpdateMode::Manual,
-    };
-    Update { mode, window }
+    Update { mode: policy.mode.unwrap_or_default(), window }
 }
 
 pub(super) fn by_mode(validator: &mut Validator, spec: &AvailabilityGroupSpec) -> BTreeMap<Mode, PodSettings> {
@@ -162,4 +157,11 @@ fn pod(validator: &mut Validator, at: &str, pod: Option<&PodTemplate>) -> serde_
         }
         _ => serde_json::Map::new(),
     }
+}
+
+/// Numbers of replicas that the spec asks for: synchronous, asynchronous, configuration-only.
+pub(super) fn counts(spec: &AvailabilityGroupSpec) -> (i64, i64, i64) {
+    let asynchronous = spec.asynchronous.as_ref().map_or(0, |block| block.replicas);
+    let configuration_only = spec.configuration_only.as_ref().map_or(0, |block| block.replicas);
+    (spec.synchronous.replicas.into(), asynchronous.into(), configuration_only.into())
 }

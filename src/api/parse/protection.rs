@@ -1,6 +1,6 @@
 //! `spec.backup`, `spec.restoreFrom`, and `restoreFrom` of databases.
 
-use super::{Validator, names};
+use super::{names, validator::Validator};
 use crate::{
     api::{AvailabilityGroup, v1alpha1::backup as spec},
     model::{

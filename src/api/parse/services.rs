@@ -1,10 +1,10 @@
 //! `spec.services` and `spec.twin`.
 
-use super::{AvailabilityGroupSpec, Validator, is_standard, names, spec::SecondaryConnections};
+use super::{names, validator::Validator};
 use crate::{
-    api::v1alpha1::pods,
+    api::v1alpha1::{AvailabilityGroupSpec, pods},
     model::{
-        GroupName,
+        GroupName, SecondaryConnections,
         group::ServiceSettings,
         twin::{Twin, is_address},
     },
@@ -22,7 +22,7 @@ pub(super) fn service(settings: Option<pods::ServiceSettings>) -> ServiceSetting
         ),
     ];
     ServiceSettings {
-        kind: settings.type_.map(|kind| format!("{kind:?}")),
+        kind: settings.type_.map(|kind| kind.to_string()),
         annotations: settings.annotations,
         port: settings.port.and_then(|port| u16::try_from(port).ok()),
         more: more.into_iter().filter_map(|(name, value)| Some((name.to_string(), value?))).collect(),
@@ -52,4 +52,8 @@ pub(super) fn twin(validator: &mut Validator, spec: &AvailabilityGroupSpec) -> O
         leader_annotations: twin.leader_annotations.clone(),
         service: service(spec.services.as_ref().and_then(|services| services.twin.clone())),
     }))
+}
+
+pub(super) fn is_standard(spec: &AvailabilityGroupSpec) -> bool {
+    crate::model::group::is_standard(spec.edition.unwrap_or_default().as_str())
 }

@@ -1,6 +1,9 @@
 //! Translates the spec of a `RollingUpgrade` into the model.
 
-use super::{FieldErrors, Validator, names};
+use super::{
+    names,
+    validator::{FieldErrors, Validator},
+};
 use crate::{
     api::v1alpha1::rolling_upgrade::{
         self as spec, ApprovalMode, DRAIN_SECONDS, OnFailure, READ_ONLY_SECONDS, RollingUpgrade, SCRIPT_SECONDS,
@@ -52,7 +55,7 @@ pub fn parse_upgrade(object: &RollingUpgrade) -> Result<DesiredUpgrade, FieldErr
             .filter_map(|(i, login)| names::login(&mut validator, &format!("spec.readOnly.allowedLogins[{i}]"), login))
             .collect(),
         manual: manual(spec),
-        approved: spec.approved.iter().map(|approval| approved(*approval)).collect(),
+        approved: spec.approved.iter().copied().collect(),
         abort: spec.abort.unwrap_or_default(),
         discards: spec.discard_stage_writes.unwrap_or_default(),
     };
@@ -135,15 +138,6 @@ fn manual(spec: &spec::RollingUpgradeSpec) -> BTreeSet<Approval> {
         (approvals.retire, Approval::Retire),
     ];
     modes.into_iter().filter(|(mode, _)| *mode == Some(ApprovalMode::Manual)).map(|(_, approval)| approval).collect()
-}
-
-fn approved(approval: spec::Approval) -> Approval {
-    match approval {
-        spec::Approval::Start => Approval::Start,
-        spec::Approval::Script => Approval::Script,
-        spec::Approval::Switch => Approval::Switch,
-        spec::Approval::Retire => Approval::Retire,
-    }
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ use super::{
     status::AvailabilityGroupStatus,
     twin::Twin,
 };
+use crate::model::{FailoverMode, Management, SecondaryConnections, update::UpdateMode};
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -205,16 +206,6 @@ impl Edition {
     }
 }
 
-/// Which clients may connect to secondaries.
-#[derive(Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq, JsonSchema)]
-#[allow(missing_docs, reason = "the words explain themselves")]
-pub enum SecondaryConnections {
-    #[default]
-    All,
-    ReadIntentOnly,
-    No,
-}
-
 /// A database of the group.
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
@@ -231,15 +222,6 @@ pub struct Database {
     /// begins empty.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore_from: Option<DatabaseRestore>,
-}
-
-/// Whether the operator manages a database.
-#[derive(Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq, JsonSchema)]
-#[allow(missing_docs, reason = "the words explain themselves")]
-pub enum Management {
-    #[default]
-    Managed,
-    Ignore,
 }
 
 /// An application login.
@@ -326,16 +308,6 @@ pub struct FailoverPolicy {
     pub minimum_interval_seconds: Option<i32>,
 }
 
-/// When the operator promotes a secondary without being asked.
-#[derive(Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq, JsonSchema)]
-#[allow(missing_docs, reason = "FailoverPolicy explains them")]
-pub enum FailoverMode {
-    #[default]
-    Automatic,
-    RequireCommitQuorum,
-    Manual,
-}
-
 /// How pods get a changed image and other changed settings.
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
@@ -368,14 +340,4 @@ pub struct UpdateWindow {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 60))]
     pub time_zone: Option<String>,
-}
-
-/// Who restarts pods with older settings.
-#[derive(Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq, JsonSchema)]
-#[allow(missing_docs, reason = "UpdatePolicy explains them")]
-pub enum UpdateMode {
-    #[default]
-    Automatic,
-    Supervised,
-    Manual,
 }

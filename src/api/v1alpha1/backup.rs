@@ -1,6 +1,8 @@
 //! Backups: the parts of a group's spec and status that are about them, and the kind `Backup`.
 
 use super::rolling_upgrade::Verification;
+use crate::api::condition::{find, holds};
+use crate::model::condition::ConditionType;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
@@ -249,11 +251,11 @@ pub struct BackupStatus {
 impl Backup {
     /// Condition `Succeeded`, once the operator has answered.
     pub fn answer(&self) -> Option<&Condition> {
-        self.status.as_ref()?.conditions.iter().find(|condition| condition.type_ == "Succeeded")
+        find(&self.status.as_ref()?.conditions, ConditionType::Succeeded)
     }
 
     /// Whether it has ended, successfully or not. It is never taken again.
     pub fn finished(&self) -> bool {
-        self.answer().is_some_and(|answer| answer.status != "Unknown")
+        self.answer().and_then(holds).is_some()
     }
 }

@@ -1,5 +1,7 @@
 //! `Failover`: a single change of the primary.
 
+use crate::api::condition::{find, holds};
+use crate::model::condition::ConditionType;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
@@ -110,8 +112,7 @@ pub struct FailoverStatus {
 impl Failover {
     /// Whether the request has ended, successfully or not. It is never carried out again.
     pub fn finished(&self) -> bool {
-        let conditions = self.status.iter().flat_map(|status| &status.conditions);
-        conditions.into_iter().any(|condition| condition.type_ == "Succeeded" && condition.status != "Unknown")
+        self.status.as_ref().and_then(|status| holds(find(&status.conditions, ConditionType::Succeeded)?)).is_some()
     }
 
     /// Seconds after which the request is given up if it could not begin.

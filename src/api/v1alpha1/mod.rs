@@ -2,7 +2,6 @@
 
 pub mod availability_group;
 pub mod backup;
-mod election;
 pub mod failover;
 pub mod pods;
 pub mod rolling_upgrade;

@@ -269,7 +269,7 @@ pub enum ExternalTrafficPolicy {
 }
 
 /// Type of a Service.
-#[derive(Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq, JsonSchema)]
+#[derive(Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq, JsonSchema, strum::Display)]
 #[allow(missing_docs, reason = "the words are Kubernetes' own")]
 pub enum ServiceType {
     #[default]

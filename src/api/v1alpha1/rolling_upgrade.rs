@@ -2,6 +2,7 @@
 //! the upgrade can be undone without loss.
 
 use super::upgrade_status::RollingUpgradeStatus;
+use crate::model::upgrade::Approval;
 use crate::model::upgrade::RehearsalMode;
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
@@ -211,16 +212,6 @@ pub enum ApprovalMode {
     #[default]
     Automatic,
     Manual,
-}
-
-/// An approval of a step.
-#[derive(Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, JsonSchema)]
-#[allow(missing_docs, reason = "the field explains them; descriptions of variants make no structural schema")]
-pub enum Approval {
-    Start,
-    Script,
-    Switch,
-    Retire,
 }
 
 /// Default of `spec.script.timeoutSeconds`.

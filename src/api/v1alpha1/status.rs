@@ -1,6 +1,6 @@
 //! The status of a group.
 
-pub use super::election::{Election, ElectionTimes, ForcedElection, PrimaryProcess};
+pub use crate::model::election::WrittenElection as Election;
 
 use super::{
     backup::{GroupBackupStatus, Restored},

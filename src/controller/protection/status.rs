@@ -1,9 +1,10 @@
 //! Backups and restores in the status of a group, and the events for their changes.
 
+use crate::model::condition::ConditionType;
 use crate::{
     api::{
         Backup,
-        condition::condition,
+        condition::{self, condition, is_true},
         v1alpha1::{
             AvailabilityGroupStatus,
             backup::{DataBackup, DrillStatus, GroupBackupStatus, Hole, Restored},
@@ -13,7 +14,7 @@ use crate::{
     decide::{
         Observation,
         observation::{BackupRequest, LastDrill, ProtectionFacts},
-        protection::{Reason, drill, in_words, recoverable, restore},
+        protection::{Reason, drill, recoverable, restore},
         twin,
     },
     model::{
@@ -28,15 +29,13 @@ use k8s_openapi::{
 use kube::ResourceExt as _;
 use std::collections::BTreeMap;
 
-const RECOVERABLE: &str = "Recoverable";
-const PROVEN: &str = "Proven";
 /// The status lists the newest holes only.
 const MOST_HOLES: usize = 20;
 
 type Before<'a> = Option<&'a AvailabilityGroupStatus>;
 
-fn find<'a>(status: Before<'a>, kind: &str) -> Option<&'a Condition> {
-    status?.conditions.iter().find(|condition| condition.type_ == kind)
+fn find<'a>(status: Before<'a>, kind: ConditionType) -> Option<&'a Condition> {
+    condition::find(&status?.conditions, kind)
 }
 
 fn reason(word: &str) -> Option<Reason> {
@@ -88,8 +87,9 @@ pub fn known(status: Before<'_>, requests: &[Backup]) -> ProtectionFacts {
     ProtectionFacts {
         requests: requests.iter().map(request).collect(),
         was_restored: status.is_some_and(|status| status.restored.is_some()),
-        was_paused: find(status, RECOVERABLE).is_some_and(|found| found.reason == Reason::BackupPaused.as_str()),
-        was_recoverable: find(status, RECOVERABLE).is_some_and(|found| found.status == "True"),
+        was_paused: find(status, ConditionType::Recoverable)
+            .is_some_and(|found| found.reason == Reason::BackupPaused.as_str()),
+        was_recoverable: find(status, ConditionType::Recoverable).is_some_and(is_true),
         last_drill: last_drill(status).map(drill),
         ..ProtectionFacts::default()
     }
@@ -106,12 +106,12 @@ pub fn conditions(seen: &Observation, before: Before<'_>) -> Vec<Condition> {
     }
     let made = |kind, (reason, message): (Reason, String)| {
         let holds = matches!(reason, Reason::Continuous | Reason::DrillSucceeded);
-        condition(kind, if holds { "True" } else { "False" }, reason.as_str(), &message)
+        condition(kind, holds, reason, &message)
     };
-    let first = || made(RECOVERABLE, (Reason::FirstBackup, "the backup pod is starting".into()));
-    let now = recoverable::condition(seen).map(|now| made(RECOVERABLE, now));
-    let recoverable = now.or_else(|| find(before, RECOVERABLE).cloned()).unwrap_or_else(first);
-    [recoverable].into_iter().chain(drill::condition(seen).map(|now| made(PROVEN, now))).collect()
+    let first = || made(ConditionType::Recoverable, (Reason::FirstBackup, "the backup pod is starting".into()));
+    let now = recoverable::condition(seen).map(|now| made(ConditionType::Recoverable, now));
+    let recoverable = now.or_else(|| find(before, ConditionType::Recoverable).cloned()).unwrap_or_else(first);
+    [recoverable].into_iter().chain(drill::condition(seen).map(|now| made(ConditionType::Proven, now))).collect()
 }
 
 pub fn warnings(seen: &Observation, before: Before<'_>) -> Vec<Warning> {
@@ -206,10 +206,10 @@ pub fn events(before: Before<'_>, after: &AvailabilityGroupStatus) -> Vec<(Reaso
     let restored =
         after.restored.as_ref().filter(|now| before.and_then(|status| status.restored.as_ref()) != Some(now));
     events
-        .extend(restored.and_then(from_status).map(|done| (Reason::Restored, format!("restored {}", in_words(&done)))));
-    for kind in [RECOVERABLE, PROVEN] {
+        .extend(restored.and_then(from_status).map(|done| (Reason::Restored, format!("restored {}", done.in_words()))));
+    for kind in [ConditionType::Recoverable, ConditionType::Proven] {
         let Some(now) = find(Some(after), kind) else { continue };
-        let is_another_drill = kind == PROVEN && last_drill(before) != last_drill(Some(after));
+        let is_another_drill = kind == ConditionType::Proven && last_drill(before) != last_drill(Some(after));
         if is_another_drill || find(before, kind).is_none_or(|old| old.reason != now.reason) {
             events.extend(reason(&now.reason).map(|reason| (reason, now.message.clone())));
         }
@@ -220,7 +220,7 @@ pub fn events(before: Before<'_>, after: &AvailabilityGroupStatus) -> Vec<(Reaso
         let (database, from, to, by) =
             (&hole.database, hole.from.0, hole.to.0, hole.by.as_deref().unwrap_or("unknown"));
         // A gap may be found and bridged between two readings.
-        if find(before, RECOVERABLE).is_none_or(|old| old.reason != Reason::LogChainBroken.as_str()) {
+        if find(before, ConditionType::Recoverable).is_none_or(|old| old.reason != Reason::LogChainBroken.as_str()) {
             let message = format!(
                 "somebody else has backed up the log of {database} ({by}); to go on: stop that, or have it use COPY_ONLY"
             );

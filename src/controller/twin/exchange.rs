@@ -21,8 +21,8 @@ use crate::{
     sql::{
         self, Secret, Target,
         statement::{
-            PROGRAM,
-            twin::{Carried, news, offer_logins},
+            Carried, PROGRAM,
+            twin::{news, offer_logins},
         },
         twin::Told,
     },

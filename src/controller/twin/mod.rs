@@ -29,7 +29,7 @@ use crate::{
     resources,
     sql::{
         self, Error, Login,
-        statement::{PROGRAM, twin::Carried},
+        statement::{Carried, PROGRAM},
         upgrade::ProbeQuery,
     },
 };

@@ -1,8 +1,9 @@
 //! The part of a group's status that is about its twin.
 
+use crate::model::condition::ConditionType;
 use crate::{
     api::{
-        condition::condition,
+        condition::{condition, find, holds},
         v1alpha1::{AvailabilityGroupStatus, twin::TwinStatus},
     },
     decide::{
@@ -12,11 +13,8 @@ use crate::{
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
-pub const FOLLOWS: &str = "TwinFollows";
-
 pub fn follows(report: &Report) -> Condition {
-    let word = report.follows.map_or("Unknown", |holds| if holds { "True" } else { "False" });
-    condition(FOLLOWS, word, report.reason.as_str(), &report.message)
+    condition(ConditionType::TwinFollows, report.follows, report.reason, &report.message)
 }
 
 /// An operator that has started after the leader fell silent knows less than the one before it, whose evidence stays.
@@ -33,9 +31,10 @@ pub fn event<'a>(
     before: Option<&AvailabilityGroupStatus>,
     after: &'a AvailabilityGroupStatus,
 ) -> Option<(Reason, &'a str)> {
-    let now = after.conditions.iter().find(|condition| condition.type_ == FOLLOWS && condition.status != "Unknown")?;
-    let is_known =
-        before.iter().flat_map(|status| &status.conditions).any(|it| it.type_ == FOLLOWS && it.reason == now.reason);
+    let now = find(&after.conditions, ConditionType::TwinFollows).filter(|now| holds(now).is_some())?;
+    let is_known = before
+        .and_then(|status| find(&status.conditions, ConditionType::TwinFollows))
+        .is_some_and(|it| it.reason == now.reason);
     let reason = Reason::ALL.iter().find(|reason| reason.as_str() == now.reason && !is_known)?;
     Some((*reason, &now.message))
 }

@@ -1,8 +1,9 @@
 //! Reports to users what a pass over an upgrade observed.
 
 use super::{spec, state::State, status};
+use crate::model::condition::ConditionType;
 use crate::{
-    api::{RollingUpgrade, v1alpha1::upgrade_status::RollingUpgradeStatus},
+    api::{RollingUpgrade, condition::find, v1alpha1::upgrade_status::RollingUpgradeStatus},
     controller::{
         execute::Done,
         shared::{Shared, UNWRITTEN},
@@ -26,8 +27,8 @@ pub async fn report(
     state: &mut State,
 ) {
     let (is_new, warns) = (state.pace.reason() != Some(plan.reason), plan.reason.severity() != Severity::Note);
-    let mut conditions = object.status.iter().flat_map(|status| &status.conditions);
-    let is_shown = conditions.any(|condition| condition.type_ == "Ready" && condition.reason == plan.reason.as_str());
+    let ready = object.status.as_ref().and_then(|status| find(&status.conditions, ConditionType::Ready));
+    let is_shown = ready.is_some_and(|ready| ready.reason == plan.reason.as_str());
     if plan.reason.is_announced_once() && is_new && !is_shown {
         shared.kube.announce(object, shared.wall(), warns, plan.reason.as_str(), &plan.message);
     }
@@ -43,7 +44,7 @@ pub async fn report(
     shared.health.metrics.upgrade_pass(plan.reason);
     if !done.steps.is_empty() || is_new {
         let (step, steps) = (plan.upgrade_step(seen.record.as_ref()), done.steps.join("; "));
-        tracing::info!(namespace, upgrade, ?step, reason = %plan.reason, message = plan.message, steps, "pass");
+        tracing::info!(namespace, upgrade, %step, reason = %plan.reason, message = plan.message, steps, "pass");
     }
 }
 

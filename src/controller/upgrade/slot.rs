@@ -1,7 +1,11 @@
 //! One of the groups of an upgrade: the object as the watch delivered it, and a probe of every replica.
 
+use crate::model::condition::ConditionType;
 use crate::{
-    api::AvailabilityGroup,
+    api::{
+        AvailabilityGroup,
+        condition::{find, is_true},
+    },
     controller::{
         background::Task,
         credentials::Credentials,
@@ -11,7 +15,6 @@ use crate::{
         snapshot::Snapshot,
         spec,
         stored::upgrade_of,
-        twin::status::FOLLOWS,
     },
     decide::{
         self,
@@ -139,13 +142,12 @@ impl SlotObserver {
 
 /// Whether the group is ready, or lacks only what an upgrade does not need. Also returns what its condition Ready says.
 fn readiness(object: &AvailabilityGroup) -> (bool, String) {
-    let conditions = object.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default();
-    let Some(ready) = conditions.iter().find(|condition| condition.type_ == "Ready") else {
+    let Some(ready) = object.status.as_ref().and_then(|status| find(&status.conditions, ConditionType::Ready)) else {
         return (false, "it was not looked at yet".into());
     };
     let ours = [decide::Reason::ReadOnly, decide::Reason::ReplicasDiffer, decide::Reason::PodsOutdated];
     let waits = ours.iter().any(|reason| reason.as_str() == ready.reason);
-    (ready.status == "True" || waits, format!("{}: {}", ready.reason, ready.message))
+    (is_true(ready) || waits, format!("{}: {}", ready.reason, ready.message))
 }
 
 fn twin(object: &AvailabilityGroup) -> Option<Twin> {
@@ -158,7 +160,7 @@ fn twin(object: &AvailabilityGroup) -> Option<Twin> {
         (None, Some(spec)) => stored.is_some() || spec.first_leader == name,
         (None, None) => return None,
     };
-    let follows = status.iter().flat_map(|status| &status.conditions).find(|condition| condition.type_ == FOLLOWS);
+    let follows = status.and_then(|status| find(&status.conditions, ConditionType::TwinFollows));
     let problem = match follows {
         Some(it) if it.reason == decide::twin::Reason::Synchronizing.as_str() => None,
         Some(it) => Some(format!("{name} says {}: {}", it.reason, it.message)),
@@ -169,9 +171,9 @@ fn twin(object: &AvailabilityGroup) -> Option<Twin> {
 }
 
 fn recoverable(object: &AvailabilityGroup) -> Result<(), String> {
-    let mut conditions = object.status.iter().flat_map(|status| &status.conditions);
-    let found = conditions.find(|condition| condition.type_ == "Recoverable").ok_or("it was not looked at yet")?;
-    if found.status == "True" { Ok(()) } else { Err(found.message.clone()) }
+    let found = object.status.as_ref().and_then(|status| find(&status.conditions, ConditionType::Recoverable));
+    let found = found.ok_or("it was not looked at yet")?;
+    if is_true(found) { Ok(()) } else { Err(found.message.clone()) }
 }
 
 async fn probed(

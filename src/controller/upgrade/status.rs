@@ -1,9 +1,10 @@
 //! Builds the status of an upgrade that users see.
 
+use crate::model::condition::ConditionType;
 use crate::{
     api::{
         RollingUpgrade,
-        condition::{condition, renew},
+        condition::{condition, renew, stalled},
         v1alpha1::upgrade_status::{
             ApprovalStatus, CopyStatus, EndpointStatus, ReadOnlyStatus, RehearsalStatus, RollingUpgradeStatus,
             StepStatus,
@@ -45,7 +46,7 @@ pub fn status(
     RollingUpgradeStatus {
         observed_generation: Some(generation),
         conditions: renew(before, conditions(seen, record, step, plan.reason, &message), generation, wall),
-        step: Some(format!("{step:?}")),
+        step: Some(step.to_string()),
         attempt: record.and_then(|record| i32::try_from(record.attempt).ok()),
         online: online(seen),
         endpoints: endpoints(seen),
@@ -63,10 +64,9 @@ pub fn status(
 pub fn refused(object: &RollingUpgrade, reason: Reason, why: &str, wall: Timestamp) -> RollingUpgradeStatus {
     let before = object.status.clone().unwrap_or_default();
     let generation = object.metadata.generation.unwrap_or_default();
-    let kind = |kind: &str, status: &str| condition(kind, status, reason.as_str(), why);
     RollingUpgradeStatus {
         observed_generation: Some(generation),
-        conditions: renew(&before.conditions, vec![kind("Ready", "False"), kind("Stalled", "True")], generation, wall),
+        conditions: renew(&before.conditions, stalled(reason, why), generation, wall),
         record: None,
         ..before
     }
@@ -79,29 +79,28 @@ fn conditions(
     reason: Reason,
     message: &str,
 ) -> Vec<Condition> {
-    let word = |truth: bool| if truth { "True" } else { "False" };
-    let made = |kind: &str, truth: bool| condition(kind, word(truth), reason.as_str(), message);
+    let made = |kind, holds: bool| condition(kind, holds, reason, message);
     let switched = matches!(step, UpgradeStep::Soaking | UpgradeStep::Retiring | UpgradeStep::Succeeded);
     // With `rehearsal: Only`, this is all that was asked for.
     let rehearsed = (step, reason) == (UpgradeStep::Rehearsing, Reason::Rehearsed)
         && seen.desired.rehearsal == Some(RehearsalMode::Only);
-    let mut all = vec![made("Ready", switched || rehearsed)];
+    let mut all = vec![made(ConditionType::Ready, switched || rehearsed)];
     let stalled = step == UpgradeStep::RolledBack
         || (step, reason) == (UpgradeStep::RunningScript, Reason::ScriptFailed)
         || matches!(reason, Reason::PreflightFailed | Reason::RehearsalFailed | Reason::WindowTooLong);
     if !stalled && !rehearsed && !step.is_last() && step != UpgradeStep::Soaking {
-        all.push(condition("Progressing", "True", &format!("{step:?}"), message));
+        all.push(condition(ConditionType::Progressing, true, step, message));
         // For Flux and Argo CD the upgrade is done once users are on the new version.
-        all.extend((!switched).then(|| condition("Reconciling", "True", &format!("{step:?}"), message)));
+        all.extend((!switched).then(|| condition(ConditionType::Reconciling, true, step, message)));
     }
-    all.extend(stalled.then(|| made("Stalled", true)));
-    let fact = |kind: &str, truth: bool, [yes, no]: [&str; 2]| {
-        condition(kind, word(truth), &format!("{step:?}"), if truth { yes } else { no })
-    };
+    all.extend(stalled.then(|| made(ConditionType::Stalled, true)));
+    let fact = |kind, holds: bool, [yes, no]: [&str; 2]| condition(kind, holds, step, if holds { yes } else { no });
     let Some(record) = record else { return all };
     let retire = ["the old version is not needed any more", "users may still be led back to the old version"];
-    let ends = [fact("SafeToRetire", matches!(step, UpgradeStep::Retiring | UpgradeStep::Succeeded), retire)];
-    let ends = ends.into_iter().chain(step.is_last().then(|| made("Succeeded", step == UpgradeStep::Succeeded)));
+    let ends =
+        [fact(ConditionType::SafeToRetire, matches!(step, UpgradeStep::Retiring | UpgradeStep::Succeeded), retire)];
+    let ends =
+        ends.into_iter().chain(step.is_last().then(|| made(ConditionType::Succeeded, step == UpgradeStep::Succeeded)));
     if record.cutover.leader().is_some() {
         return all.into_iter().chain(ends).collect();
     }
@@ -109,12 +108,12 @@ fn conditions(
     let kept = claim.and_then(|claim| claim.fence.as_ref()).is_some_and(|fence| fence.state == FenceState::Kept);
     let fenced = kept || record.cutover.window().is_some_and(|window| switched || window.until.is_none());
     let read_only = ["writers are kept out of production", "production takes writes"];
-    all.push(fact("ProductionReadOnly", fenced, read_only));
+    all.push(fact(ConditionType::ProductionReadOnly, fenced, read_only));
     let level = ["the stage has everything that production has", "the stage does not have everything yet"];
-    all.push(fact("StageSynchronized", seen.level > 0 || record.cutover.barrier().is_some(), level));
+    all.push(fact(ConditionType::StageSynchronized, seen.level > 0 || record.cutover.barrier().is_some(), level));
     let back =
         ["spec.abort gives production its writers back, and nothing is lost", "users were switched, or it is over"];
-    all.push(fact("RollbackPossible", !record.cutover.has_switched() && !step.is_last(), back));
+    all.push(fact(ConditionType::RollbackPossible, !record.cutover.has_switched() && !step.is_last(), back));
     all.extend(ends);
     all
 }
@@ -162,7 +161,7 @@ fn restore_point(object: &RollingUpgrade, seen: &Observation, record: &Record) -
     if production.recoverable.is_none() || !record.is_switched() {
         return None;
     }
-    let verifying = format!("{:?}", UpgradeStep::Verifying);
+    let verifying = UpgradeStep::Verifying.to_string();
     steps(record).into_iter().rfind(|step| step.name == verifying)?.started
 }
 
@@ -247,7 +246,7 @@ fn state(record: &Record, remote: Option<&CopyFacts>, seeding: bool) -> &'static
 
 fn approvals(record: &Record) -> Vec<ApprovalStatus> {
     let line = |(step, approved): (&Approval, &Approved)| ApprovalStatus {
-        step: format!("{step:?}"),
+        step: step.to_string(),
         by: approved.by.clone(),
         at: time(approved.at),
     };
@@ -259,10 +258,10 @@ fn steps(record: &Record) -> Vec<StepStatus> {
     let mut began = record.since - record.took.iter().map(|(_, took)| took).sum::<i64>();
     let mut lines = Vec::new();
     for (step, took) in &record.took {
-        lines.push(StepStatus { name: format!("{step:?}"), started: time(began), took: Some(*took), result: None });
+        lines.push(StepStatus { name: step.to_string(), started: time(began), took: Some(*took), result: None });
         began += took;
     }
     let result = record.failure.as_ref().map(|failure| format!("{}: {}", failure.reason, failure.message));
-    lines.push(StepStatus { name: format!("{:?}", record.step), started: time(record.since), took: None, result });
+    lines.push(StepStatus { name: record.step.to_string(), started: time(record.since), took: None, result });
     lines
 }

@@ -1,36 +1,7 @@
 //! How long each part of a change of the primary took.
 
-use serde::{Deserialize, Serialize};
+use crate::model::election::Times;
 use std::{fmt, time::Duration};
-
-/// When each part of an election was done, in milliseconds since 1970, by the clock of the operator that recorded it.
-/// The times are part of the record. The operator that finishes the change can therefore report how long it took, even
-/// if another one began it.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Times {
-    /// When the old primary became silent, or was asked to go. This is kept until a primary serves, because elections
-    /// without a result are part of the same change.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub suspected: Option<i64>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub opened: Option<i64>,
-    /// When enough voters were counted and one of them was elected.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub elected: Option<i64>,
-    /// When the operator first observed the elected replica as PRIMARY.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub promoted: Option<i64>,
-    /// When a majority followed it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub settled: Option<i64>,
-}
-
-impl Times {
-    pub fn is_unset(&self) -> bool {
-        *self == Self::default()
-    }
-}
 
 /// A part of a change of the primary. Each part begins when the previous one ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,96 +1,39 @@
-//! The written form of an [`Election`], without nested phases. `kubectl get -o yaml` shows this form, and instances
-//! store it.
-//!
-//! Empty fields are left out. Server-side apply would treat a map that has become empty as null.
+//! Converts an [`Election`] to its written form and back.
 
-use super::{Cause, Election, Forced, Leadership, OldPrimary, Phase, Process, Times};
-use crate::model::{ReplicaName, SequenceNumber, twin};
-use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use super::{Cause, Election, Leadership, Phase};
+use crate::model::{ReplicaName, SequenceNumber, election::WrittenElection};
+use std::error::Error;
 
-#[derive(Clone, Copy, Serialize, Deserialize)]
-enum State {
-    Open,
-    Elected,
-    Settled,
-}
-
-/// The fields are documented in [`crate::api::v1alpha1::status::Election`].
-#[derive(Clone, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Wire {
-    epoch: u64,
-    state: State,
-    primary: ReplicaName,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    process: Option<Process>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    old_primary: Option<OldPrimary>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    number: Option<SequenceNumber>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    previous: Option<ReplicaName>,
-    #[serde(default)]
-    followers: BTreeSet<ReplicaName>,
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    refused: BTreeMap<ReplicaName, SequenceNumber>,
-    voters: BTreeSet<ReplicaName>,
-    commit_quorum: u32,
-    #[serde(default)]
-    bootstrapping: bool,
-    #[serde(default)]
-    planned: bool,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    request: Option<String>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    from: Option<ReplicaName>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    target: Option<ReplicaName>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    forced: Option<Forced>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    again: Option<i64>,
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    left_behind: BTreeMap<ReplicaName, u64>,
-    #[serde(default)]
-    starts_endpoint_first: bool,
-    #[serde(default, skip_serializing_if = "Times::is_unset")]
-    times: Times,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    twin: Option<Box<twin::Record>>,
-}
-
-impl From<Election> for Wire {
+impl From<Election> for WrittenElection {
     fn from(election: Election) -> Self {
-        let primary = election.primary().clone();
-        let (state, unsettled, old_primary, number, last) = match election.phase {
-            Phase::Open { last, unsettled, old_primary } => {
-                (State::Open, unsettled.is_some(), Some(old_primary), None, last)
-            }
-            Phase::Elected { number, last, old_primary, .. } => (State::Elected, true, Some(old_primary), number, last),
-            Phase::Settled(last) => (State::Settled, false, None, None, last),
+        let (primary, state) = (election.primary().to_string(), election.state().into());
+        let (unsettled, old_primary, number, last) = match election.phase {
+            Phase::Open { last, unsettled, old_primary } => (unsettled.is_some(), Some(old_primary), None, last),
+            Phase::Elected { number, last, old_primary, .. } => (true, Some(old_primary), number, last),
+            Phase::Settled(last) => (false, None, None, last),
         };
         let Cause { planned, request, from, target, forced, again } = election.cause;
+        let text = |name: ReplicaName| name.to_string();
         Self {
-            epoch: election.epoch,
+            epoch: election.epoch.cast_signed(),
             state,
-            previous: unsettled.then_some(last.primary),
+            previous: unsettled.then(|| text(last.primary)),
             primary,
             process: last.process,
-            old_primary,
-            number,
-            followers: last.followers,
-            refused: election.refused,
-            voters: election.voters,
-            commit_quorum: election.commit_quorum,
+            old_primary: old_primary.map(|old| old.to_string()),
+            number: number.map(|number| number.0),
+            followers: last.followers.into_iter().map(text).collect(),
+            refused: election.refused.into_iter().map(|(name, number)| (text(name), number.0)).collect(),
+            voters: election.voters.into_iter().map(text).collect(),
+            commit_quorum: election.commit_quorum.cast_signed(),
             bootstrapping: election.bootstrapping,
             planned,
             request,
-            from,
-            target,
+            from: from.map(text),
+            target: target.map(text),
             forced,
             again,
-            left_behind: election.left_behind,
+            left_behind: election.left_behind.into_iter().map(|(name, at)| (text(name), at.cast_signed())).collect(),
             starts_endpoint_first: election.starts_endpoint_first,
             times: election.times,
             twin: election.twin,
@@ -98,41 +41,48 @@ impl From<Election> for Wire {
     }
 }
 
-impl TryFrom<Wire> for Election {
-    type Error = &'static str;
+type Wrong = Box<dyn Error>;
 
-    fn try_from(wire: Wire) -> Result<Self, Self::Error> {
+impl TryFrom<WrittenElection> for Election {
+    type Error = Wrong;
+
+    fn try_from(wire: WrittenElection) -> Result<Self, Wrong> {
+        let name = |text: String| ReplicaName::new(text);
+        let (primary, previous) = (name(wire.primary)?, wire.previous.map(name).transpose()?);
         let last = Leadership {
-            primary: wire.previous.clone().unwrap_or_else(|| wire.primary.clone()),
+            primary: previous.clone().unwrap_or_else(|| primary.clone()),
             process: wire.process,
-            followers: wire.followers,
+            followers: wire.followers.into_iter().map(name).collect::<Result<_, _>>()?,
         };
-        let phase = match (wire.state, wire.previous) {
-            (State::Open, previous) => Phase::Open {
-                unsettled: previous.map(|_| wire.primary),
-                last,
-                old_primary: wire.old_primary.ok_or("an open election without oldPrimary")?,
-            },
-            (State::Elected, Some(_)) => Phase::Elected {
-                candidate: wire.primary,
-                number: wire.number,
-                last,
-                old_primary: wire.old_primary.ok_or("an elected replica without oldPrimary")?,
-            },
-            (State::Elected, None) => return Err("an elected replica without the primary before it"),
-            (State::Settled, None) => Phase::Settled(last),
-            (State::Settled, Some(_)) => return Err("a settled primary beside another one"),
+        let phase = match (wire.state.as_str(), previous, wire.old_primary.map(|old| old.parse()).transpose()?) {
+            ("Open", previous, Some(old_primary)) => {
+                Phase::Open { unsettled: previous.map(|_| primary), last, old_primary }
+            }
+            ("Elected", Some(_), Some(old_primary)) => {
+                Phase::Elected { candidate: primary, number: wire.number.map(SequenceNumber), last, old_primary }
+            }
+            ("Settled", None, _) => Phase::Settled(last),
+            _ => return Err("its state does not fit its fields previous and oldPrimary".into()),
         };
-        let Wire { planned, request, from, target, forced, again, .. } = wire;
+        let (from, target) = (wire.from.map(name).transpose()?, wire.target.map(name).transpose()?);
+        let refused = wire.refused.into_iter().map(|(replica, number)| Ok((name(replica)?, SequenceNumber(number))));
+        let left_behind = wire.left_behind.into_iter().map(|(replica, epoch)| Ok((name(replica)?, epoch.try_into()?)));
         Ok(Self {
-            epoch: wire.epoch,
+            epoch: wire.epoch.try_into()?,
             phase,
-            voters: wire.voters,
-            commit_quorum: wire.commit_quorum,
+            voters: wire.voters.into_iter().map(name).collect::<Result<_, _>>()?,
+            commit_quorum: wire.commit_quorum.try_into()?,
             bootstrapping: wire.bootstrapping,
-            cause: Cause { planned, request, from, target, forced, again },
-            refused: wire.refused,
-            left_behind: wire.left_behind,
+            cause: Cause {
+                planned: wire.planned,
+                request: wire.request,
+                from,
+                target,
+                forced: wire.forced,
+                again: wire.again,
+            },
+            refused: refused.collect::<Result<_, Wrong>>()?,
+            left_behind: left_behind.collect::<Result<_, Wrong>>()?,
             starts_endpoint_first: wire.starts_endpoint_first,
             times: wire.times,
             twin: wire.twin,

@@ -223,8 +223,6 @@ pub struct DatabaseFacts {
     pub full_recovery: bool,
     /// Whether the database belongs to an availability group.
     pub in_group: bool,
-    /// Whether the database has a log chain (`last_log_backup_lsn` is set). ADD DATABASE requires one.
-    pub log_chain: bool,
     /// Whether it has change data capture, or is published for replication.
     #[serde(default)]
     pub replicates: bool,

@@ -1,6 +1,6 @@
 //! When a drill runs, and condition `Proven`.
 
-use super::{Reason, in_words, jobs, recoverable};
+use super::{Reason, jobs, recoverable};
 use crate::{
     decide::{Observation, observation::LastDrill},
     model::{
@@ -65,6 +65,6 @@ pub fn condition(seen: &Observation) -> Option<(Reason, String)> {
         Ok(_) if second.is_some_and(|second| second < now(seen)) => {
             (Reason::DrillOverdue, format!("the last drill ended at {}; {}", last.at, next()))
         }
-        Ok(done) => (Reason::DrillSucceeded, format!("restored and checked {}", in_words(done))),
+        Ok(done) => (Reason::DrillSucceeded, format!("restored and checked {}", done.in_words())),
     })
 }

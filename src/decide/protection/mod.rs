@@ -11,11 +11,7 @@ pub mod restore;
 pub use reason::Reason;
 
 use super::{Observation, Plan, diagnose::View};
-use crate::model::{
-    backup::{Done, LOGIN, size_in_words},
-    protection::JobKind,
-};
-use jiff::SignedDuration;
+use crate::model::{backup::LOGIN, protection::JobKind};
 
 /// Adds the steps for Jobs to the plan for a group whose primary serves. A restore that has failed is told only now, so
 /// that it holds up no update: another image or a new CA may be its remedy.
@@ -46,10 +42,4 @@ pub fn complete_login(seen: &mut Observation) {
     if let Some(login) = seen.group.logins.iter_mut().find(|login| login.name.as_str() == LOGIN) {
         login.databases = roles;
     }
-}
-
-/// "212 GB as of 2026-03-01T02:10:00Z in 38m 5s"
-pub fn in_words(done: &Done) -> String {
-    let took = SignedDuration::from_secs(i64::try_from(done.seconds).unwrap_or(i64::MAX));
-    format!("{} as of {:.0} in {took:#}", size_in_words(done.bytes), done.moment)
 }

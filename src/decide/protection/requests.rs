@@ -1,6 +1,6 @@
 //! `Backup` objects, which are served one after another.
 
-use super::{in_words, jobs, recoverable};
+use super::{jobs, recoverable};
 use crate::{
     decide::{
         Observation, Step,
@@ -36,7 +36,9 @@ fn serve(seen: &Observation, request: &BackupRequest) -> [Option<Step>; 2] {
     let task = Task::Once { keep_days: request.keep_days };
     let job = Job { kind: JobKind::Backup, id: request.uid.clone(), store: backup.store.clone(), task, bytes: 0 };
     match jobs::outcome(seen, &job) {
-        Some(Outcome::Done(done)) => return [answer(request, Some(Outcome::Done(done.clone())), in_words(done)), None],
+        Some(Outcome::Done(done)) => {
+            return [answer(request, Some(Outcome::Done(done.clone())), done.in_words()), None];
+        }
         Some(Outcome::Failed(problem)) => return refuse(problem.cause, problem.message.clone()),
         Some(Outcome::NothingToRestore) | None => {}
     }

@@ -13,16 +13,6 @@ pub enum Severity {
     Blocked,
 }
 
-impl super::Reason {
-    /// Whether everything that the spec asks of the operator is in force. What it leaves to users may still be due.
-    pub fn is_rest(self) -> bool {
-        matches!(
-            self,
-            Self::Healthy | Self::Following | Self::AwaitingRestart | Self::AwaitingFailover | Self::OutsideWindow
-        )
-    }
-}
-
 /// Defines an enum of reasons. Each reason has a name, a severity, its cause, what Quorate does, and what a user should
 /// do. The tables in `docs/` are generated from these texts.
 macro_rules! reasons {

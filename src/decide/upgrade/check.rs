@@ -6,7 +6,7 @@ use std::fmt;
 macro_rules! checks {
     ($($code:ident: $needs:literal;)+) => {
         /// A check of Preflight. Its name says what is wrong when the check fails.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]
         pub enum Check { $(#[doc = $needs] $code),+ }
 
         impl Check {
@@ -50,6 +50,6 @@ checks! {
 impl Check {
     /// Puts the code before a sentence that names the problem and its remedy.
     pub fn says(self, sentence: impl fmt::Display) -> String {
-        format!("[{self:?}] {sentence}")
+        format!("[{self}] {sentence}")
     }
 }

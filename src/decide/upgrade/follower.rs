@@ -229,7 +229,7 @@ fn report(seen: &Observation, record: &Record) -> (Reason, String) {
     let failure = record.failure.as_ref().map(|it| format!(" ({}: {})", it.reason, it.message)).unwrap_or_default();
     match &seen.heard {
         Some(Progress::Leads(_, reason)) => {
-            let what = format!("the other region does the work, and says {reason} in step {:?}{failure}", record.step);
+            let what = format!("the other region does the work, and says {reason} in step {}{failure}", record.step);
             let is_final = matches!(reason, Reason::Rehearsed | Reason::RolledBack | Reason::Switched);
             (if is_final { *reason } else { Reason::Following }, format!("{what}; approve or abort there{besides}"))
         }

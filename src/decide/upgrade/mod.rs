@@ -149,7 +149,7 @@ fn step(view: &View<'_>) -> Plan {
         (step, _) => Plan::new(
             Reason::InvalidSpec,
             format!(
-                "status.record does not fit its step {step:?}; nothing is done; to open production delete this RollingUpgrade"
+                "status.record does not fit its step {step}; nothing is done; to open production delete this RollingUpgrade"
             ),
         ),
     }
@@ -205,7 +205,7 @@ fn over(seen: &Observation, record: &Record) -> Plan {
                 observation::Script::Wrong(why) => format!("no other attempt begins: spec.script: {why}"),
                 _ => AGAIN.to_string(),
             };
-            format!("{} in {:?}: {}; {next}", failure.reason, failure.step, failure.message)
+            format!("{} in {}: {}; {next}", failure.reason, failure.step, failure.message)
         }
         None => format!("users are on {}{}", seen.stage.endpoint.name, discard::hint(seen)),
     };

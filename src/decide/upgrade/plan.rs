@@ -19,7 +19,7 @@ impl Plan {
 }
 
 /// One step of a plan.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, strum::IntoStaticStr)]
 pub enum Step {
     /// Write the record, by compare-and-swap against the object as this pass read it.
     Record(Box<Record>),
@@ -42,15 +42,6 @@ pub enum Step {
 impl Step {
     /// Its name, for metric labels and logs.
     pub fn word(&self) -> &'static str {
-        match self {
-            Self::Record(_) => "Record",
-            Self::Claim(..) => "Claim",
-            Self::Sql(step) => step.word(),
-            Self::Lead { .. } => "Lead",
-            Self::RunScript(_) => "RunScript",
-            Self::ForgetScript => "ForgetScript",
-            Self::ForgetRehearsal => "ForgetRehearsal",
-            Self::Announce(..) => "Announce",
-        }
+        if let Self::Sql(step) = self { step.word() } else { self.into() }
     }
 }

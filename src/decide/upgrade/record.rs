@@ -9,7 +9,21 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The steps of an upgrade, as users see them in the status (docs/design/upgrades.md, "Steps").
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    Default,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    Serialize,
+    Deserialize,
+    strum::Display,
+    strum::VariantArray,
+)]
 pub enum UpgradeStep {
     /// Queries only.
     #[default]
@@ -53,27 +67,6 @@ impl UpgradeStep {
     pub fn of(record: Option<&Record>) -> Self {
         record.map_or(Self::Preflight, |record| record.step)
     }
-
-    /// All steps, in order.
-    pub const ALL: [Self; 17] = [
-        Self::Preflight,
-        Self::PreparingStage,
-        Self::Seeding,
-        Self::Rehearsing,
-        Self::EndpointsOffline,
-        Self::ReadyForUpgrade,
-        Self::ReadOnly,
-        Self::Synchronizing,
-        Self::Terminating,
-        Self::RunningScript,
-        Self::Verifying,
-        Self::Switching,
-        Self::Soaking,
-        Self::Retiring,
-        Self::Succeeded,
-        Self::RollingBack,
-        Self::RolledBack,
-    ];
 
     /// Whether the upgrade has ended in this step.
     pub fn is_last(self) -> bool {

@@ -26,7 +26,7 @@ impl Side {
     /// `LISTENER_URL`: the Service of the primary's mirroring endpoint, which follows every failover.
     pub fn listener_url(&self) -> String {
         let port = crate::model::group::ENDPOINT_PORT;
-        format!("tcp://{}-primary.{}.svc:{port}", self.group, self.namespace)
+        format!("tcp://{}.{}.svc:{port}", self.group.primary_service(), self.namespace)
     }
 }
 
@@ -44,7 +44,7 @@ pub enum DropAs {
 }
 
 /// One change on an instance.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, strum::IntoStaticStr)]
 pub enum SqlStep {
     /// Import the public certificate of a replica of another group, with a login and a user, and let that replica connect.
     TrustPartner {
@@ -203,24 +203,7 @@ pub fn runner(attempt: &str) -> String {
 impl SqlStep {
     /// The name of the step, for metric labels and logs.
     pub fn word(&self) -> &'static str {
-        match self {
-            Self::TrustPartner { .. } => "TrustPartner",
-            Self::ForgetPartner { .. } => "ForgetPartner",
-            Self::CreateLink { .. } => "CreateLink",
-            Self::JoinLink { .. } => "JoinLink",
-            Self::SetLinkMode { .. } => "SetLinkMode",
-            Self::DropLink { .. } => "DropLink",
-            Self::Promote { .. } => "Promote",
-            Self::Resume { .. } => "Resume",
-            Self::WriteMark { .. } => "WriteMark",
-            Self::Discard { .. } => "Discard",
-            Self::TakeOutCopy { .. } => "TakeOutCopy",
-            Self::DropLentCopy { .. } => "DropLentCopy",
-            Self::CarryLogin { .. } => "CarryLogin",
-            Self::CreateRunner { .. } => "CreateRunner",
-            Self::DropRunner { .. } => "DropRunner",
-            Self::KillSessions { .. } => "KillSessions",
-        }
+        self.into()
     }
 
     /// The instance to which the step is sent.

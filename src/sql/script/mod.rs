@@ -28,13 +28,15 @@
 mod client;
 mod failed;
 mod files;
+mod order;
 mod run;
 mod split;
 mod statements;
 
 pub use failed::Failed;
 pub use files::{File, Script, counts, sha256};
-pub use run::{Order, run};
+pub use order::Order;
+pub use run::run;
 pub use split::{Batch, Fault};
 pub use statements::set;
 

@@ -1,47 +1,17 @@
 //! What runs in which order: guard and lock, then each file between two journal entries, then the completion token.
 
 use super::{
-    PROGRAM,
+    Order, PROGRAM,
     client::{Client, Trouble, Until},
     failed::{Failed, Reached, rest, said},
     files::{File, Script},
     split::Batch,
     statements,
 };
-use crate::{
-    model::{DatabaseName, GroupName},
-    sql::{Dial, Secret, Target},
-};
-use std::{fmt::Write, sync::Arc, time::Duration};
+use crate::sql::{Dial, Target};
+use std::{fmt::Write, time::Duration};
 use tiberius::Row;
 use tokio::{sync::watch, time::Instant};
-
-/// Where a script runs, with which login, and what has to be found there.
-#[derive(Clone, Debug)]
-pub struct Order {
-    /// DNS name to connect to. The server's certificate has to contain it.
-    pub host: String,
-    pub port: u16,
-    /// PEM bundle of the authorities that may have signed the certificate.
-    pub authorities: Arc<[u8]>,
-    pub login: String,
-    pub password: Secret,
-    /// Database in which every file starts. It also holds the tokens and the journal.
-    pub database: DatabaseName,
-    /// Required value of [`super::BARRIER`].
-    pub barrier: String,
-    /// Required value of [`super::STAGE`], without blanks.
-    pub attempt: String,
-    /// Value that [`super::DONE`] gets at the end.
-    pub completion: String,
-    /// Distributed groups that may exist: the links that the stage leads itself, to its twin.
-    /// In a rehearsal also the link to production, which the lent copies have left.
-    pub links: Vec<GroupName>,
-    /// Time for the whole run.
-    pub within: Duration,
-    /// Time for one batch. `None`: all the time that is left of the run.
-    pub batch_within: Option<Duration>,
-}
 
 /// Runs a script. `say` receives a line for each file and each batch. The run ends early when `stop` becomes true.
 /// Returns the name of the file that took longest.

@@ -14,30 +14,18 @@ use super::{
     upgrade::{self, login::carry, session::kill_all},
 };
 use crate::{
-    decide::{
-        twin::{
-            facts::{News, Row},
-            step::{Change, Step},
-        },
-        upgrade::facts::LoginFacts,
+    decide::twin::{
+        facts::{News, Row},
+        step::{Change, Step},
     },
     model::{
-        DatabaseName, GroupName, LoginName, Role,
+        DatabaseName, GroupName, Role,
         name::{bracket, literal},
         twin::LOGIN,
     },
-    sql::{Secret, backup::reports, error::guard, is_hex, upgrade::carried},
+    sql::{backup::reports, error::guard, is_hex, upgrade::carried},
 };
 use std::collections::BTreeMap;
-
-/// An application login of the twin.
-#[derive(Clone, Debug)]
-pub struct Carried {
-    pub name: LoginName,
-    pub facts: LoginFacts,
-    /// The hash of its password, upper-case hex.
-    pub hash: Secret,
-}
 
 pub(super) fn batches(step: &Step, context: &Context<'_>) -> Result<Vec<Batch>, Unbuildable> {
     let hashes = context.carried.iter().map(|login| (login.name.clone(), login.hash.clone()));

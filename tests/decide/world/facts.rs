@@ -15,13 +15,7 @@ impl World {
             let in_group = instance.copy.as_ref().is_some_and(|c| c.databases.contains(d));
             (
                 d.clone(),
-                DatabaseFacts {
-                    state: "ONLINE".into(),
-                    full_recovery: true,
-                    in_group,
-                    log_chain: true,
-                    ..DatabaseFacts::default()
-                },
+                DatabaseFacts { state: "ONLINE".into(), full_recovery: true, in_group, ..DatabaseFacts::default() },
             )
         });
         Facts {

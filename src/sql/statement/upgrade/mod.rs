@@ -15,6 +15,7 @@
 //! Every batch checks the current state before it changes anything, so it may be sent again. If the instance has the
 //! wrong role, or a name is already taken, the batch fails with a number of [`crate::sql::error::guard`].
 
+mod context;
 mod discard;
 mod lent;
 pub(super) mod login;
@@ -22,26 +23,16 @@ mod mark;
 mod partner;
 pub(in crate::sql) mod session;
 
+pub use context::Context;
+
 use super::{
     Batch, Login, Unbuildable,
     link::{self, indented, leads, only_where_it_leads},
 };
 use crate::{
     decide::upgrade::{DropAs, Side, SqlStep},
-    model::{GroupName, LoginName},
-    sql::Secret,
+    model::GroupName,
 };
-use std::collections::BTreeMap;
-
-/// What a batch is built from, in addition to its step.
-pub struct Context<'a> {
-    /// Password hashes of logins that are carried over, upper-case hex; see [`crate::sql::upgrade::hashes_batch`].
-    pub hashes: &'a BTreeMap<LoginName, Secret>,
-    /// Password of the login that a script uses. `None`: the step does not need it.
-    pub runner: Option<&'a Secret>,
-    /// Returns a new random password at each call.
-    pub random: &'a (dyn Fn() -> Secret + Sync),
-}
 
 /// The batches of a step, in order. If one fails, the others are not sent.
 pub fn batches(step: &SqlStep, context: &Context<'_>) -> Result<Vec<Batch>, Unbuildable> {

@@ -107,7 +107,8 @@ fn sql(text: &str) -> String {
         }
         inside = c == '{' || inside && c != '}';
     }
-    sql
+    // Here the value is a list of groups.
+    sql.replace("GROUP ON x", "GROUP ON 'a' WITH (LISTENER_URL = 'x'), 'b' WITH (LISTENER_URL = 'x')")
 }
 
 /// Parses a batch, if necessary with the variables that it uses and does not declare. The result is empty if the text

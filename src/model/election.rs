@@ -1,14 +1,17 @@
-//! `status.election` of a group.
+//! The written form of an election: `status.election` of a group, and what its instances store. `decide::election` checks it.
+//!
+//! Names and states are plain text here, because a record that is wrong must not make the whole group unreadable. Empty fields
+//! are left out: server-side apply would treat a map that has become empty as null.
 
-use crate::model::twin;
-use kube::KubeSchema;
+use super::twin;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// The record of role changes. The operator relies on it to keep every acknowledged commit, so do not change it.
-#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
-pub struct Election {
+pub struct WrittenElection {
     /// Number of the election. Each new election gets a higher one.
     pub epoch: i64,
     /// Open, Elected or Settled.
@@ -17,7 +20,7 @@ pub struct Election {
     pub primary: String,
     /// The SQL Server process that was primary last.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub process: Option<PrimaryProcess>,
+    pub process: Option<Process>,
     /// Why the last primary can acknowledge nothing during an election: CutOff, AtRest or HandsOver.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub old_primary: Option<String>,
@@ -54,7 +57,7 @@ pub struct Election {
     pub target: Option<String>,
     /// Details of a forced failover, for which a user accepted data loss.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub forced: Option<ForcedElection>,
+    pub forced: Option<Forced>,
     /// When the update began whose switchover the election repeats, because the first one has brought the role back. In
     /// seconds since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -67,17 +70,17 @@ pub struct Election {
     #[serde(default)]
     pub starts_endpoint_first: bool,
     /// When the election reached each of its stages.
-    #[serde(default, skip_serializing_if = "ElectionTimes::is_unset")]
-    pub times: ElectionTimes,
+    #[serde(default, skip_serializing_if = "Times::is_unset")]
+    pub times: Times,
     /// Whether this group or its twin leads.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub twin: Option<Box<twin::Record>>,
 }
 
 /// One process of SQL Server.
-#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
-pub struct PrimaryProcess {
+pub struct Process {
     /// UID of its pod.
     pub pod: String,
     /// When it started, in milliseconds since 1970.
@@ -85,9 +88,9 @@ pub struct PrimaryProcess {
 }
 
 /// What a user accepted with a forced failover, and what was known at that time.
-#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
-pub struct ForcedElection {
+pub struct Forced {
     /// Whether the databases of other replicas are resumed.
     #[serde(default)]
     pub resume: bool,
@@ -97,9 +100,9 @@ pub struct ForcedElection {
 }
 
 /// When an election reached each of its stages, in milliseconds since 1970.
-#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
-pub struct ElectionTimes {
+pub struct Times {
     /// The old primary stopped answering, or was asked to step down.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suspected: Option<i64>,
@@ -117,8 +120,21 @@ pub struct ElectionTimes {
     pub settled: Option<i64>,
 }
 
-impl ElectionTimes {
-    fn is_unset(&self) -> bool {
+impl Times {
+    pub fn is_unset(&self) -> bool {
         *self == Self::default()
+    }
+}
+
+impl Process {
+    /// Whether `other` is a different process.
+    pub fn is_another(&self, other: &Self) -> bool {
+        self.pod != other.pod || self.is_over(other.started)
+    }
+
+    /// Whether an instance whose process started at `started` runs in a different process than this one. The times may
+    /// differ by up to one second, because they are computed from two clocks.
+    pub fn is_over(&self, started: i64) -> bool {
+        self.started.abs_diff(started) > 1_000
     }
 }

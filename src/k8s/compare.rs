@@ -1,0 +1,66 @@
+//! Compares an object that is wanted with the live one.
+
+use serde_json::Value;
+
+/// Whether a live object has everything that is wanted. It may have more fields, since the API server adds defaults.
+/// Lists must have the same length and order.
+pub(super) fn contains(live: &Value, wanted: &Value) -> bool {
+    match (live, wanted) {
+        (Value::Object(live), Value::Object(wanted)) => wanted.iter().all(|(key, wanted)| {
+            if key == "stringData" {
+                return true;
+            }
+            live.get(key).is_some_and(|live| contains(live, wanted)) || is_empty(wanted)
+        }),
+        (Value::Array(live), Value::Array(wanted)) => {
+            live.len() == wanted.len() && live.iter().zip(wanted).all(|(live, wanted)| contains(live, wanted))
+        }
+        (live, wanted) => live == wanted || quantity(live) == quantity(wanted) && quantity(wanted).is_some(),
+    }
+}
+
+fn is_empty(value: &Value) -> bool {
+    match value {
+        Value::Object(map) => map.is_empty(),
+        Value::Array(items) => items.is_empty(),
+        other => other.is_null(),
+    }
+}
+
+/// The number that a quantity stands for: `4096Mi` and `4Gi` are the same.
+fn quantity(value: &Value) -> Option<f64> {
+    crate::model::quantity::parse(value.as_str()?)
+}
+
+const CLAIMS: &str = "/spec/volumeClaimTemplates";
+
+/// A StatefulSet in the form in which it can be applied over a live one. Its claim templates stay as they are, because
+/// Kubernetes does not let them change. The claims themselves can grow, see `Kube::grow`.
+pub(super) fn fitted(wanted: &Value, live: &Value) -> Value {
+    let mut fitted = wanted.clone();
+    let claims = live.pointer(CLAIMS).and_then(Value::as_array).cloned().unwrap_or_default();
+    for claim in fitted.pointer_mut(CLAIMS).and_then(Value::as_array_mut).into_iter().flatten() {
+        let name = claim.pointer("/metadata/name");
+        let Some(there) = claims.iter().find(|there| there.pointer("/metadata/name") == name) else { continue };
+        for field in ["metadata", "spec"] {
+            let mut live = there.get(field).cloned().unwrap_or_default();
+            live.as_object_mut().into_iter().for_each(|live| live.retain(|_, value| !value.is_null()));
+            claim[field] = live;
+        }
+    }
+    fitted
+}
+
+/// Whether the claim templates need another storage class, or labels or annotations that the live ones lack. Kubernetes
+/// does not allow that change: the StatefulSet has to be re-created, and then takes over the pods of the old one.
+/// Values that only the live templates have make no difference.
+pub(super) fn makes_other_claims(wanted: &Value, live: &Value) -> bool {
+    let [wanted, live] = [wanted, live].map(|set| set.pointer(CLAIMS).and_then(Value::as_array));
+    let lacks = |(wanted, live): (&Value, &Value)| {
+        ["/spec/storageClassName", "/metadata/labels", "/metadata/annotations"].iter().any(|field| {
+            let live = live.pointer(field).unwrap_or(&Value::Null);
+            wanted.pointer(field).is_some_and(|wanted| !contains(live, wanted))
+        })
+    };
+    wanted.into_iter().flatten().zip(live.into_iter().flatten()).any(lacks)
+}

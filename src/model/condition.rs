@@ -1,0 +1,31 @@
+//! The types of conditions in a status (docs/design/product.md, "What people see").
+
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, strum::Display, strum::IntoStaticStr, strum::VariantArray,
+)]
+pub enum ConditionType {
+    // Of all kinds. Flux and Argo CD read these.
+    Ready,
+    Reconciling,
+    Stalled,
+    // Of a group.
+    Available,
+    Synchronized,
+    FailoverReady,
+    FailoverBlocked,
+    CommitQuorumMet,
+    Spread,
+    LoginsDiffer,
+    Updated,
+    Recoverable,
+    Proven,
+    TwinFollows,
+    // Of a request, and of an upgrade.
+    Succeeded,
+    // Of an upgrade.
+    Progressing,
+    ProductionReadOnly,
+    StageSynchronized,
+    RollbackPossible,
+    SafeToRetire,
+}

@@ -1,0 +1,27 @@
+//! The Services of a group.
+
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+pub const SQL_PORT: u16 = 1433;
+
+/// The user's settings for a Service.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServiceSettings {
+    /// The type of the Service. `None`: `ClusterIP`.
+    pub kind: Option<String>,
+    pub annotations: BTreeMap<String, String>,
+    /// The port that clients use. `None`: [`SQL_PORT`].
+    #[serde(default)]
+    pub port: Option<u16>,
+    /// Other fields of the Service's spec, which the operator passes on without reading them.
+    #[serde(default)]
+    pub more: serde_json::Map<String, serde_json::Value>,
+}
+
+impl ServiceSettings {
+    /// The port that clients use.
+    pub fn port(&self) -> u16 {
+        self.port.unwrap_or(SQL_PORT)
+    }
+}

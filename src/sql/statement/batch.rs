@@ -1,0 +1,127 @@
+//! A batch of T-SQL, and what it is built from.
+
+use super::name;
+use crate::{
+    decide::upgrade::facts::LoginFacts,
+    model::{DatabaseName, Group, LoginName, ReplicaName},
+    sql::Secret,
+};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    time::Duration,
+};
+
+/// `program_name` of the session that runs FAILOVER. Each FAILOVER uses a new session.
+pub const FAILOVER_PROGRAM: &str = "quorate-failover";
+/// `program_name` of every other session.
+pub const PROGRAM: &str = "quorate";
+
+/// The login that runs a batch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Login {
+    /// `quorate_look`
+    Look,
+    /// `quorate_act`
+    Act,
+    /// `quorate_admin`, or `sa` if the instance refuses that login.
+    Admin,
+}
+
+impl Login {
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Look => name::LOOK,
+            Self::Act => name::ACT,
+            Self::Admin => name::ADMIN,
+        }
+    }
+}
+
+/// One batch, ready to be sent.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Batch {
+    pub login: Login,
+    /// Database to start in. `None`: `master`.
+    pub database: Option<DatabaseName>,
+    /// `program_name` of its session.
+    pub program: &'static str,
+    /// The text, which may contain passwords.
+    pub text: String,
+    /// DNS names that have to resolve before the batch is sent, because it makes the instance use them.
+    pub names: Vec<String>,
+    /// Time that the batch may take.
+    pub within: Duration,
+}
+
+impl fmt::Debug for Batch {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Batch({:?}, {} bytes)", self.login, self.text.len())
+    }
+}
+
+impl Batch {
+    pub(super) fn new(login: Login, text: String) -> Self {
+        Self { login, database: None, program: PROGRAM, text, names: Vec::new(), within: Duration::from_secs(5) }
+    }
+
+    pub(super) fn within(self, seconds: u64) -> Self {
+        Self { within: Duration::from_secs(seconds), ..self }
+    }
+}
+
+/// What a batch is built from, in addition to its step.
+pub struct Context<'a> {
+    /// The group as its spec describes it.
+    pub group: &'a Group,
+    /// Partners of the instance: those that are imported there, wanted by the spec, or recorded.
+    pub partners: BTreeSet<ReplicaName>,
+    /// Public certificates by replica, lower-case hex.
+    pub certificates: &'a BTreeMap<ReplicaName, String>,
+    pub look: &'a Secret,
+    pub act: &'a Secret,
+    /// Password of `quorate_admin`, which is a different one on each instance.
+    pub admin: &'a Secret,
+    pub sa: &'a Secret,
+    /// Passwords of application logins.
+    pub logins: &'a BTreeMap<LoginName, Secret>,
+    /// The application logins of the twin.
+    pub carried: &'a [Carried],
+    /// Returns a new random password at each call.
+    pub random: &'a (dyn Fn() -> Secret + Sync),
+}
+
+/// Why a step has no batch.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Unbuildable {
+    /// It is not a step for an instance.
+    #[error("not a step for SQL Server")]
+    NotSql,
+    /// The password of an application login is not known.
+    #[error("the password of login {0} is not known: its secret or key is missing")]
+    NoPassword(LoginName),
+    /// The spec contains no such login.
+    #[error("the spec has no login {0}")]
+    NoLogin(LoginName),
+    /// A certificate, SID or hash is not hexadecimal.
+    #[error("{0} is not hexadecimal")]
+    NotHex(&'static str),
+    /// A name or value is longer than SQL Server allows.
+    #[error("{0} is too long")]
+    TooLong(&'static str),
+    /// A text contains control characters, or cannot be a name for another reason.
+    #[error("{0} is not a name")]
+    NotAName(&'static str),
+    /// Every instance has its own version of this login.
+    #[error("login {0} is not one to be carried over")]
+    NotCarried(LoginName),
+}
+
+/// An application login of the twin.
+#[derive(Clone, Debug)]
+pub struct Carried {
+    pub name: LoginName,
+    pub facts: LoginFacts,
+    /// The hash of its password, upper-case hex.
+    pub hash: Secret,
+}
