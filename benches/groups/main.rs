@@ -148,10 +148,10 @@ impl Bench {
     /// How long one decision takes.
     async fn decide(&self) -> f64 {
         let saved = self.operator.get("/debug/next/group-0/group-0").await;
-        let seen: quorate::decide::Observation = serde_json::from_str(&saved.unwrap()).unwrap();
+        let observation: quorate::decide::Observation = serde_json::from_str(&saved.unwrap()).unwrap();
         let (times, began) = (10_000, Instant::now());
         for _ in 0..times {
-            std::hint::black_box(quorate::decide::decide(std::hint::black_box(&seen)));
+            std::hint::black_box(quorate::decide::decide(std::hint::black_box(&observation)));
         }
         began.elapsed().as_secs_f64() * 1e6 / f64::from(times)
     }

@@ -1,4 +1,4 @@
-//! How a pod reaches the instances and the store. Files are read anew each time, because Secrets change while it runs.
+//! How a pod reaches the instances and the store. Files are read again each time, because Secrets change while it runs.
 
 use super::{metrics::Metrics, trouble::Trouble};
 use crate::{

@@ -229,7 +229,7 @@ impl<'a> Work<'a> {
         }
         let work = async {
             for (replay, done) in open {
-                self.or_anew(at, replay, *done, replay.run(at, site, *done).await).await?;
+                self.or_from_scratch(at, replay, *done, replay.run(at, site, *done).await).await?;
             }
             if in_group {
                 self.is_primary(at).await?;
@@ -243,7 +243,7 @@ impl<'a> Work<'a> {
                 replay.set_progress("recovering");
                 let answer = pod.send(&pod.target(at, "restore")?, &restore::recover(&replay.name), ENDLESS).await;
                 let answer = answer.map(drop).map_err(|trouble| trouble.during(format!("recovery of {}", replay.name)));
-                self.or_anew(at, replay, *done, answer).await?;
+                self.or_from_scratch(at, replay, *done, answer).await?;
                 pod.say(format!("{} is restored as of {}", replay.name, replay.plan.moment));
             }
             Ok(())
@@ -262,8 +262,8 @@ impl<'a> Work<'a> {
         }
     }
 
-    /// If SQL Server refuses to go on with the copy of an earlier try, it is dropped, so that the next try begins anew.
-    async fn or_anew(
+    /// If SQL Server refuses to go on with the copy of an earlier try, it is dropped, so that the next try begins again.
+    async fn or_from_scratch(
         &self,
         at: &Instance,
         replay: &Replay<'a>,

@@ -13,34 +13,34 @@ use std::{fmt::Write, io::Read, path::Path, time::Duration};
 
 /// Has the leading operator look at a group now, and explains what it has seen.
 pub(super) fn of_group(cluster: &Cluster, name: &str, json: bool) -> Result<String, String> {
-    let seen = cluster.with(async |client, namespace| {
+    let observation = cluster.with(async |client, namespace| {
         find::<AvailabilityGroup>(client.clone(), &namespace, name).await?;
         let page = leader(client, &namespace).await?.page(cluster, &format!("/debug/next/{namespace}/{name}"));
         page.map_err(|why| format!("{why}. For what the status says: kubectl quorate why {name} -n {namespace}"))
     })?;
-    explain(&seen, json)
+    explain(&observation, json)
         .map_err(|why| format!("the answer cannot be read ({why}); use the plugin of the operator's version"))
 }
 
 /// Explains a saved observation.
 pub(super) fn of_file(file: &Path, json: bool) -> Result<String, String> {
     let name = if file.as_os_str() == "-" { "standard input".into() } else { file.display().to_string() };
-    let seen = read(file).map_err(|error| format!("{name}: {error}"))?;
-    explain(&seen, json).map_err(|error| format!("{name} is not an observation: {error}"))
+    let observation = read(file).map_err(|error| format!("{name}: {error}"))?;
+    explain(&observation, json).map_err(|error| format!("{name} is not an observation: {error}"))
 }
 
 /// Describes what Quorate would do. Fails if the text is not an observation.
-pub fn explain(seen: &str, json: bool) -> Result<String, String> {
-    let saved = parse(seen)?;
+pub fn explain(observation: &str, json: bool) -> Result<String, String> {
+    let saved = parse(observation)?;
     let as_json = |plan: serde_json::Result<String>| plan.map_err(|error| error.to_string());
     match saved {
-        Saved::Group(seen) => {
-            let plan = decide::decide(&seen);
-            if json { as_json(serde_json::to_string_pretty(&plan)) } else { Ok(in_words(&seen, &plan)) }
+        Saved::Group(observation) => {
+            let plan = decide::decide(&observation);
+            if json { as_json(serde_json::to_string_pretty(&plan)) } else { Ok(in_words(&observation, &plan)) }
         }
-        Saved::Upgrade(seen) => {
-            let plan = upgrade::decide(&seen);
-            if json { as_json(serde_json::to_string_pretty(&plan)) } else { Ok(upgrade_in_words(&seen, &plan)) }
+        Saved::Upgrade(observation) => {
+            let plan = upgrade::decide(&observation);
+            if json { as_json(serde_json::to_string_pretty(&plan)) } else { Ok(upgrade_in_words(&observation, &plan)) }
         }
     }
 }
@@ -82,14 +82,14 @@ fn parse(text: &str) -> Result<Saved, String> {
     Saved::from_json(&value.to_string()).map_err(|error| error.to_string())
 }
 
-fn in_words(seen: &Observation, plan: &Plan) -> String {
+fn in_words(observation: &Observation, plan: &Plan) -> String {
     let mut out = String::new();
-    let report = report::report(seen, plan);
-    let epoch = seen.record.as_ref().map_or_else(
+    let report = report::report(observation, plan);
+    let epoch = observation.record.as_ref().map_or_else(
         || "no record of elections".to_string(),
         |record| format!("epoch {}, {}, primary {}", record.epoch, record.state(), record.primary()),
     );
-    let _ = writeln!(out, "{}/{}: {epoch}", seen.group.namespace, seen.group.name);
+    let _ = writeln!(out, "{}/{}: {epoch}", observation.group.namespace, observation.group.name);
     for replica in &report.replicas {
         let number = replica.sequence_number.as_deref().unwrap_or("-");
         let _ = writeln!(out, "  {:<20} {:<10} sequence number {number}", replica.name.as_str(), replica.role);
@@ -97,7 +97,7 @@ fn in_words(seen: &Observation, plan: &Plan) -> String {
             out += &wrapped("    ", &replica.message);
         }
     }
-    let primary = report.primary.as_ref().and_then(|primary| seen.member(primary));
+    let primary = report.primary.as_ref().and_then(|primary| observation.member(primary));
     for (database, copies) in primary.iter().flat_map(|primary| &primary.databases) {
         for (replica, Behind { send_queue, redo_queue, .. }) in &copies.behind {
             out +=
@@ -108,14 +108,14 @@ fn in_words(seen: &Observation, plan: &Plan) -> String {
     out + &decision((plan.reason.as_str(), plan.reason.explained()), &plan.message, waves.collect(), plan.recheck)
 }
 
-fn upgrade_in_words(seen: &upgrade::Observation, plan: &upgrade::Plan) -> String {
-    let desired = &seen.desired;
-    let attempt = seen.record.as_ref().map_or(1, |record| record.attempt);
+fn upgrade_in_words(observation: &upgrade::Observation, plan: &upgrade::Plan) -> String {
+    let desired = &observation.desired;
+    let attempt = observation.record.as_ref().map_or(1, |record| record.attempt);
     let head = format!(
         "{}/{}: attempt {attempt}, step {}\n",
         desired.namespace,
         desired.name,
-        plan.upgrade_step(seen.record.as_ref())
+        plan.upgrade_step(observation.record.as_ref())
     );
     let waves = plan.waves.iter().map(|wave| wave.iter().map(upgrade_step_in_words).collect());
     head + &decision((plan.reason.as_str(), plan.reason.explained()), &plan.message, waves.collect(), plan.recheck)

@@ -127,11 +127,11 @@ async fn operate(arguments: Arguments) -> Exit {
 /// Kubernetes would wait up to five minutes before it restarts a container that has ended several times, for example
 /// while the API server is slow.
 fn again() -> Exit {
-    tracing::warn!("leadership lost: another process takes over, and this one begins anew");
+    tracing::warn!("leadership lost: another process takes over, and this one begins again");
     match std::env::current_exe() {
         Ok(program) => {
             let error = Command::new(program).args(std::env::args_os().skip(1)).exec();
-            failed("leadership lost, and this process cannot begin anew", &error.to_string())
+            failed("leadership lost, and this process cannot begin again", &error.to_string())
         }
         Err(error) => failed("leadership lost, and the name of this program is not known", &error.to_string()),
     }

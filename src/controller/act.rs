@@ -36,8 +36,8 @@ const fn may_rest(step: &Step) -> bool {
 }
 
 impl execute::Step for Step {
-    fn word(&self) -> &'static str {
-        self.word()
+    fn name(&self) -> &'static str {
+        self.name()
     }
 
     fn title(&self) -> String {
@@ -72,7 +72,7 @@ pub struct Actor<'a> {
     pub instances: &'a Instances,
     pub writes: &'a mut Writes,
     /// The observation from which the plan was decided.
-    pub seen: &'a Observation,
+    pub observation: &'a Observation,
     pub state: &'a mut State,
     /// The replica to which this pass has routed writers.
     pub routed: Option<ReplicaName>,
@@ -94,8 +94,8 @@ impl Actor<'_> {
         let done = execute::execute(&plan.waves, &mut self).await;
         self.state.repeats.count(plan.steps().filter(|_| !done.failed && !done.rests), wakeup);
         if let Some(to) = &self.routed {
-            let service = resources::read_write_service(&self.seen.group);
-            let whom = match decide::writers(self.seen) {
+            let service = resources::read_write_service(&self.observation.group);
+            let whom = match decide::writers(self.observation) {
                 Writers::Primary => to.as_str(),
                 Writers::Readers => "readable secondaries: the group is read-only",
                 Writers::Nobody => "no pod: the group does not lead its twin",
@@ -108,17 +108,17 @@ impl Actor<'_> {
     /// Applies the objects if something about them has changed. Returns a plan if the group has to wait for them.
     async fn apply(&mut self, has_drifted: bool) -> Option<Plan> {
         let State { applied, failures, credentials, spec, update, .. } = &mut *self.state;
-        if self.seen.group.paused {
+        if self.observation.group.paused {
             failures.work(Failing::APPLYING, None);
             return None;
         }
-        if has_drifted || applied.is_due(self.seen) {
+        if has_drifted || applied.is_due(self.observation) {
             // Pods that are created may have to get the settings that all of them had last.
             if !update.has_recalled() {
                 failures.work(Failing::APPLYING, Some("nobody knows yet which settings its pods had last".into()));
                 return None;
             }
-            failures.work(Failing::APPLYING, applied.apply(self.shared, self.seen, spec.group()).await);
+            failures.work(Failing::APPLYING, applied.apply(self.shared, self.observation, spec.group()).await);
             if applied.refusal().is_none() {
                 credentials.expire();
             }
@@ -152,7 +152,7 @@ impl Executor for Actor<'_> {
         // repeat that statement because of outdated facts.
         let is_outdated = !shows_early(step) && self.state.probes.is_outdated(replica);
         // A replica that is no longer a member has lost the effect of an earlier join, and has to join again.
-        let is_lost = matches!(step, Step::Join { .. }) && self.seen.member(replica).is_none();
+        let is_lost = matches!(step, Step::Join { .. }) && self.observation.member(replica).is_none();
         let was_accepted = self.state.in_flight.accepted().any(|accepted| accepted == step);
         !is_outdated && (is_lost || !was_accepted)
     }
@@ -173,10 +173,10 @@ impl Executor for Actor<'_> {
                 _ => None,
             });
         }
-        let (writes, seen) = (&*self.writes, self.seen);
+        let (writes, observation) = (&*self.writes, self.observation);
         let answers = steps.iter().zip(recorded).map(async |(step, recorded)| match recorded {
             Some(answer) => answer,
-            None => writes.step(step, seen).await,
+            None => writes.step(step, observation).await,
         });
         join_all(answers).await
     }
@@ -192,7 +192,7 @@ impl Executor for Actor<'_> {
             Step::DeleteJob(kind) => self.state.protection.forget(*kind, &answer),
             Step::Route(to) if answer.is_ok() => self.routed.clone_from(to),
             Step::CheckImage(replica) => {
-                let node = self.seen.replicas.get(replica).and_then(|replica| replica.pod.node.as_ref());
+                let node = self.observation.replicas.get(replica).and_then(|replica| replica.pod.node.as_ref());
                 let refused = match &answer {
                     Err(k8s::Error::Refused(why)) => Some(why.clone()),
                     _ => None,
@@ -212,15 +212,16 @@ impl Executor for Actor<'_> {
 impl Actor<'_> {
     fn statements(&self, step: &Step, replica: &ReplicaName) -> Result<Vec<Batch>, Error> {
         let access = self.instances.access()?;
-        let facts = self.seen.facts(replica);
+        let facts = self.observation.facts(replica);
         let imported = facts.into_iter().flat_map(|facts| facts.setup.partners.keys());
-        let recorded = self.seen.record.iter().flat_map(|record| &record.voters);
-        let partners: BTreeSet<_> = imported.chain(recorded).chain(self.seen.group.replicas.keys()).cloned().collect();
+        let recorded = self.observation.record.iter().flat_map(|record| &record.voters);
+        let partners: BTreeSet<_> =
+            imported.chain(recorded).chain(self.observation.group.replicas.keys()).cloned().collect();
         let random = self.shared.password();
         let context = Context {
-            group: &self.seen.group,
+            group: &self.observation.group,
             partners,
-            certificates: &self.seen.certificates,
+            certificates: &self.observation.certificates,
             look: &access.password(Login::Look, replica),
             act: &access.password(Login::Act, replica),
             admin: &access.password(Login::Admin, replica),

@@ -26,8 +26,8 @@ pub struct Applied {
 
 impl Applied {
     /// A changed spec is applied at once. What was refused is repeated after pauses that grow.
-    pub fn is_due(&self, seen: &Observation) -> bool {
-        self.fingerprint != Some(objects::fingerprint(seen)) || self.tries.is_some_and(Tries::is_due)
+    pub fn is_due(&self, observation: &Observation) -> bool {
+        self.fingerprint != Some(objects::fingerprint(observation)) || self.tries.is_some_and(Tries::is_due)
     }
 
     /// Makes the next pass apply the objects.
@@ -41,10 +41,15 @@ impl Applied {
     }
 
     /// Creates and updates the objects. Returns why one of them is not as the spec asks.
-    pub async fn apply(&mut self, shared: &Shared, seen: &Observation, spec: Option<&Arc<Group>>) -> Option<String> {
-        let wanted = Some(objects::fingerprint(seen));
+    pub async fn apply(
+        &mut self,
+        shared: &Shared,
+        observation: &Observation,
+        spec: Option<&Arc<Group>>,
+    ) -> Option<String> {
+        let wanted = Some(objects::fingerprint(observation));
         let tried = self.tries.filter(|_| self.fingerprint == wanted);
-        let outcome = objects::apply(&shared.kube, seen, &shared.namespace, &*shared.random, &shared.keys).await;
+        let outcome = objects::apply(&shared.kube, observation, &shared.namespace, &*shared.random, &shared.keys).await;
         let (refused, growing) = match &outcome {
             Ok(volumes) => (volumes.refused.clone(), volumes.growing.clone()),
             Err(error) => (Some(error.to_string()), None),
@@ -56,10 +61,10 @@ impl Applied {
         }
         self.fingerprint = wanted;
         self.refusal = outcome.err().and_then(|error| {
-            tracing::warn!(group = %seen.group.name, namespace = seen.group.namespace, %error, "objects not applied");
+            tracing::warn!(group = %observation.group.name, namespace = observation.group.namespace, %error, "objects not applied");
             let reason =
                 if matches!(error, k8s::Error::NameTaken(_)) { Reason::NameTaken } else { Reason::WaitingForPods };
-            (!report::served(seen)).then(|| Plan::new(reason, error.to_string()))
+            (!report::served(observation)).then(|| Plan::new(reason, error.to_string()))
         });
         error
     }

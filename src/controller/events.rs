@@ -44,10 +44,10 @@ pub fn between(
 pub fn completed(
     before: &AvailabilityGroupStatus,
     after: &AvailabilityGroupStatus,
-    seen: &Observation,
+    observation: &Observation,
 ) -> Option<String> {
     let update = before.update.as_ref().filter(|_| after.update.is_none())?;
-    let now = seen.at / 1_000;
+    let now = observation.at / 1_000;
     let began = update.since.as_ref().map_or(now, |since| since.0.as_second());
     let took = |from: i64, to: i64| format!("{:#}", jiff::SignedDuration::from_secs((to - from).max(0)));
     let mut parts = vec![format!("every pod has the settings of the spec after {}", took(began, now))];
@@ -58,7 +58,7 @@ pub fn completed(
     }
     if let Some((from, to)) = update.from.as_ref().zip(after.version.as_ref()).filter(|(from, to)| from != to) {
         parts.push(format!("SQL Server is {to} instead of {from}"));
-        parts.extend(afterwards(seen));
+        parts.extend(afterwards(observation));
     }
     Some(parts.join("; "))
 }
@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_made_anew_is_told_once() {
+    fn a_copy_made_again_is_told_once() {
         let status = |reseeding: &[&str]| {
             let reseeding = reseeding.iter().map(ToString::to_string).collect();
             with(vec![ReplicaStatus { reseeding, ..replica("SECONDARY", true) }])

@@ -20,7 +20,7 @@ pub const PATIENCE: Duration = Duration::from_secs(1);
 /// A step of a plan.
 pub trait Step: Clone + PartialEq + Send + Sync {
     /// Its name, for metrics and logs.
-    fn word(&self) -> &'static str;
+    fn name(&self) -> &'static str;
     /// What it does, in words that may stand before "fails".
     fn title(&self) -> String;
     /// The replica whose instance executes the step. `None`: it is a step in Kubernetes.
@@ -136,7 +136,7 @@ async fn execute_wave<E: Executor>(wave: &[E::Step], executor: &mut E, done: &mu
     for (step, answer) in answers {
         let ended = executor.ended(&step, answer);
         let succeeded = ended.outcome == Outcome::Done;
-        executor.health().metrics.step(step.word(), ended.outcome);
+        executor.health().metrics.step(step.name(), ended.outcome);
         done.steps.push(format!("{} {ended}", words(&step)));
         done.changed |= succeeded;
         done.failed |= !succeeded;
@@ -160,8 +160,8 @@ pub async fn late_answers<S: Step>(running: &mut Vec<Running<S>>) -> Vec<(S, Res
 /// A step and its replica, for the log.
 pub fn words(step: &impl Step) -> String {
     match step.instance() {
-        Some(replica) => format!("{} {replica}", step.word()),
-        None => step.word().to_string(),
+        Some(replica) => format!("{} {replica}", step.name()),
+        None => step.name().to_string(),
     }
 }
 

@@ -18,9 +18,9 @@ use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 /// SQL Server gives the lengths of its queues in KiB.
 const KIB: f64 = 1_024.0;
 
-/// Everything that is known about a group. `seen` is absent if the operator does nothing for it: the status then has
+/// Everything that is known about a group. `observation` is absent if the operator does nothing for it: the status then has
 /// old facts, and only its conditions count.
-pub fn samples(status: &AvailabilityGroupStatus, seen: Option<&Observation>, wall: Timestamp) -> Vec<Sample> {
+pub fn samples(status: &AvailabilityGroupStatus, observation: Option<&Observation>, wall: Timestamp) -> Vec<Sample> {
     let known = status.conditions.iter().filter(|condition| holds(condition).is_some());
     let conditions = known.map(|condition| {
         let labels = [("type", &condition.type_), ("reason", &condition.reason)];
@@ -28,12 +28,12 @@ pub fn samples(status: &AvailabilityGroupStatus, seen: Option<&Observation>, wal
     });
     let mut samples: Vec<_> = conditions.collect();
     samples.push(sample(Figure::Observed, [], seconds(&Time(wall))));
-    let Some(seen) = seen else { return samples };
+    let Some(observation) = observation else { return samples };
     samples.extend(of_group(status));
-    samples.extend(of_replicas(seen));
-    samples.extend(twin::report(seen).iter().flat_map(of_twin));
+    samples.extend(of_replicas(observation));
+    samples.extend(twin::report(observation).iter().flat_map(of_twin));
     let primary = status.primary.as_ref().and_then(|name| ReplicaName::new(name).ok());
-    let facts = primary.as_ref().and_then(|primary| seen.facts(primary)?.group.as_ref());
+    let facts = primary.as_ref().and_then(|primary| observation.facts(primary)?.group.as_ref());
     // Only a primary that answers knows who follows it.
     let is_known = primary.is_none() || facts.is_some();
     for replica in status.replicas.iter().filter(|_| is_known) {
@@ -83,13 +83,13 @@ fn of_twin(report: &twin::Report) -> Vec<Sample> {
 }
 
 /// What is known of each replica without the primary.
-fn of_replicas(seen: &Observation) -> Vec<Sample> {
+fn of_replicas(observation: &Observation) -> Vec<Sample> {
     let mut samples = Vec::new();
-    for (name, replica) in &seen.replicas {
+    for (name, replica) in &observation.replicas {
         let label = ("replica", &name.to_string());
-        samples.push(sample(Figure::ReplicaSilent, [label], seen.silence(replica).as_secs_f64()));
+        samples.push(sample(Figure::ReplicaSilent, [label], observation.silence(replica).as_secs_f64()));
         samples.extend(replica.pod.certificate_ends.map(|ends| sample(Figure::CertificateEnd, [label], ends as f64)));
-        let copies = seen.member(name).into_iter().flat_map(|group| &group.databases);
+        let copies = observation.member(name).into_iter().flat_map(|group| &group.databases);
         for (database, copy) in copies.filter(|(_, copy)| copy.local.is_some()) {
             samples.push(sample(
                 Figure::DatabaseSuspended,

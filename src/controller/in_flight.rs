@@ -82,27 +82,27 @@ impl InFlight {
     }
 
     /// Adds to an observation what the instances have refused or left undone.
-    pub fn add_answers(&mut self, seen: &mut Observation, now: Instant) {
+    pub fn add_answers(&mut self, observation: &mut Observation, now: Instant) {
         // An instance that refused the old passwords may accept these.
-        if self.passwords != seen.passwords {
-            (self.passwords, self.admin_refused) = (seen.passwords.clone(), BTreeMap::new());
+        if self.passwords != observation.passwords {
+            (self.passwords, self.admin_refused) = (observation.passwords.clone(), BTreeMap::new());
         }
-        for (name, replica) in &mut seen.replicas {
+        for (name, replica) in &mut observation.replicas {
             let refused = self.admin_refused.get(name);
             replica.admin_refused = refused.map(|(first, last)| Refusal { lasting: now - *first, asked: now - *last });
         }
-        seen.commit_quorum_refused.clone_from(&self.commit_quorum_refused);
-        seen.staying.clone_from(&self.staying);
+        observation.commit_quorum_refused.clone_from(&self.commit_quorum_refused);
+        observation.staying.clone_from(&self.staying);
     }
 
     /// Adds to an observation what has become of the FAILOVER of its election.
-    pub fn add_failover(&mut self, seen: &mut Observation, now: Instant) {
-        let epoch = seen.record.as_ref().map(|record| record.epoch);
+    pub fn add_failover(&mut self, observation: &mut Observation, now: Instant) {
+        let epoch = observation.record.as_ref().map(|record| record.epoch);
         self.failover = self.failover.filter(|memo| epoch.is_some_and(|epoch| memo.epoch >= epoch));
         // A FAILOVER whose election was given up may still wait for its instance to come back. It is cancelled here.
         let over = |step: &Step| matches!(step, Step::Failover { epoch: sent, .. } if epoch.is_some_and(|epoch| *sent < epoch));
         self.running.retain(|running| !over(&running.step));
-        let elected = seen.record.as_ref().and_then(|record| seen.member(record.primary()));
+        let elected = observation.record.as_ref().and_then(|record| observation.member(record.primary()));
         if let (Some(memo), Some(group)) = (&mut self.failover, elected) {
             self.pending = match self.pending {
                 _ if group.pending_failover => Some(None),
@@ -111,7 +111,7 @@ impl InFlight {
             };
             memo.over = self.pending.flatten().is_some_and(|gone| now - gone >= VIEWS_DIFFER);
         }
-        seen.failover = self.failover;
+        observation.failover = self.failover;
     }
 
     /// A step is about to be sent.

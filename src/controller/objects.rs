@@ -81,12 +81,12 @@ pub const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
 /// runs. The result names volumes that cannot grow and a backup pod that is refused, because they must hold up nothing else.
 pub async fn apply(
     kube: &Kube,
-    seen: &Observation,
+    observation: &Observation,
     operator: &str,
     random: &Random,
     keys: &Keys,
 ) -> Result<Volumes, Error> {
-    let (group, members) = (&seen.group, &seen.replicas.keys().cloned().collect());
+    let (group, members) = (&observation.group, &observation.replicas.keys().cloned().collect());
     if group.pods.admin_generated {
         kube.keep(&resources::admin_secret(group, &random())).await?;
     } else {
@@ -105,11 +105,11 @@ pub async fn apply(
     for claim in resources::claims(&all) {
         kube.claim_is_ours(&group.namespace, &claim.name, (resources::GROUP, group.name.as_str())).await?;
     }
-    for set in resources::stateful_sets(&with_members(&update::of_new_pods(seen), members)) {
+    for set in resources::stateful_sets(&with_members(&update::of_new_pods(observation), members)) {
         kube.apply(&set).await?;
     }
     // The watches deliver a pod only if it has the label of the group. Others may have its name.
-    for (name, replica) in &seen.replicas {
+    for (name, replica) in &observation.replicas {
         if let Some(uid) = &replica.pod.uid {
             let pod = resources::pod_metadata(group, replica.mode, name, uid);
             kube.apply_to_existing(&pod, manager::OBJECTS).await?;
@@ -131,18 +131,18 @@ pub async fn apply(
             other => volumes.growing = other?.or(volumes.growing),
         }
     }
-    refused.extend(backup_pod(kube, seen, random).await.err().map(|error| error.to_string()));
+    refused.extend(backup_pod(kube, observation, random).await.err().map(|error| error.to_string()));
     volumes.refused = (!refused.is_empty()).then(|| refused.join("; "));
     Ok(volumes)
 }
 
-async fn backup_pod(kube: &Kube, seen: &Observation, random: &Random) -> Result<(), Error> {
-    let group = &seen.group;
+async fn backup_pod(kube: &Kube, observation: &Observation, random: &Random) -> Result<(), Error> {
+    let group = &observation.group;
     let Some(backup) = &group.protection.backup else {
         return kube.remove(&resources::backup::unwanted_deployment(group)).await.map(drop);
     };
     kube.keep(&resources::backup::passwords(group, [random(), random()])).await?;
-    kube.apply(&resources::backup::deployment(group, backup, paused(seen).is_none())).await.map(drop)
+    kube.apply(&resources::backup::deployment(group, backup, paused(observation).is_none())).await.map(drop)
 }
 
 /// A group has at most the pods `-0` to `-8` of each mode. Higher numbers are ignored, because an instance under the
@@ -354,10 +354,10 @@ pub async fn endpoint_certificates(kube: &Kube, group: &Group) -> Result<BTreeMa
 }
 
 /// A text that changes whenever the objects of a group have to change.
-pub fn fingerprint(seen: &Observation) -> String {
-    let (group, former) = (&seen.group, keeps_former(seen));
-    let members: Vec<Value> = seen.replicas.keys().map(|name| Value::from(name.as_str())).collect();
-    let backups = group.protection.backup.as_ref().map(|_| paused(seen).is_none());
+pub fn fingerprint(observation: &Observation) -> String {
+    let (group, former) = (&observation.group, keeps_former(observation));
+    let members: Vec<Value> = observation.replicas.keys().map(|name| Value::from(name.as_str())).collect();
+    let backups = group.protection.backup.as_ref().map(|_| paused(observation).is_none());
     let authorities = hash(&format!("{:?}", group.pods.store_authorities));
     let annotations = hash(&format!("{:?}", group.pods.read_write.annotations));
     format!(

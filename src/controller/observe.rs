@@ -34,7 +34,7 @@ use tokio::time::Instant;
 
 /// What a pass knows before it decides.
 pub struct Observed {
-    pub seen: Observation,
+    pub observation: Observation,
     pub object: AvailabilityGroup,
     /// Why its spec is invalid. The last valid one is in force then.
     pub spec_error: Option<String>,
@@ -62,11 +62,11 @@ pub async fn observe(shared: &Shared, key: &Key, state: &mut State) -> Result<Ob
     }
     // A group that is not at rest will need [`reread`]. Its object is read while the probes run.
     let live = OptionFuture::from(state.rest.is_none().then(|| shared.kube.group(&key.0, &key.1)));
-    let (mut seen, live) = tokio::join!(observation(shared, &object, &instances, &snapshot, state), live);
-    let error = state.protection.observe(&shared.kube, &instances, &mut seen).await;
+    let (mut observation, live) = tokio::join!(observation(shared, &object, &instances, &snapshot, state), live);
+    let error = state.protection.observe(&shared.kube, &instances, &mut observation).await;
     state.failures.work("reading its Jobs", error);
-    seen.update.crowded = !shared.places.has(key, update::wants_place(&seen, state.pace.reason()));
-    Ok(Observed { seen, object, spec_error, instances, snapshot, live })
+    observation.update.crowded = !shared.places.has(key, update::wants_place(&observation, state.pace.reason()));
+    Ok(Observed { observation, object, spec_error, instances, snapshot, live })
 }
 
 /// The object as the watch has delivered it, if this process may work on it.
@@ -127,7 +127,7 @@ async fn observation(
     state.update.compare(&mut replicas, group, state.spec.revisions());
     state.update.read_volumes(instances, &replicas, &mut state.failures).await;
     let upgrade = stored::upgrade_of(object);
-    let mut seen = Observation {
+    let mut observation = Observation {
         at: wall.as_millisecond(),
         has_more_zones: has_more_zones(group, &replicas, &shared.stores),
         replicas,
@@ -150,30 +150,30 @@ async fn observation(
     };
     let (steady, is_restoring) = (state.probes.is_steady(), state.protection.is_restoring());
     let pass = twin::Pass { shared, instances, snapshot, steady, is_restoring };
-    Box::pin(twin::observe(&mut state.twin, pass, &mut seen, &mut state.failures)).await;
-    seen.disbelieve();
-    seen.failing = state.failures.all();
-    state.timers.time_replicas(&mut seen, Instant::now());
-    state.in_flight.add_answers(&mut seen, Instant::now());
-    complete(&mut seen, state);
-    seen
+    Box::pin(twin::observe(&mut state.twin, pass, &mut observation, &mut state.failures)).await;
+    observation.disbelieve();
+    observation.failing = state.failures.all();
+    state.timers.time_replicas(&mut observation, Instant::now());
+    state.in_flight.add_answers(&mut observation, Instant::now());
+    complete(&mut observation, state);
+    observation
 }
 
 /// Adds what depends on the spec and on the election.
-fn complete(seen: &mut Observation, state: &mut State) {
-    adapt_spec(seen);
-    complete_login(seen);
-    seen.respell();
-    state.timers.time_election(seen, Instant::now());
-    state.in_flight.add_failover(seen, Instant::now());
+fn complete(observation: &mut Observation, state: &mut State) {
+    adapt_spec(observation);
+    complete_login(observation);
+    observation.respell();
+    state.timers.time_election(observation, Instant::now());
+    state.in_flight.add_failover(observation, Instant::now());
 }
 
 /// Updates an observation with the object as it is now, and not as a watch has delivered it.
 pub async fn reread(shared: &Shared, observed: &mut Observed, state: &mut State) -> Result<(), Undecided> {
-    let Observed { seen, object, live, .. } = observed;
+    let Observed { observation, object, live, .. } = observed;
     let live = match live.take() {
         Some(live) => live,
-        None => shared.kube.group(&seen.group.namespace, seen.group.name.as_str()).await,
+        None => shared.kube.group(&observation.group.namespace, observation.group.name.as_str()).await,
     };
     let live = live.map_err(|error| {
         state.errors.failed(shared, object, UNREAD, &error);
@@ -183,22 +183,23 @@ pub async fn reread(shared: &Shared, observed: &mut Observed, state: &mut State)
     *object = live.filter(stays).ok_or(Undecided::Retry(AGAIN))?;
     read_spec(shared, object, state);
     if let Some(group) = state.spec.group() {
-        seen.group = (**group).clone();
+        observation.group = (**group).clone();
     }
-    for (name, replica) in &mut seen.replicas {
-        replica.wanted = seen.group.replicas.contains_key(name);
+    for (name, replica) in &mut observation.replicas {
+        replica.wanted = observation.group.replicas.contains_key(name);
     }
     let wall = shared.wall();
-    seen.at = wall.as_millisecond();
-    state.update.compare(&mut seen.replicas, &seen.group, state.spec.revisions());
-    seen.record = stored::record_of(object);
-    seen.upgrade = stored::upgrade_of(object);
-    seen.upgrade_gone &= state.upgrade.is_gone(seen.upgrade.as_ref());
-    seen.known_databases = stored::known_databases(object);
-    seen.since_unplanned = stored::since_unplanned(object, wall);
-    seen.update = UpdateFacts { crowded: seen.update.crowded, ..state.update.facts(object, &seen.group, wall) };
-    seen.postponed = state.applied.is_postponed(object, &seen.group);
-    complete(seen, state);
+    observation.at = wall.as_millisecond();
+    state.update.compare(&mut observation.replicas, &observation.group, state.spec.revisions());
+    observation.record = stored::record_of(object);
+    observation.upgrade = stored::upgrade_of(object);
+    observation.upgrade_gone &= state.upgrade.is_gone(observation.upgrade.as_ref());
+    observation.known_databases = stored::known_databases(object);
+    observation.since_unplanned = stored::since_unplanned(object, wall);
+    observation.update =
+        UpdateFacts { crowded: observation.update.crowded, ..state.update.facts(object, &observation.group, wall) };
+    observation.postponed = state.applied.is_postponed(object, &observation.group);
+    complete(observation, state);
     Ok(())
 }
 

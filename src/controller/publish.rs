@@ -30,20 +30,20 @@ const STATUS_PAUSE: Duration = Duration::from_secs(1);
 /// Writes the status, and sends an event for each change in it. `spec_error` says why the spec is invalid.
 pub async fn report(
     shared: &Shared,
-    seen: &Observation,
+    observation: &Observation,
     spec_error: Option<&str>,
     executed: &Executed,
     writes: &Writes,
     state: &mut State,
 ) {
     let Executed { plan, done, routed } = executed;
-    let report = report::report(seen, plan);
+    let report = report::report(observation, plan);
     let before = state.last_status.get().or(writes.object.status.as_ref());
-    let last = changed_primary(shared, seen, routed.as_ref(), &writes.object, before);
+    let last = changed_primary(shared, observation, routed.as_ref(), &writes.object, before);
     let changed = last.as_ref().map(|last| last.kind.clone());
-    let status = status::status(&writes.object, seen, &report, spec_error, last, before, shared.wall());
-    let samples = figures::samples(&status, Some(seen), shared.wall());
-    shared.health.metrics.group(&seen.group.namespace, seen.group.name.as_str(), samples);
+    let status = status::status(&writes.object, observation, &report, spec_error, last, before, shared.wall());
+    let samples = figures::samples(&status, Some(observation), shared.wall());
+    shared.health.metrics.group(&observation.group.namespace, observation.group.name.as_str(), samples);
     let is_new = state.pace.reason() != Some(plan.reason);
     let may_wait = !state.probes.is_steady() && state.last_status.is_younger_than(STATUS_PAUSE) && !is_new;
     if !may_wait && (state.rest.is_none() || state.last_status.get() != Some(&status)) {
@@ -53,9 +53,9 @@ pub async fn report(
                 changed.iter().for_each(|kind| shared.health.metrics.failover(kind));
                 announce_warnings(&status, before, writes);
                 announce_others(&status, before, writes);
-                before
-                    .iter()
-                    .for_each(|before| announce_changes(seen, &status, before, state.in_flight.accepted(), writes));
+                before.iter().for_each(|before| {
+                    announce_changes(observation, &status, before, state.in_flight.accepted(), writes)
+                });
             }
             Err(error) => state.errors.failed(shared, &writes.object, UNWRITTEN, error),
         }
@@ -66,13 +66,13 @@ pub async fn report(
         if blocked {
             writes.announce(Reason::FailoverBlocked, &plan.message);
         }
-        keep(shared, seen, blocked);
+        keep(shared, observation, blocked);
     }
     if done.changed || done.failed || is_new {
         tracing::info!(
-            namespace = seen.group.namespace,
-            group = %seen.group.name,
-            epoch = seen.record.as_ref().map(|record| record.epoch),
+            namespace = observation.group.namespace,
+            group = %observation.group.name,
+            epoch = observation.record.as_ref().map(|record| record.epoch),
             reason = %plan.reason,
             message = plan.message,
             steps = done.steps.join("; "),
@@ -113,7 +113,7 @@ fn show<K: Resource>(shared: &Shared, object: &K, status: &AvailabilityGroupStat
 
 /// Sends the events of replicas, databases, failovers and updates.
 fn announce_changes<'a>(
-    seen: &Observation,
+    observation: &Observation,
     status: &AvailabilityGroupStatus,
     before: &AvailabilityGroupStatus,
     accepted: impl Iterator<Item = &'a Step>,
@@ -121,7 +121,7 @@ fn announce_changes<'a>(
 ) {
     let joined =
         accepted.filter_map(|step| if let Step::Join { replica, .. } = step { Some(replica.as_str()) } else { None });
-    let completed = events::completed(before, status, seen).map(|message| (Reason::UpdateCompleted, message));
+    let completed = events::completed(before, status, observation).map(|message| (Reason::UpdateCompleted, message));
     for (reason, message) in events::between(before, status, &joined.collect::<Vec<_>>()).into_iter().chain(completed) {
         writes.announce(reason, &message);
     }
@@ -173,14 +173,14 @@ fn announce_warnings(status: &AvailabilityGroupStatus, before: Option<&Availabil
 
 /// A saved observation replays the decision. The debug log has all of them, and the health port
 /// serves those of blocked failovers.
-fn keep(shared: &Shared, seen: &Observation, blocked: bool) {
+fn keep(shared: &Shared, observation: &Observation, blocked: bool) {
     if !blocked && !tracing::enabled!(tracing::Level::DEBUG) {
         return;
     }
-    let Ok(json) = serde_json::to_string(seen) else { return };
-    tracing::debug!(group = %seen.group.name, namespace = seen.group.namespace, observation = json);
+    let Ok(json) = serde_json::to_string(observation) else { return };
+    tracing::debug!(group = %observation.group.name, namespace = observation.group.namespace, observation = json);
     if blocked {
-        shared.health.keep(&seen.group.namespace, seen.group.name.as_str(), json);
+        shared.health.keep(&observation.group.namespace, observation.group.name.as_str(), json);
     }
 }
 
@@ -188,7 +188,7 @@ fn keep(shared: &Shared, seen: &Observation, blocked: bool) {
 /// The status shows what was reported, so if this process ends before that, the next one reports the change.
 fn changed_primary(
     shared: &Shared,
-    seen: &Observation,
+    observation: &Observation,
     routed: Option<&ReplicaName>,
     object: &AvailabilityGroup,
     before: Option<&AvailabilityGroupStatus>,
@@ -196,10 +196,10 @@ fn changed_primary(
     let record = stored::record_of(object)
         .filter(|record| record.is_settled() && record.cause.from.is_some() && record.times.elected.is_some())?;
     let told = before.and_then(|status| status.last_failover.as_ref()?.epoch);
-    let routed = routed.or(seen.routed.read_write.as_ref()) == Some(record.primary());
+    let routed = routed.or(observation.routed.read_write.as_ref()) == Some(record.primary());
     // A record that was restored from the instances stems from an earlier object, for
     // which writers were routed already.
-    let restored = seen.record.is_none();
+    let restored = observation.record.is_none();
     if told == i64::try_from(record.epoch).ok() || !(routed || restored) {
         return None;
     }
@@ -207,5 +207,5 @@ fn changed_primary(
     for (part, took) in &parts {
         shared.health.metrics.part(*part, *took);
     }
-    Some(status::last_failover(seen, &record, &parts))
+    Some(status::last_failover(observation, &record, &parts))
 }

@@ -21,31 +21,33 @@ use std::time::Duration;
 async fn pass(shared: &Shared, key: &Key, wakeup: &Wakeup, state: &mut State) -> Result<Duration, Undecided> {
     let mut observed = observe(shared, key, state).await?;
 
-    let mut plan = decide(&observed.seen);
+    let mut plan = decide(&observed.observation);
     if state.rest.is_none() || !plan.waves.is_empty() || state.pace.reason() != Some(plan.reason) {
         // Unless the group stays at rest, the plan has to follow from the object as it is now.
         Box::pin(reread(shared, &mut observed, state)).await?;
-        plan = decide(&observed.seen);
+        plan = decide(&observed.observation);
     }
-    let Observed { mut seen, object, spec_error, instances, snapshot, .. } = observed;
-    shared.health.show(key, &seen);
+    let Observed { mut observation, object, spec_error, instances, snapshot, .. } = observed;
+    shared.health.show(key, &observation);
 
     let mut writes = Writes::new(shared, object, snapshot);
-    let actor = Actor { shared, instances: &instances, writes: &mut writes, seen: &seen, state, routed: None };
+    let actor =
+        Actor { shared, instances: &instances, writes: &mut writes, observation: &observation, state, routed: None };
     let mut executed = actor.execute(plan, wakeup).await;
     // If the plan was made while objects could not be applied, the next pass follows at once and reports that they are.
     let failing = state.failures.all();
-    let is_overtaken = !seen.is_applied() && !failing.iter().any(Failing::is_of_objects);
+    let is_overtaken = !observation.is_applied() && !failing.iter().any(Failing::is_of_objects);
     if is_overtaken {
         executed.done.changed = true;
     } else {
-        seen.failing = failing;
+        observation.failing = failing;
     }
 
-    report(shared, &seen, spec_error.as_deref(), &executed, &writes, state).await;
+    report(shared, &observation, spec_error.as_deref(), &executed, &writes, state).await;
 
-    state.update.remember(&seen, state.spec.group());
-    state.rest = Rest::after(&seen, &executed.plan, &executed.done, instances, state.last_status.may_fail_over());
+    state.update.remember(&observation, state.spec.group());
+    state.rest =
+        Rest::after(&observation, &executed.plan, &executed.done, instances, state.last_status.may_fail_over());
     let pause = state.pace.after(&executed.plan, &executed.done);
     Ok(if is_overtaken { SHORTEST } else { pause })
 }

@@ -31,18 +31,18 @@ pub struct Rest {
 impl Rest {
     /// `None`: the group is not at rest after this pass.
     pub fn after(
-        seen: &Observation,
+        observation: &Observation,
         plan: &Plan,
         done: &Done,
         instances: Instances,
         may_fail_over: bool,
     ) -> Option<Self> {
         let is_at_rest = plan.reason.is_rest() && !done.changed && !done.failed && plan.waves.is_empty();
-        let primary = seen.record.as_ref().filter(|_| is_at_rest)?.primary().clone();
+        let primary = observation.record.as_ref().filter(|_| is_at_rest)?.primary().clone();
         Some(Self {
             instances,
             primary,
-            longest: if may_fail_over && seen.upgrade.is_none() { AT_REST } else { WATCHFUL },
+            longest: if may_fail_over && observation.upgrade.is_none() { AT_REST } else { WATCHFUL },
         })
     }
 

@@ -51,7 +51,7 @@ impl LastStatus {
 /// The status without the record of elections.
 pub fn status(
     object: &AvailabilityGroup,
-    seen: &Observation,
+    observation: &Observation,
     report: &Report,
     spec_error: Option<&str>,
     last: Option<LastFailover>,
@@ -60,9 +60,9 @@ pub fn status(
 ) -> AvailabilityGroupStatus {
     // If the objects of a new spec are not applied yet, a group that serves still runs with
     // those of the previous generation.
-    let unapplied = !seen.is_applied() && served(seen);
+    let unapplied = !observation.is_applied() && served(observation);
     let generation = match before.and_then(|status| status.observed_generation) {
-        Some(applied) if unapplied || seen.postponed => applied,
+        Some(applied) if unapplied || observation.postponed => applied,
         _ => object.metadata.generation.unwrap_or_default(),
     };
     let connected = report.replicas.iter().filter(|replica| replica.connected).count();
@@ -71,8 +71,8 @@ pub fn status(
     } else {
         format!("{} -> {}", report.commit_quorum, report.wanted_commit_quorum)
     };
-    let of_twin = decide::twin::report(seen);
-    let mut conditions = [conditions(report, spec_error), protection::conditions(seen, before)].concat();
+    let of_twin = decide::twin::report(observation);
+    let mut conditions = [conditions(report, spec_error), protection::conditions(observation, before)].concat();
     conditions.extend(of_twin.as_ref().map(twin::follows));
     let old = before.map(|status| status.conditions.as_slice()).unwrap_or_default();
     AvailabilityGroupStatus {
@@ -82,21 +82,21 @@ pub fn status(
         primary: report.primary.as_ref().map(ToString::to_string),
         synced: Some(report.synced.clone()),
         quorum: Some(quorum),
-        connected: Some(format!("{connected}/{}", seen.group.replicas.len())),
+        connected: Some(format!("{connected}/{}", observation.group.replicas.len())),
         sequence_number: report.sequence_number.clone(),
         version: report.version.clone(),
         replicas: replicas(report),
-        databases: databases(seen, report, before),
-        logins: logins(seen),
+        databases: databases(observation, report, before),
+        logins: logins(observation),
         election: None,
         upgrade: None,
-        twin: of_twin.map(|report| twin::status(seen, &report, before)),
+        twin: of_twin.map(|report| twin::status(observation, &report, before)),
         last_failover: last.or_else(|| before.and_then(|status| status.last_failover.clone())),
-        effective: Some(api::effective(&seen.group)),
-        warnings: [warnings(seen, report, before), protection::warnings(seen, before)].concat(),
-        backup: protection::backup(seen, before),
-        restored: protection::restored(seen, before),
-        update: update(seen, report, before, wall),
+        effective: Some(api::effective(&observation.group)),
+        warnings: [warnings(observation, report, before), protection::warnings(observation, before)].concat(),
+        backup: protection::backup(observation, before),
+        restored: protection::restored(observation, before),
+        update: update(observation, report, before, wall),
     }
 }
 
@@ -151,10 +151,14 @@ fn replicas(report: &Report) -> Vec<ReplicaStatus> {
 
 /// Databases of the spec, and all others that were ever in the group. A database that was
 /// observed there stays known for ever.
-fn databases(seen: &Observation, report: &Report, before: Option<&AvailabilityGroupStatus>) -> Vec<DatabaseStatus> {
-    let in_group: BTreeSet<_> = seen.members().flat_map(|(_, _, group)| group.databases.keys()).collect();
+fn databases(
+    observation: &Observation,
+    report: &Report,
+    before: Option<&AvailabilityGroupStatus>,
+) -> Vec<DatabaseStatus> {
+    let in_group: BTreeSet<_> = observation.members().flat_map(|(_, _, group)| group.databases.keys()).collect();
     let known = |name: &str| {
-        seen.known_databases.iter().any(|known| known.as_str() == name)
+        observation.known_databases.iter().any(|known| known.as_str() == name)
             || in_group.iter().any(|known| known.as_str() == name)
     };
     let mut lines: Vec<_> = report
@@ -165,10 +169,10 @@ fn databases(seen: &Observation, report: &Report, before: Option<&AvailabilityGr
             state: Some(line.state.into()),
             synchronized: i32::try_from(line.synchronized).ok(),
             known: known(&line.name),
-            last_log_backup: last_log_backup(&line.name, seen, before),
+            last_log_backup: last_log_backup(&line.name, observation, before),
         })
         .collect();
-    let elsewhere = seen.known_databases.iter().chain(in_group.iter().copied()).collect::<BTreeSet<_>>();
+    let elsewhere = observation.known_databases.iter().chain(in_group.iter().copied()).collect::<BTreeSet<_>>();
     for name in elsewhere {
         if !lines.iter().any(|line| line.name == name.as_str()) {
             let state = in_group.contains(name).then(|| "Unlisted".into());
@@ -179,24 +183,24 @@ fn databases(seen: &Observation, report: &Report, before: Option<&AvailabilityGr
 }
 
 /// Logins of the spec, and earlier ones that may still exist.
-fn logins(seen: &Observation) -> Vec<String> {
-    let listed = seen.group.logins.iter().map(|login| login.name.to_string());
-    let unlisted = seen.unlisted_logins.iter().map(ToString::to_string);
+fn logins(observation: &Observation) -> Vec<String> {
+    let listed = observation.group.logins.iter().map(|login| login.name.to_string());
+    let unlisted = observation.unlisted_logins.iter().map(ToString::to_string);
     listed.chain(unlisted).collect::<BTreeSet<_>>().into_iter().collect()
 }
 
 /// The last log backup. An operator that has not read it yet keeps the value from the previous status.
-fn last_log_backup(name: &str, seen: &Observation, before: Option<&AvailabilityGroupStatus>) -> Option<Time> {
-    let read = seen.log_backups.iter().flatten().find(|(known, _)| known.as_str() == name);
+fn last_log_backup(name: &str, observation: &Observation, before: Option<&AvailabilityGroupStatus>) -> Option<Time> {
+    let read = observation.log_backups.iter().flatten().find(|(known, _)| known.as_str() == name);
     match read {
         Some((_, backup)) => backup.last.and_then(|last| Timestamp::from_second(last).ok()).map(Time),
-        None if seen.group.protection.backup.is_some() => None,
+        None if observation.group.protection.backup.is_some() => None,
         None => before?.databases.iter().find(|line| line.name == name)?.last_log_backup.clone(),
     }
 }
 
 fn update(
-    seen: &Observation,
+    observation: &Observation,
     report: &Report,
     before: Option<&AvailabilityGroupStatus>,
     wall: Timestamp,
@@ -211,7 +215,7 @@ fn update(
             name: failed.name.to_string(),
             message: failed.why.clone(),
             revision: match failed.revision.as_str() {
-                "" => revision_of(&seen.group, &failed.name),
+                "" => revision_of(&observation.group, &failed.name),
                 revision => revision.into(),
             },
         }),
@@ -221,12 +225,12 @@ fn update(
     })
 }
 
-fn warnings(seen: &Observation, report: &Report, before: Option<&AvailabilityGroupStatus>) -> Vec<Warning> {
-    let unread = seen.log_backups.is_none();
+fn warnings(observation: &Observation, report: &Report, before: Option<&AvailabilityGroupStatus>) -> Vec<Warning> {
+    let unread = observation.log_backups.is_none();
     let known = before.map(|status| status.warnings.as_slice()).unwrap_or_default();
     let kept = known.iter().filter(|warning| unread && warning.reason == Reason::LogBackupOverdue.as_str());
-    let mut seen = BTreeSet::new();
-    let first = report.warnings.iter().filter(|(reason, _)| seen.insert(*reason));
+    let mut listed = BTreeSet::new();
+    let first = report.warnings.iter().filter(|(reason, _)| listed.insert(*reason));
     first
         .map(|(reason, message)| Warning { reason: reason.to_string(), message: message.clone() })
         .chain(kept.cloned())
@@ -234,14 +238,14 @@ fn warnings(seen: &Observation, report: &Report, before: Option<&AvailabilityGro
 }
 
 /// The status entry for a change of the primary that is complete.
-pub fn last_failover(seen: &Observation, record: &Election, parts: &[(Part, Duration)]) -> LastFailover {
+pub fn last_failover(observation: &Observation, record: &Election, parts: &[(Part, Duration)]) -> LastFailover {
     let kind = match (&record.cause.forced, record.cause.planned) {
         (Some(_), _) => "Forced",
         (None, true) => "Planned",
         (None, false) => "Unplanned",
     };
-    let numbers: Vec<_> = seen.members().map(|(name, _, group)| format!("{name} at {}", group.number)).collect();
-    let silent: Vec<_> = seen
+    let numbers: Vec<_> = observation.members().map(|(name, _, group)| format!("{name} at {}", group.number)).collect();
+    let silent: Vec<_> = observation
         .replicas
         .iter()
         .filter(|(_, replica)| matches!(replica.probe, Probe::Silent { .. }))

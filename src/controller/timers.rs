@@ -36,12 +36,12 @@ struct ReplicaTimers {
 
 impl Timers {
     /// Sets the times of the replicas.
-    pub fn time_replicas(&mut self, seen: &mut Observation, now: Instant) {
-        let (on_their_way, incomplete) = (on_their_way(seen), incomplete(seen));
-        self.replicas.retain(|name, _| seen.replicas.contains_key(name));
-        for (name, replica) in &mut seen.replicas {
+    pub fn time_replicas(&mut self, observation: &mut Observation, now: Instant) {
+        let (on_their_way, incomplete) = (on_their_way(observation), incomplete(observation));
+        self.replicas.retain(|name, _| observation.replicas.contains_key(name));
+        for (name, replica) in &mut observation.replicas {
             let timers = self.replicas.entry(name.clone()).or_default();
-            timers.time_silence(replica, seen.at / 1_000, now);
+            timers.time_silence(replica, observation.at / 1_000, now);
             replica.rejoining_for = since(&mut timers.rejoining, on_their_way.contains(name), now);
             replica.incomplete_for = since(&mut timers.incomplete, incomplete.contains(name), now);
             let before = std::mem::replace(&mut timers.rejoined_for, replica.rejoining_for);
@@ -50,20 +50,20 @@ impl Timers {
     }
 
     /// Sets the times that depend on the election.
-    pub fn time_election(&mut self, seen: &mut Observation, now: Instant) {
-        let state = seen.record.as_ref().map(|record| (record.epoch, record.state()));
+    pub fn time_election(&mut self, observation: &mut Observation, now: Instant) {
+        let state = observation.record.as_ref().map(|record| (record.epoch, record.state()));
         if self.election.map(|(state, _)| state) != state {
             self.election = state.map(|state| (state, now));
         }
-        seen.election_age = self.election.map_or(Duration::ZERO, |(_, from)| now - from);
-        self.promoted = promoted(seen).map(|(epoch, number)| match self.promoted {
+        observation.election_age = self.election.map_or(Duration::ZERO, |(_, from)| now - from);
+        self.promoted = promoted(observation).map(|(epoch, number)| match self.promoted {
             Some(known) if known.0 == epoch => known,
             _ => (epoch, now, number),
         });
-        seen.promoted_for = self.promoted.map_or(Duration::ZERO, |(_, from, _)| now - from);
-        seen.promoted_at = self.promoted.map(|(_, _, number)| number);
-        seen.suspected_for = since(&mut self.suspected, diagnose::primary_is_lost(seen), now);
-        seen.update.in_order_for = since(&mut self.in_order, outdated::is_in_order(seen), now);
+        observation.promoted_for = self.promoted.map_or(Duration::ZERO, |(_, from, _)| now - from);
+        observation.promoted_at = self.promoted.map(|(_, _, number)| number);
+        observation.suspected_for = since(&mut self.suspected, diagnose::primary_is_lost(observation), now);
+        observation.update.in_order_for = since(&mut self.in_order, outdated::is_in_order(observation), now);
     }
 }
 
@@ -84,23 +84,23 @@ fn since(timer: &mut Option<Instant>, holds: bool, now: Instant) -> Duration {
 }
 
 /// The election whose candidate is primary but which is not settled yet, and the sequence number of that primary.
-fn promoted(seen: &Observation) -> Option<(u64, SequenceNumber)> {
-    let record = seen.record.as_ref().filter(|record| matches!(record.phase, Phase::Elected { .. }))?;
-    let own = View { seen, record }.primary().filter(|own| own.role == Role::Primary)?;
+fn promoted(observation: &Observation) -> Option<(u64, SequenceNumber)> {
+    let record = observation.record.as_ref().filter(|record| matches!(record.phase, Phase::Elected { .. }))?;
+    let own = View { observation, record }.primary().filter(|own| own.role == Role::Primary)?;
     Some((record.epoch, own.number))
 }
 
 /// Members that follow the primary, but lack a copy of a database or have one that is not synchronized.
-fn incomplete(seen: &Observation) -> Vec<ReplicaName> {
-    let Some(record) = &seen.record else { return Vec::new() };
-    let view = View { seen, record };
-    seen.replicas.keys().filter(|name| databases::is_incomplete(&view, name)).cloned().collect()
+fn incomplete(observation: &Observation) -> Vec<ReplicaName> {
+    let Some(record) = &observation.record else { return Vec::new() };
+    let view = View { observation, record };
+    observation.replicas.keys().filter(|name| databases::is_incomplete(&view, name)).cloned().collect()
 }
 
 /// Members that answer, but do not follow the primary or do not synchronize with it yet.
-fn on_their_way(seen: &Observation) -> Vec<ReplicaName> {
-    let Some(record) = &seen.record else { return Vec::new() };
-    let view = View { seen, record };
-    let members = seen.members().filter(|(name, _, group)| rejoin::is_on_its_way(&view, name, group));
+fn on_their_way(observation: &Observation) -> Vec<ReplicaName> {
+    let Some(record) = &observation.record else { return Vec::new() };
+    let view = View { observation, record };
+    let members = observation.members().filter(|(name, _, group)| rejoin::is_on_its_way(&view, name, group));
     members.map(|(name, _, _)| name.clone()).collect()
 }

@@ -194,20 +194,20 @@ impl Update {
 
     /// Remembers the settings of the pods while all of them have the same ones and are in order. During an update, the new ones
     /// take their place when the primary has them: an older version could not follow it.
-    pub fn remember(&mut self, seen: &Observation, spec: Option<&Arc<Group>>) {
-        let same = self.settled_pods() == Some(&seen.group.pods);
-        let is_calm = !seen.update.in_order_for.is_zero();
-        let is_done = is_calm && !seen.replicas.values().any(|replica| replica.pod.outdated);
-        let primary = seen.record.as_ref().filter(|record| record.is_settled()).map(|record| record.primary());
-        let primary = primary.and_then(|primary| seen.replicas.get(primary));
+    pub fn remember(&mut self, observation: &Observation, spec: Option<&Arc<Group>>) {
+        let same = self.settled_pods() == Some(&observation.group.pods);
+        let is_calm = !observation.update.in_order_for.is_zero();
+        let is_done = is_calm && !observation.replicas.values().any(|replica| replica.pod.outdated);
+        let primary = observation.record.as_ref().filter(|record| record.is_settled()).map(|record| record.primary());
+        let primary = primary.and_then(|primary| observation.replicas.get(primary));
         let has_new = |primary: &Replica| primary.facts().is_some() && !primary.pod.outdated && !primary.pod.former;
         if same || is_done || self.settled.is_some() && primary.is_some_and(has_new) {
             // Changed labels, for example, restart no pod.
-            if self.settled_pods().is_none_or(|former| differs(&seen.group, former)) {
+            if self.settled_pods().is_none_or(|former| differs(&observation.group, former)) {
                 self.unsaved = Some(Tries::first());
             }
-            let shared = spec.cloned().filter(|group| group.pods == seen.group.pods);
-            self.settled = shared.or_else(|| Some(Arc::new(seen.group.clone())));
+            let shared = spec.cloned().filter(|group| group.pods == observation.group.pods);
+            self.settled = shared.or_else(|| Some(Arc::new(observation.group.clone())));
         }
     }
 }
@@ -227,8 +227,8 @@ pub fn revision_of(group: &Group, pod: &ReplicaName) -> String {
 }
 
 /// Whether a group restarts pods, or would if it had a place. One that waits for something else does not.
-pub fn wants_place(seen: &Observation, last: Option<Reason>) -> bool {
-    !last.is_some_and(waits) && is_under_way(seen)
+pub fn wants_place(observation: &Observation, last: Option<Reason>) -> bool {
+    !last.is_some_and(waits) && is_under_way(observation)
 }
 
 /// Whether a group with this reason waits for a person, a window or other work.
@@ -239,8 +239,8 @@ fn waits(last: Reason) -> bool {
 }
 
 /// Whether a pod has older settings than the spec, or the status still reports an update.
-pub fn is_under_way(seen: &Observation) -> bool {
-    seen.update.since.is_some() || seen.replicas.values().any(|replica| replica.pod.outdated)
+pub fn is_under_way(observation: &Observation) -> bool {
+    observation.update.since.is_some() || observation.replicas.values().any(|replica| replica.pod.outdated)
 }
 
 /// Leaves out restarts for an update, because the objects of the group could not be applied: the pods would come back as
@@ -252,10 +252,10 @@ pub fn without_restarts(mut plan: Plan) -> Plan {
 }
 
 /// The group from which StatefulSets are made. Pods that are created may have to get the settings that all pods had before.
-pub fn of_new_pods(seen: &Observation) -> Group {
-    match seen.update.former.as_ref().filter(|_| keeps_former(seen)) {
-        Some(former) => with_former(&seen.group, former),
-        None => seen.group.clone(),
+pub fn of_new_pods(observation: &Observation) -> Group {
+    match observation.update.former.as_ref().filter(|_| keeps_former(observation)) {
+        Some(former) => with_former(&observation.group, former),
+        None => observation.group.clone(),
     }
 }
 

@@ -75,15 +75,15 @@ impl Writes {
     }
 
     /// Takes one step.
-    pub async fn step(&self, step: &Step, seen: &Observation) -> Result<(), k8s::Error> {
-        let group = &seen.group;
+    pub async fn step(&self, step: &Step, observation: &Observation) -> Result<(), k8s::Error> {
+        let group = &observation.group;
         match step {
             Step::KeepCertificate { replica, certificate } => self.keep_certificate(group, replica, certificate).await,
             Step::Route(to) => {
-                let [read_write, primary, twin] = resources::route(group, to.as_ref(), writers(seen));
+                let [read_write, primary, twin] = resources::route(group, to.as_ref(), writers(observation));
                 self.kube.apply_fields(&read_write, k8s::manager::ROUTE).await?;
                 self.kube.apply_fields(&primary, k8s::manager::ROUTE).await?;
-                if twin::is_involved(seen) || seen.routed.twin_differs {
+                if twin::is_involved(observation) || observation.routed.twin_differs {
                     self.kube.apply_to_existing(&twin, k8s::manager::ROUTE).await?;
                 }
                 Ok(())
@@ -103,12 +103,12 @@ impl Writes {
                 self.answer(request, *epoch, *finished, *reason, message).await
             }
             Step::DeletePod(replica) => {
-                let uid = seen.replicas.get(replica).and_then(|replica| replica.pod.uid.as_deref());
+                let uid = observation.replicas.get(replica).and_then(|replica| replica.pod.uid.as_deref());
                 let Some(uid) = uid else { return Ok(()) };
                 self.kube.delete_pod(&group.namespace, replica.as_str(), uid).await
             }
             Step::CheckImage(replica) => {
-                let found = seen.replicas.get(replica);
+                let found = observation.replicas.get(replica);
                 let Some((node, mode)) = found.and_then(|found| Some((found.pod.node.as_ref()?, found.mode))) else {
                     return Ok(());
                 };
@@ -126,7 +126,7 @@ impl Writes {
                 Ok(())
             }
             // The record and the steps for instances never get here.
-            other => Err(k8s::Error::Retry(format!("{} is no step for Kubernetes", other.word()))),
+            other => Err(k8s::Error::Retry(format!("{} is no step for Kubernetes", other.name()))),
         }
     }
 

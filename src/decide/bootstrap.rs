@@ -17,19 +17,19 @@ use std::time::Duration;
 
 /// Decides for a group without a record. The record of an existing group is restored or created first; otherwise the
 /// group is set up from scratch.
-pub fn without_record(seen: &Observation) -> Plan {
-    if let Some(plan) = restored(seen).or_else(|| found(seen)) {
+pub fn without_record(observation: &Observation) -> Plan {
+    if let Some(plan) = restored(observation).or_else(|| found(observation)) {
         return plan;
     }
-    let steps = setup::steps(seen);
-    if let Some((reason, message)) = setup::refused(seen).or_else(|| requirements::unmet(seen)) {
+    let steps = setup::steps(observation);
+    if let Some((reason, message)) = setup::refused(observation).or_else(|| requirements::unmet(observation)) {
         return Plan::new(reason, message).wave(steps).recheck(WATCH);
     }
-    let silent = seen.replicas.iter().filter(|(_, replica)| replica.wanted && replica.facts().is_none());
+    let silent = observation.replicas.iter().filter(|(_, replica)| replica.wanted && replica.facts().is_none());
     // One trouble is enough for a sentence, because the others are usually alike. The status names that of each replica.
     let mut told = false;
     let waiting = silent.map(|(name, replica)| match (replica.pod.trouble.as_str(), &replica.probe) {
-        ("", Probe::Silent { why, .. }) if replica.pod.running && seen.silence(replica) >= FIRST_START => {
+        ("", Probe::Silent { why, .. }) if replica.pod.running && observation.silence(replica) >= FIRST_START => {
             format!("{name} (runs, and port 1433 does not answer: {why}; see its log, and whether a NetworkPolicy lets the operator in)")
         }
         (trouble, _) if trouble.is_empty() || std::mem::replace(&mut told, true) => name.to_string(),
@@ -37,7 +37,7 @@ pub fn without_record(seen: &Observation) -> Plan {
     });
     let waiting: Vec<_> = waiting.collect();
     if !waiting.is_empty() {
-        let failing = seen.failing.iter().filter(|failing| failing.of == seen.group.name.as_str());
+        let failing = observation.failing.iter().filter(|failing| failing.of == observation.group.name.as_str());
         let failing: String = failing.map(|failing| format!("; {}", failing.short())).collect();
         let message = format!(
             "waiting for {} to answer before the group is created: an instance that does not answer may still have this group from before{failing}",
@@ -46,24 +46,24 @@ pub fn without_record(seen: &Observation) -> Plan {
         let reason = if steps.is_empty() { Reason::WaitingForPods } else { Reason::SettingUp };
         return Plan::new(reason, message).wave(steps).recheck(WATCH);
     }
-    if !steps.is_empty() || !setup::complete(seen) {
+    if !steps.is_empty() || !setup::complete(observation) {
         let message = "instances are being set up and certificates exchanged".to_string();
         return Plan::new(Reason::SettingUp, message).wave(steps).recheck(POLL);
     }
-    match seen.group.first() {
+    match observation.group.first() {
         Some(first) => Plan::new(Reason::CreatingGroup, format!("{first} will be the first primary"))
-            .record(Election::first(first.clone(), seen.at))
+            .record(Election::first(first.clone(), observation.at))
             .recheck(Duration::ZERO),
         None => Plan::new(Reason::InvalidSpec, "spec.synchronous.replicas is 0").recheck(WATCH),
     }
 }
 
 /// Restores the record from the instances, if enough of them answer and one has stored a settled election.
-fn restored(seen: &Observation) -> Option<Plan> {
-    let answers: Vec<_> = seen.replicas.values().filter_map(|replica| replica.facts()).collect();
+fn restored(observation: &Observation) -> Option<Plan> {
+    let answers: Vec<_> = observation.replicas.values().filter_map(|replica| replica.facts()).collect();
     let newest = |record: &&Election| (record.epoch, record.twin.as_ref().map(|twin| twin.serial));
     let settled = answers.iter().filter_map(|facts| facts.stored.settled.as_ref()).max_by_key(newest)?;
-    let voices = seen
+    let voices = observation
         .replicas
         .iter()
         .filter(|(name, replica)| {
@@ -98,17 +98,17 @@ fn restored(seen: &Observation) -> Option<Plan> {
 
 /// Handles a group that exists in SQL Server but was never recorded. The operator takes over its primary only if there
 /// is exactly one and a majority of the group's own members follows it.
-fn found(seen: &Observation) -> Option<Plan> {
-    seen.members().next()?;
-    let primaries: Vec<_> = seen.members().filter(|(_, _, group)| group.role == Role::Primary).collect();
+fn found(observation: &Observation) -> Option<Plan> {
+    observation.members().next()?;
+    let primaries: Vec<_> = observation.members().filter(|(_, _, group)| group.role == Role::Primary).collect();
     if let [(name, facts, group)] = primaries.as_slice() {
         let blank = Election {
             voters: group.voters().cloned().collect(),
             epoch: facts.stored.epoch,
             bootstrapping: false,
-            ..Election::first((*name).clone(), seen.at)
+            ..Election::first((*name).clone(), observation.at)
         };
-        let view = View { seen, record: &blank };
+        let view = View { observation, record: &blank };
         let followers = view.followers_of(name);
         if followers.len() as u32 + 1 > group.voters().count() as u32 / 2 {
             let leadership = Leadership { primary: (*name).clone(), process: view.process_of(name), followers };
@@ -126,10 +126,10 @@ fn found(seen: &Observation) -> Option<Plan> {
 
 /// Decides while the first primary is recorded but is not a member of the group yet.
 pub fn first_steps(view: &View<'_>) -> Plan {
-    let seen = view.seen;
+    let observation = view.observation;
     let primary = view.record.primary();
-    if view.record.bootstrapping && seen.members().next().is_none() {
-        let members = seen.group.replicas.iter().map(|(name, mode)| (name.clone(), *mode));
+    if view.record.bootstrapping && observation.members().next().is_none() {
+        let members = observation.group.replicas.iter().map(|(name, mode)| (name.clone(), *mode));
         let (first, others): (Vec<_>, Vec<_>) = members.partition(|(name, _)| name == primary);
         let members = first.into_iter().chain(others).collect();
         return Plan::new(Reason::CreatingGroup, format!("creating the group on {primary}"))

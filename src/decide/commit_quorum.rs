@@ -6,7 +6,7 @@ use crate::model::{Mode, ReplicaName, quorum};
 /// The commit quorum that fits both the present members and those in the spec. It is therefore lowered before a replica
 /// is removed, and raised after one was added.
 pub fn wanted(view: &View<'_>) -> u32 {
-    let group = &view.seen.group;
+    let group = &view.observation.group;
     let now = view
         .primary()
         .map_or(0, |own| own.members.values().filter(|member| member.mode == Mode::Synchronous).count() as u32);
@@ -19,7 +19,8 @@ pub fn wanted(view: &View<'_>) -> u32 {
 /// them. The answers in one pass are not from the same moment, and one may still show an older number.
 fn synchronized_followers(view: &View<'_>) -> u32 {
     let Some(own) = view.primary() else { return 0 };
-    let up_to_date = |name: &&ReplicaName| view.seen.member(name).is_some_and(|group| group.number >= own.number);
+    let up_to_date =
+        |name: &&ReplicaName| view.observation.member(name).is_some_and(|group| group.number >= own.number);
     view.synchronized_secondaries().filter(up_to_date).count() as u32
 }
 
@@ -48,7 +49,7 @@ pub fn set(view: &View<'_>, record: &mut Election) -> Option<Step> {
 /// circumstances have changed since.
 pub fn refused<'a>(view: &View<'a>) -> Option<&'a str> {
     let own = view.primary()?;
-    let refused = view.seen.commit_quorum_refused.as_ref()?;
+    let refused = view.observation.commit_quorum_refused.as_ref()?;
     let same = refused.primary == *view.record.primary() && refused.members.iter().eq(own.members.keys());
     (same && refused.value == wanted(view)).then_some(refused.why.as_str())
 }

@@ -48,7 +48,7 @@ pub fn open(view: &View<'_>, old_primary: OldPrimary) -> Plan {
     }
     let asked = to_count(view, old_primary, &counted);
     let enough = counted.len() as u32 >= view.need();
-    if target_is_awaited(view, &counted) || !asked.is_empty() && (!enough || view.seen.election_age < PATIENCE) {
+    if target_is_awaited(view, &counted) || !asked.is_empty() && (!enough || view.observation.election_age < PATIENCE) {
         return ask(asked);
     }
     let evidence = Evidence { need: view.need(), answers: counted };
@@ -73,7 +73,7 @@ fn target_is_awaited(view: &View<'_>, counted: &Counted) -> bool {
         return false;
     }
     let answers = view.answering().any(|(name, _, group)| name == target && !group.pending_failover);
-    view.is_late(target) || cause.request.is_some() && view.seen.election_age < ASKED_FOR && answers
+    view.is_late(target) || cause.request.is_some() && view.observation.election_age < ASKED_FOR && answers
 }
 
 /// Closes an election that is not needed: the last settled primary answers as PRIMARY again, or a voter is connected to
@@ -83,7 +83,9 @@ fn close(view: &View<'_>, old_primary: OldPrimary) -> Option<Plan> {
     let Phase::Open { last, unsettled: None, .. } = &record.phase else { return None };
     let witness = view.connected_to_primary().first().map(|name| (*name).clone());
     let why = match (view.primary_serves(), witness) {
-        (true, _) if old_primary == OldPrimary::HandsOver && view.seen.election_age < ROLE_CHANGE => return None,
+        (true, _) if old_primary == OldPrimary::HandsOver && view.observation.election_age < ROLE_CHANGE => {
+            return None;
+        }
         (true, _) => format!("{} answers as primary", last.primary),
         (false, Some(witness)) if !view.is_at_rest(last) => format!("{witness} is connected to {}", last.primary),
         (false, _) => return None,
@@ -102,7 +104,9 @@ fn close(view: &View<'_>, old_primary: OldPrimary) -> Option<Plan> {
 fn judge(view: &View<'_>, evidence: &Evidence) -> (Election, Verdict) {
     let mut record = view.record.clone();
     let verdict = gate::judge(&record, evidence, preferences(view));
-    if view.seen.election_age < REFUSED || !matches!(verdict, Verdict::Refuse { reason: Reason::EngineRefused, .. }) {
+    if view.observation.election_age < REFUSED
+        || !matches!(verdict, Verdict::Refuse { reason: Reason::EngineRefused, .. })
+    {
         return (record, verdict);
     }
     record.refused.retain(|name, _| evidence.answers.get(name).is_none_or(|answer| !answer.ready));
@@ -113,7 +117,7 @@ fn judge(view: &View<'_>, evidence: &Evidence) -> (Election, Verdict) {
 fn preferences<'a>(view: &View<'a>) -> Preferences<'a> {
     let record = view.record;
     let cause = &record.cause;
-    let manual = view.seen.group.failover.mode == FailoverMode::Manual && !cause.planned;
+    let manual = view.observation.group.failover.mode == FailoverMode::Manual && !cause.planned;
     Preferences {
         prefer: cause.target.as_ref(),
         avoid: cause.from.as_ref().filter(|_| cause.planned),

@@ -10,14 +10,14 @@ use super::{
 use crate::model::{Database, DatabaseName, Management, Mode, ReplicaName};
 
 fn managed<'a>(view: &View<'a>) -> impl Iterator<Item = &'a Database> {
-    view.seen.group.databases.iter().filter(|database| database.management == Management::Managed)
+    view.observation.group.databases.iter().filter(|database| database.management == Management::Managed)
 }
 
 /// Managed databases that were in the group before and are gone from the primary. A user has to decide about them. The
 /// operator never replaces one by an empty database.
 fn missing<'a>(view: &View<'a>) -> impl Iterator<Item = &'a DatabaseName> {
-    let own = view.seen.facts(view.record.primary());
-    let seen = view.seen;
+    let own = view.observation.facts(view.record.primary());
+    let observation = view.observation;
     // SQL Server 2022 was observed to hide a database while it recovers. The group's configuration still lists it.
     let gone = |facts: &Facts, name: &DatabaseName| {
         let listed = facts.group.as_ref().is_some_and(|group| group.databases.contains_key(name));
@@ -25,15 +25,15 @@ fn missing<'a>(view: &View<'a>) -> impl Iterator<Item = &'a DatabaseName> {
     };
     managed(view)
         .map(|database| &database.name)
-        .filter(move |name| seen.known_databases.contains(*name) && own.is_some_and(|facts| gone(facts, name)))
+        .filter(move |name| observation.known_databases.contains(*name) && own.is_some_and(|facts| gone(facts, name)))
 }
 
 /// Whether every managed database is in the group. One that is restored beside the living ones may take hours, and does not
 /// count until it is there.
 pub fn all_there(view: &View<'_>) -> bool {
     let Some(own) = view.primary() else { return false };
-    let is_there = |name| own.databases.contains_key(name) || restore::awaits(view.seen, name);
-    !restore::is_new(view.seen) && managed(view).all(|database| is_there(&database.name))
+    let is_there = |name| own.databases.contains_key(name) || restore::awaits(view.observation, name);
+    !restore::is_new(view.observation) && managed(view).all(|database| is_there(&database.name))
 }
 
 /// The most severe problem with databases.
@@ -80,15 +80,15 @@ pub fn being_added(view: &View<'_>) -> Option<String> {
 /// reports. Those that a restore has not made yet are left out.
 fn coming<'a>(view: &View<'a>, own: &'a GroupFacts) -> impl Iterator<Item = &'a Database> {
     let full = own.basic && !own.databases.is_empty();
-    let seen = view.seen;
+    let observation = view.observation;
     let absent = managed(view).filter(move |database| !full && !own.databases.contains_key(&database.name));
-    absent.filter(move |database| !restore::awaits(seen, &database.name))
+    absent.filter(move |database| !restore::awaits(observation, &database.name))
 }
 
 /// Databases that the primary copies to a replica as a whole although the replica already has a copy. That copy cannot
 /// catch up from the log any more.
 pub fn reseeding<'a>(view: &View<'a>, name: &ReplicaName) -> impl Iterator<Item = &'a DatabaseName> {
-    let there = view.seen.facts(name);
+    let there = view.observation.facts(name);
     let copied = copied_to(view, name);
     copied.filter(move |database| there.is_some_and(|facts| facts.databases.contains_key(*database)))
 }
@@ -102,7 +102,7 @@ pub fn copied_to<'a>(view: &View<'a>, name: &ReplicaName) -> impl Iterator<Item 
 /// Copies that a forced failover suspended, on secondaries that follow the primary.
 fn left_behind<'a>(view: &View<'a>) -> impl Iterator<Item = (&'a ReplicaName, &'a DatabaseName, &'a GroupDatabase)> {
     let primary = view.record.primary();
-    let followers = view.seen.members().filter(move |(_, _, group)| follows(group, primary));
+    let followers = view.observation.members().filter(move |(_, _, group)| follows(group, primary));
     followers.flat_map(|(name, _, group)| {
         let copies = group.databases.iter().filter(|(_, copy)| copy.left_behind);
         copies.map(move |(database, copy)| (name, database, &**copy))
@@ -134,7 +134,7 @@ fn left_behind_in_words(view: &View<'_>) -> Option<String> {
 fn blocked_in_words(view: &View<'_>) -> Option<String> {
     let primary = view.record.primary();
     let followers =
-        view.seen.members().filter(|(name, _, group)| follows(group, primary) && view.lent_to(name).is_none());
+        view.observation.members().filter(|(name, _, group)| follows(group, primary) && view.lent_to(name).is_none());
     let copies: Vec<_> = followers
         .flat_map(|(name, facts, group)| {
             let outside = |database: &&DatabaseName| {
@@ -148,7 +148,7 @@ fn blocked_in_words(view: &View<'_>) -> Option<String> {
     (!copies.is_empty()).then(|| {
         format!(
             "these copies are not in the group: {}; to go on, if this does not change within two minutes: DROP DATABASE there, and it is \
-             copied anew from {primary}",
+             copied again from {primary}",
             copies.join(", ")
         )
     })
@@ -164,14 +164,14 @@ pub fn resume(view: &View<'_>) -> Vec<Step> {
     let forced = left_behind(view).filter(|_| view.record.may_discard());
     let forced = forced.map(|(name, database, _)| resume(name, database, true));
     let updated =
-        suspended_by_server(view).filter(|(name, _)| view.seen.update.since.is_some() && !is_older(view, name));
+        suspended_by_server(view).filter(|(name, _)| view.observation.update.since.is_some() && !is_older(view, name));
     forced.chain(updated.map(|(name, database)| resume(name, database, false))).collect()
 }
 
 /// Copies that SQL Server itself suspended, on secondaries that follow the primary.
 fn suspended_by_server<'a>(view: &View<'a>) -> impl Iterator<Item = (&'a ReplicaName, &'a DatabaseName)> {
     let primary = view.record.primary();
-    let followers = view.seen.members().filter(move |(_, _, group)| follows(group, primary));
+    let followers = view.observation.members().filter(move |(_, _, group)| follows(group, primary));
     followers.flat_map(|(name, _, group)| {
         let copies = group.databases.iter().filter(|(_, copy)| copy.suspended_by_server);
         copies.map(move |(database, _)| (name, database))
@@ -191,18 +191,18 @@ pub fn is_too_old(view: &View<'_>, name: &ReplicaName) -> bool {
 
 /// The same for a replica whose pod restarts with another version in this update.
 pub fn waits_for_its_version(view: &View<'_>, name: &ReplicaName) -> bool {
-    view.seen.replicas.get(name).is_some_and(|replica| replica.pod.outdated) && is_too_old(view, name)
+    view.observation.replicas.get(name).is_some_and(|replica| replica.pod.outdated) && is_too_old(view, name)
 }
 
 /// Creates databases that are new in the spec and adds them to the group.
 pub fn steps(view: &View<'_>) -> Vec<Step> {
     let primary = view.record.primary();
-    let (Some(facts), Some(own)) = (view.seen.facts(primary), view.primary()) else { return vec![] };
+    let (Some(facts), Some(own)) = (view.observation.facts(primary), view.primary()) else { return vec![] };
     let mut steps = Vec::new();
     for database in coming(view, own) {
         let name = &database.name;
         match facts.databases.get(name) {
-            None if view.seen.known_databases.contains(name) => {}
+            None if view.observation.known_databases.contains(name) => {}
             None => steps.push(Step::CreateDatabase { replica: primary.clone(), database: name.clone() }),
             Some(there) if there.in_group => {}
             Some(_) => steps.push(Step::AddDatabase { replica: primary.clone(), database: name.clone() }),
@@ -214,7 +214,7 @@ pub fn steps(view: &View<'_>) -> Vec<Step> {
 /// A sentence about databases of the group that are not online on the primary.
 pub fn not_online(view: &View<'_>) -> Option<String> {
     let primary = view.record.primary();
-    let facts = view.seen.facts(primary)?;
+    let facts = view.observation.facts(primary)?;
     let state = |name: &DatabaseName| facts.databases.get(name).map_or("not shown", |database| &database.state);
     let others = facts.group.iter().flat_map(|group| group.databases.keys()).filter(|name| state(name) != "ONLINE");
     let others: Vec<_> = others.map(|name| format!("{name} is {}", state(name))).collect();
@@ -229,14 +229,15 @@ pub fn not_online(view: &View<'_>) -> Option<String> {
 /// Whether other replicas may be sent to the primary. After a change of roles, the primary recovers its databases
 /// first. If one does not come online, the other replicas wait for it for 30 s at most.
 pub fn may_be_followed(view: &View<'_>) -> bool {
-    let promoted = view.record.times.promoted.map(|moment| view.seen.at.saturating_sub(moment));
-    let age = promoted.unwrap_or(view.seen.promoted_for.as_millis() as i64);
+    let promoted = view.record.times.promoted.map(|moment| view.observation.at.saturating_sub(moment));
+    let age = promoted.unwrap_or(view.observation.promoted_for.as_millis() as i64);
     not_online(view).is_none() || age >= YOUNG.as_millis() as i64
 }
 
 /// Whether a member follows the primary but lacks a copy of a database, and no copy is on its way.
 pub fn lacks_copy(view: &View<'_>, name: &ReplicaName) -> bool {
-    let Some((facts, group)) = view.seen.facts(name).and_then(|facts| Some((facts, facts.group.as_ref()?))) else {
+    let Some((facts, group)) = view.observation.facts(name).and_then(|facts| Some((facts, facts.group.as_ref()?)))
+    else {
         return false;
     };
     follows(group, view.record.primary())
@@ -272,9 +273,9 @@ pub fn is_in_order(view: &View<'_>, name: &ReplicaName) -> bool {
 
 /// The end of a sentence about a replica whose copies are suspended. Empty if none is.
 fn suspended_in_words(view: &View<'_>, name: &ReplicaName) -> String {
-    let copies = view.seen.member(name).into_iter().flat_map(|group| &group.databases);
+    let copies = view.observation.member(name).into_iter().flat_map(|group| &group.databases);
     let is_resumed =
-        |copy: &GroupDatabase| copy.left_behind || copy.suspended_by_server && view.seen.update.since.is_some();
+        |copy: &GroupDatabase| copy.left_behind || copy.suspended_by_server && view.observation.update.since.is_some();
     let suspended = copies.filter(|(_, copy)| copy.suspended && !is_resumed(copy));
     let resume = suspended.map(|(database, _)| format!(" ALTER DATABASE {} SET HADR RESUME;", database.quoted()));
     let resume: String = resume.collect();
@@ -299,7 +300,7 @@ pub fn incomplete_in_words(view: &View<'_>, name: &ReplicaName) -> String {
         Some(format!("{database} could not be copied there ({why})"))
     });
     let failed: Vec<_> = failed.collect();
-    let there = |database: &DatabaseName| view.seen.facts(name)?.databases.get(database);
+    let there = |database: &DatabaseName| view.observation.facts(name)?.databases.get(database);
     let outside = own().find(|(database, _)| there(database).is_some_and(|it| !it.in_group && it.state == "ONLINE"));
     let remedy =
         outside.map(|(database, _)| format!("{database} on {name} is outside the group: drop it if nobody needs it"));
@@ -318,7 +319,7 @@ pub fn incomplete_in_words(view: &View<'_>, name: &ReplicaName) -> String {
 pub fn checkpoints(view: &View<'_>) -> Vec<Step> {
     let Some(own) = view.primary() else { return vec![] };
     let waits = |name: &ReplicaName| {
-        let replica = view.seen.replicas.get(name);
+        let replica = view.observation.replicas.get(name);
         view.mode_of(name) == Mode::Synchronous && replica.is_some_and(|replica| replica.incomplete_for >= INCOMPLETE)
     };
     let written = own.databases.iter().filter(|(_, database)| database.local.as_deref() == Some(SYNCHRONIZED));

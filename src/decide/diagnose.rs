@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 /// An observation, together with the record of elections that applies to it.
 #[derive(Clone, Copy)]
 pub struct View<'a> {
-    pub seen: &'a Observation,
+    pub observation: &'a Observation,
     pub record: &'a Election,
 }
 
@@ -28,11 +28,11 @@ pub struct Missing {
 ///
 /// While a new candidate is elected but not settled, this is about the last primary that served. If the election fails,
 /// that one has been lost the whole time.
-pub fn primary_is_lost(seen: &Observation) -> bool {
-    let Some(record) = &seen.record else { return false };
-    let view = View { seen, record };
+pub fn primary_is_lost(observation: &Observation) -> bool {
+    let Some(record) = &observation.record else { return false };
+    let view = View { observation, record };
     let primary = if matches!(record.phase, Phase::Elected { .. }) { &record.last().primary } else { record.primary() };
-    seen.member(primary).is_none() && view.enough_answer() && view.connected_to(primary).is_empty()
+    observation.member(primary).is_none() && view.enough_answer() && view.connected_to(primary).is_empty()
 }
 
 impl<'a> View<'a> {
@@ -45,14 +45,14 @@ impl<'a> View<'a> {
     pub fn voter_names(&self) -> BTreeSet<ReplicaName> {
         let mut voters = self.record.voters.clone();
         if !self.record.bootstrapping
-            && let Some((_, _, newest)) = self.seen.members().max_by_key(|(_, _, group)| group.number)
+            && let Some((_, _, newest)) = self.observation.members().max_by_key(|(_, _, group)| group.number)
         {
             voters.extend(newest.voters().cloned());
         }
         voters.extend(self.record.left_behind.keys().cloned());
         // A replica that a forced failover left behind does not count if it answers with an older epoch. It cannot have
         // joined the new primary since then.
-        voters.retain(|name| match (self.record.left_behind.get(name), self.seen.facts(name)) {
+        voters.retain(|name| match (self.record.left_behind.get(name), self.observation.facts(name)) {
             (Some(left), Some(facts)) => facts.stored.epoch >= *left,
             _ => true,
         });
@@ -71,7 +71,7 @@ impl<'a> View<'a> {
     /// Voters that answer, are members of the group and have a usable sequence number.
     pub fn answering(&self) -> impl Iterator<Item = (&'a ReplicaName, &'a Facts, &'a GroupFacts)> {
         let voters = self.voter_names();
-        self.seen.members().filter(move |(name, _, group)| voters.contains(*name) && group.number.usable())
+        self.observation.members().filter(move |(name, _, group)| voters.contains(*name) && group.number.usable())
     }
 
     /// Synchronous secondaries that could become primary without losing a commit.
@@ -96,7 +96,7 @@ impl<'a> View<'a> {
 
     /// What the recorded primary answered about the group. `None`: it did not answer, or it is not a member.
     pub fn primary(&self) -> Option<&'a GroupFacts> {
-        self.seen.member(self.record.primary())
+        self.observation.member(self.record.primary())
     }
 
     /// Whether the recorded primary answers and has the role PRIMARY.
@@ -106,13 +106,13 @@ impl<'a> View<'a> {
 
     /// The process of SQL Server that a replica runs in. `None`: its pod or its instance was not observed.
     pub fn process_of(&self, name: &ReplicaName) -> Option<Process> {
-        let pod = self.seen.replicas.get(name)?.pod.uid.clone()?;
-        Some(Process { pod, started: self.seen.facts(name)?.server.started })
+        let pod = self.observation.replicas.get(name)?.pod.uid.clone()?;
+        Some(Process { pod, started: self.observation.facts(name)?.server.started })
     }
 
     /// Whether the pod of a replica is being deleted.
     pub fn is_leaving(&self, name: &ReplicaName) -> bool {
-        self.seen.replicas.get(name).is_some_and(|replica| replica.pod.deleting)
+        self.observation.replicas.get(name).is_some_and(|replica| replica.pod.deleting)
     }
 
     /// Why a silent replica does not run, as far as Kubernetes knows. Empty if its container runs.
@@ -120,7 +120,7 @@ impl<'a> View<'a> {
         if let Some(lost) = self.lost_node(name) {
             return lost;
         }
-        let Some(replica) = self.seen.replicas.get(name) else { return String::new() };
+        let Some(replica) = self.observation.replicas.get(name) else { return String::new() };
         let pod = &replica.pod;
         if replica.is_in_upgrade() {
             return "SQL Server upgrades its system databases".into();
@@ -128,7 +128,8 @@ impl<'a> View<'a> {
         // Kubernetes may return text of any length, and the text becomes part of the record.
         let trouble: String = pod.trouble.chars().take(300).collect();
         // Otherwise it may be made from the former settings again.
-        let stays = self.seen.group.update.mode == UpdateMode::Manual && self.seen.update.former.is_none();
+        let stays =
+            self.observation.group.update.mode == UpdateMode::Manual && self.observation.update.former.is_none();
         match stays && pod.exists && pod.outdated && !pod.running && !trouble.is_empty() {
             true => {
                 format!(
@@ -141,36 +142,36 @@ impl<'a> View<'a> {
 
     /// The name of the upgrade that rehearses its script on this replica, if one does.
     pub fn lent_to(&self, name: &ReplicaName) -> Option<&str> {
-        let upgrade = self.seen.upgrade.as_ref().filter(|upgrade| upgrade.lent.as_ref() == Some(name));
+        let upgrade = self.observation.upgrade.as_ref().filter(|upgrade| upgrade.lent.as_ref() == Some(name));
         upgrade.map(|upgrade| upgrade.name.as_str())
     }
 
     /// The end of a sentence about a change that has to wait for a staged upgrade. Empty if the group takes part in
     /// none.
     pub fn postponed(&self) -> String {
-        let upgrade = self.seen.upgrade.as_ref();
+        let upgrade = self.observation.upgrade.as_ref();
         upgrade
             .map_or_else(String::new, |upgrade| format!("; not while RollingUpgrade {} holds the group", upgrade.name))
     }
 
     /// Major, minor and build of a replica's SQL Server. `None`: it does not answer.
     pub fn version(&self, name: &ReplicaName) -> Option<[u32; 3]> {
-        parts(&self.seen.facts(name)?.server.version)
+        parts(&self.observation.facts(name)?.server.version)
     }
 
     /// Whether the node of a replica accepts no new pods.
     pub fn is_cordoned(&self, name: &ReplicaName) -> bool {
-        self.seen.replicas.get(name).is_some_and(|replica| replica.pod.cordoned)
+        self.observation.replicas.get(name).is_some_and(|replica| replica.pod.cordoned)
     }
 
     /// A sentence about the node of a replica, if the node does not report to Kubernetes. After two minutes it also
     /// says what a user can do if the machine is off for good.
     pub fn lost_node(&self, name: &ReplicaName) -> Option<String> {
-        let replica = self.seen.replicas.get(name)?;
+        let replica = self.observation.replicas.get(name)?;
         let node = replica.pod.node.as_ref()?;
         let since = replica.pod.node_silent_since?;
         let lost = format!("node {node} is silent since {}", utc(since));
-        if self.seen.since(since) < NODE_LOST {
+        if self.observation.since(since) < NODE_LOST {
             return Some(lost);
         }
         Some(format!(
@@ -181,7 +182,7 @@ impl<'a> View<'a> {
 
     /// Whether a replica has been silent for a short time only. Then it may just be busy.
     pub fn is_late(&self, name: &ReplicaName) -> bool {
-        let replica = self.seen.replicas.get(name);
+        let replica = self.observation.replicas.get(name);
         replica.is_some_and(|replica| matches!(replica.probe, Probe::Silent { .. }) && replica.silent_for < LATE)
     }
 
@@ -190,7 +191,7 @@ impl<'a> View<'a> {
     /// Kubernetes reports whole seconds.
     pub fn has_ended(&self, leadership: &Leadership) -> bool {
         let Some(process) = &leadership.process else { return false };
-        let pod = self.seen.replicas.get(&leadership.primary).map(|replica| &replica.pod);
+        let pod = self.observation.replicas.get(&leadership.primary).map(|replica| &replica.pod);
         pod.is_some_and(|pod| {
             pod.uid.as_ref() == Some(&process.pod)
                 && pod.ended.is_some_and(|ended| ended > process.started.saturating_add(1_000))
@@ -200,7 +201,7 @@ impl<'a> View<'a> {
     /// Whether a former primary cannot acknowledge commits any more. Either its process has ended, or its instance
     /// answers and is not PRIMARY. An instance in a group with `CLUSTER_TYPE = EXTERNAL` is RESOLVING after a restart.
     pub fn is_at_rest(&self, leadership: &Leadership) -> bool {
-        let answers = self.seen.facts(&leadership.primary).map(|facts| facts.group.as_ref());
+        let answers = self.observation.facts(&leadership.primary).map(|facts| facts.group.as_ref());
         let idle = |group: Option<&GroupFacts>| {
             group.is_none_or(|group| group.role != Role::Primary && !group.pending_failover)
         };
@@ -220,30 +221,30 @@ impl<'a> View<'a> {
         let ended = rested && self.has_ended(last);
         let trusted = |name: &ReplicaName| Some(name) == serves || ended && *name == last.primary;
         let shows_itself = |name: &ReplicaName| {
-            self.seen
+            self.observation
                 .facts(name)
                 .is_some_and(|facts| facts.group.as_ref().is_none_or(|group| group.role != Role::Primary))
         };
-        let partners = self.seen.replicas.values().filter_map(|replica| replica.facts());
+        let partners = self.observation.replicas.values().filter_map(|replica| replica.facts());
         let partners = partners.flat_map(|facts| facts.setup.partners.keys());
-        let all: BTreeSet<_> = self.seen.replicas.keys().chain(partners).collect();
+        let all: BTreeSet<_> = self.observation.replicas.keys().chain(partners).collect();
         all.into_iter().filter(|name| !trusted(name) && !shows_itself(name)).cloned().collect()
     }
 
     /// The sequence number of a replica, for messages.
     pub fn number_of(&self, name: &ReplicaName) -> String {
-        self.seen.member(name).map_or_else(|| "?".into(), |group| group.number.to_string())
+        self.observation.member(name).map_or_else(|| "?".into(), |group| group.number.to_string())
     }
 
     /// The mode of a replica: from its own copy of the group's configuration, otherwise from the spec.
     pub fn mode_of(&self, name: &ReplicaName) -> Mode {
-        let own = self.seen.member(name).and_then(|group| group.members.get(name)).map(|member| member.mode);
-        own.or_else(|| self.seen.replicas.get(name).map(|replica| replica.mode)).unwrap_or(Mode::Asynchronous)
+        let own = self.observation.member(name).and_then(|group| group.members.get(name)).map(|member| member.mode);
+        own.or_else(|| self.observation.replicas.get(name).map(|replica| replica.mode)).unwrap_or(Mode::Asynchronous)
     }
 
     /// Whether a replica answers and follows the recorded primary.
     pub fn is_following(&self, name: &ReplicaName) -> bool {
-        self.seen.member(name).is_some_and(|group| follows(group, self.record.primary()))
+        self.observation.member(name).is_some_and(|group| follows(group, self.record.primary()))
     }
 
     /// Voters that answer and are connected to the recorded primary. A voter that does not report to which primary it
@@ -263,8 +264,8 @@ impl<'a> View<'a> {
     /// Voters that follow `primary` and have at least its sequence number. While an election is not settled, the first
     /// number of the new primary is enough, because its number may rise while the voters connect.
     pub fn followers_of(&self, primary: &ReplicaName) -> BTreeSet<ReplicaName> {
-        let Some(own) = self.seen.member(primary) else { return BTreeSet::new() };
-        let promoted = self.seen.promoted_at.filter(|_| primary == self.record.primary());
+        let Some(own) = self.observation.member(primary) else { return BTreeSet::new() };
+        let promoted = self.observation.promoted_at.filter(|_| primary == self.record.primary());
         let number = promoted.map_or(own.number, |promoted| promoted.min(own.number));
         self.answering()
             .filter(|(name, _, group)| *name != primary && follows(group, primary) && group.number >= number)
@@ -276,8 +277,8 @@ impl<'a> View<'a> {
     /// now on.
     pub fn returned(&self) -> Vec<ReplicaName> {
         let primary = self.record.primary();
-        let Some(own) = self.seen.member(primary) else { return vec![] };
-        let back = self.seen.members().filter(|(name, _, group)| {
+        let Some(own) = self.observation.member(primary) else { return vec![] };
+        let back = self.observation.members().filter(|(name, _, group)| {
             self.record.left_behind.contains_key(*name) && follows(group, primary) && group.number >= own.number
         });
         back.map(|(name, _, _)| name.clone()).collect()
@@ -286,7 +287,7 @@ impl<'a> View<'a> {
     /// Whether `followers` and the primary together are a majority of all voters.
     pub fn is_majority(&self, primary: &ReplicaName, followers: &BTreeSet<ReplicaName>) -> bool {
         let mut voters = self.voter_names();
-        if let Some(own) = self.seen.member(primary) {
+        if let Some(own) = self.observation.member(primary) {
             voters.extend(own.voters().cloned());
         }
         // A primary that was forced is alone until other replicas are observed following it.
@@ -297,7 +298,7 @@ impl<'a> View<'a> {
     /// Members that report PRIMARY although the record names another primary.
     pub fn other_primaries(&self) -> impl Iterator<Item = (&'a ReplicaName, &'a GroupFacts)> {
         let recorded = self.record.primary();
-        self.seen
+        self.observation
             .members()
             .filter(move |(name, _, group)| *name != recorded && group.role == Role::Primary)
             .map(|(name, _, group)| (name, group))
@@ -315,7 +316,8 @@ impl<'a> View<'a> {
 
     /// The highest epoch that the record or any instance has stored.
     pub fn newest_epoch(&self) -> u64 {
-        let stored = self.seen.replicas.values().filter_map(|replica| replica.facts()).map(|facts| facts.stored.epoch);
+        let stored =
+            self.observation.replicas.values().filter_map(|replica| replica.facts()).map(|facts| facts.stored.epoch);
         stored.max().unwrap_or(0).max(self.record.epoch)
     }
 
@@ -334,7 +336,7 @@ impl<'a> View<'a> {
     }
 
     fn why_missing(&self, name: &ReplicaName) -> String {
-        let Some(replica) = self.seen.replicas.get(name) else { return "no pod known".into() };
+        let Some(replica) = self.observation.replicas.get(name) else { return "no pod known".into() };
         match &replica.probe {
             Probe::Answered(facts) if facts.group.is_none() => "answers, but is not a member: its volume is new".into(),
             Probe::Answered(_) => "answers without a usable sequence number".into(),
@@ -352,12 +354,16 @@ impl<'a> View<'a> {
 
     /// A summary such as `1 of 2 sequence numbers seen (orders-1 at 1:7); missing: orders-2 (silent since ..)`.
     pub fn count_in_words(&self) -> String {
-        let seen: Vec<_> = self.answering().map(|(name, _, group)| format!("{name} at {}", group.number)).collect();
+        let observation: Vec<_> =
+            self.answering().map(|(name, _, group)| format!("{name} at {}", group.number)).collect();
         let missing: Vec<_> = self.missing().into_iter().map(|m| format!("{} ({})", m.replica, m.why)).collect();
         let need = self.need();
-        let count =
-            if seen.len() < need as usize { format!("{} of {need}", seen.len()) } else { seen.len().to_string() };
-        let numbers = format!("{count} sequence numbers seen{}", in_brackets(&seen));
+        let count = if observation.len() < need as usize {
+            format!("{} of {need}", observation.len())
+        } else {
+            observation.len().to_string()
+        };
+        let numbers = format!("{count} sequence numbers seen{}", in_brackets(&observation));
         if missing.is_empty() { numbers } else { format!("{numbers}; missing: {}", missing.join(", ")) }
     }
 }

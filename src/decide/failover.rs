@@ -20,7 +20,7 @@ use std::{collections::BTreeSet, time::Duration};
 /// anything.
 pub fn raise_epoch(view: &View<'_>) -> Plan {
     let newest = view.newest_epoch();
-    let stored = |name: &ReplicaName| view.seen.facts(name)?.stored.settled.as_ref();
+    let stored = |name: &ReplicaName| view.observation.facts(name)?.stored.settled.as_ref();
     let voters = &view.record.voters;
     let told =
         |settled: &&Election| voters.iter().filter(|name| stored(name) == Some(*settled)).count() * 2 > voters.len();
@@ -113,7 +113,7 @@ pub fn unfollowed(view: &View<'_>) -> Option<String> {
 /// Decides while the recorded primary does not answer, or has a new volume.
 fn silent(view: &View<'_>, leadership: &Leadership) -> Plan {
     let primary = &leadership.primary;
-    let replica = view.seen.replicas.get(primary);
+    let replica = view.observation.replicas.get(primary);
     let since = replica.and_then(|replica| replica.silent_since).map(utc);
     let since = since.map_or_else(String::new, |since| format!(" since {since}"));
     let at_rest = view.is_at_rest(leadership);
@@ -129,7 +129,7 @@ fn silent(view: &View<'_>, leadership: &Leadership) -> Plan {
         return plan;
     }
     if at_rest {
-        let why = match view.seen.facts(primary) {
+        let why = match view.observation.facts(primary) {
             Some(_) => format!("{primary} has a new volume"),
             None => format!("the process of {primary} has ended"),
         };
@@ -138,13 +138,13 @@ fn silent(view: &View<'_>, leadership: &Leadership) -> Plan {
     // This is no proof that the process has ended. The election therefore still cuts the voters off from it, but there
     // is no reason to wait any longer.
     let stopped = replica.is_some_and(|replica| replica.pod.terminated);
-    let patience = view.seen.group.failover.suspect_after;
-    if !stopped && view.seen.suspected_for < patience {
+    let patience = view.observation.group.failover.suspect_after;
+    if !stopped && view.observation.suspected_for < patience {
         let message = format!(
             "{primary} does not answer{since} and no voter is connected to it; suspected after {} s",
             patience.as_secs()
         );
-        let left = patience.saturating_sub(view.seen.suspected_for).max(Duration::from_millis(50)).min(WATCH);
+        let left = patience.saturating_sub(view.observation.suspected_for).max(Duration::from_millis(50)).min(WATCH);
         return tend(view, Plan::new(Reason::PrimarySuspected, message).recheck(left));
     }
     let why = format!("{primary} does not answer{since} and no voter is connected to it");
@@ -153,7 +153,7 @@ fn silent(view: &View<'_>, leadership: &Leadership) -> Plan {
 
 /// The plan if the spec does not allow an unplanned election now. `None`: it allows one.
 fn policy(view: &View<'_>) -> Option<Plan> {
-    let failover = &view.seen.group.failover;
+    let failover = &view.observation.group.failover;
     let back = view.primary().is_some();
     if failover.mode == FailoverMode::Manual && !back {
         return Some(blocked(view, Reason::ManualFailoverOnly, "spec.failover.mode is Manual".into()));
@@ -167,7 +167,7 @@ fn policy(view: &View<'_>) -> Option<Plan> {
     }
     // The interval does not apply if the old primary answers again. It only waits for its role, and no client can write
     // until it has one.
-    let since = view.seen.since_unplanned.filter(|since| *since < failover.minimum_interval && !back)?;
+    let since = view.observation.since_unplanned.filter(|since| *since < failover.minimum_interval && !back)?;
     let left = failover.minimum_interval.saturating_sub(since);
     let message = format!(
         "the last unplanned failover was {} s ago, spec.failover.minimumIntervalSeconds is {}",

@@ -16,44 +16,44 @@ use crate::model::{DatabaseName, Fence, FenceState, ReplicaName, Slot, Writers, 
 use std::collections::BTreeSet;
 
 /// Where Service `-rw` has to lead.
-pub fn writers(seen: &Observation) -> Writers {
-    match twin::takes_writes(seen) {
+pub fn writers(observation: &Observation) -> Writers {
+    match twin::takes_writes(observation) {
         false => Writers::Nobody,
-        true if is_closed(seen) => Writers::Readers,
+        true if is_closed(observation) => Writers::Readers,
         true => Writers::Primary,
     }
 }
 
 /// Whether a trigger keeps writers out at this moment.
-pub fn is_closed(seen: &Observation) -> bool {
-    wanted(seen).is_some_and(|fence| fence.is_closed(seen.at / 1_000)) || outlived(seen)
+pub fn is_closed(observation: &Observation) -> bool {
+    wanted(observation).is_some_and(|fence| fence.is_closed(observation.at / 1_000)) || outlived(observation)
 }
 
 /// Whether the primary still has the trigger of an upgrade whose users write to another group now, although the object
 /// does not know about it. This happens when the object was deleted and applied again. Only a user may let writers back
 /// into the old version.
-fn outlived(seen: &Observation) -> bool {
-    let primary = seen.record.as_ref().and_then(|record| seen.facts(record.primary()));
+fn outlived(observation: &Observation) -> bool {
+    let primary = observation.record.as_ref().and_then(|record| observation.facts(record.primary()));
     let trigger = primary.and_then(|facts| facts.fence.as_ref());
-    seen.upgrade.is_none() && trigger.is_some_and(|trigger| trigger.lasts && trigger.enabled)
+    observation.upgrade.is_none() && trigger.is_some_and(|trigger| trigger.lasts && trigger.enabled)
 }
 
 /// Ends the client sessions on a former primary, which would only get read-only errors. While the fence is closed, clients
 /// are meant to read on secondaries, and their sessions end when it is lifted.
-pub fn end_sessions(seen: &Observation, former: &ReplicaName) -> Option<Step> {
-    (!is_closed(seen)).then(|| Step::EndSessions { replica: former.clone() })
+pub fn end_sessions(observation: &Observation, former: &ReplicaName) -> Option<Step> {
+    (!is_closed(observation)).then(|| Step::EndSessions { replica: former.clone() })
 }
 
 /// A message for users while the fence is closed.
-pub fn in_words(seen: &Observation) -> Option<String> {
-    if outlived(seen) {
+pub fn in_words(observation: &Observation) -> Option<String> {
+    if outlived(observation) {
         return Some(format!(
             "the logon trigger of a staged upgrade keeps the group read-only for good, since its users write elsewhere; if they \
              are to write here again: DROP TRIGGER {} ON ALL SERVER, on each replica, as the dedicated administrator",
             crate::model::name::bracket(TRIGGER)
         ));
     }
-    let upgrade = seen.upgrade.as_ref().filter(|_| is_closed(seen))?;
+    let upgrade = observation.upgrade.as_ref().filter(|_| is_closed(observation))?;
     let until = match upgrade.fence.as_ref()? {
         Fence { state: FenceState::Kept, .. } => "for good, since its users write elsewhere".to_string(),
         fence => format!("until {} at the latest", utc(fence.until)),
@@ -62,21 +62,21 @@ pub fn in_words(seen: &Observation) -> Option<String> {
 }
 
 /// The fence that should exist now. `None`: there should be none.
-fn wanted(seen: &Observation) -> Option<Fence> {
-    twin::fence(seen).or_else(|| {
-        let fence = seen.upgrade.as_ref()?.fence.as_ref()?;
+fn wanted(observation: &Observation) -> Option<Fence> {
+    twin::fence(observation).or_else(|| {
+        let fence = observation.upgrade.as_ref()?.fence.as_ref()?;
         let kept = fence.state == FenceState::Kept;
-        (fence.state != FenceState::Lifted && (kept || !seen.upgrade_gone)).then(|| fence.clone())
+        (fence.state != FenceState::Lifted && (kept || !observation.upgrade_gone)).then(|| fence.clone())
     })
 }
 
 /// Shuts writers out of a former leader that has no primary at present. Its next one would take them at once.
 pub fn before_promotion(view: &View<'_>) -> Vec<Step> {
-    if twin::fence(view.seen).is_none() || view.primary_serves() {
+    if twin::fence(view.observation).is_none() || view.primary_serves() {
         return vec![];
     }
     let Work { after_route, beside, .. } = work(view);
-    let is_open = view.seen.routed.writers != Writers::Nobody && view.seen.routed.read_write.is_some();
+    let is_open = view.observation.routed.writers != Writers::Nobody && view.observation.routed.read_write.is_some();
     let route = is_open.then(|| Step::Route(Some(view.record.primary().clone())));
     route.into_iter().chain(after_route).chain(beside).collect()
 }
@@ -97,11 +97,11 @@ pub struct Work {
 
 /// The steps for the fence in this pass.
 pub fn work(view: &View<'_>) -> Work {
-    let (seen, primary) = (view.seen, view.record.primary());
+    let (observation, primary) = (view.observation, view.record.primary());
     let mut work = Work::default();
-    let wanted = wanted(seen);
+    let wanted = wanted(observation);
     let wanted = wanted.as_ref();
-    if seen.upgrade.is_none() && wanted.is_none() {
+    if observation.upgrade.is_none() && wanted.is_none() {
         return orphans(view);
     }
     let databases = databases(view);
@@ -110,28 +110,28 @@ pub fn work(view: &View<'_>) -> Work {
         let step = Step::SetFence {
             replica: name.clone(),
             fence: wanted.cloned(),
-            open: wanted.is_some_and(|fence| !fence.is_closed(seen.at / 1_000)),
+            open: wanted.is_some_and(|fence| !fence.is_closed(observation.at / 1_000)),
             databases: databases.clone(),
         };
-        match (name == primary, is_closed(seen)) {
+        match (name == primary, is_closed(observation)) {
             (true, true) => work.after_route.push(step),
             (true, false) => work.before_route.push(step),
             (false, _) => work.beside.push(step),
         }
     }
-    let Some(upgrade) = &seen.upgrade else { return work };
-    if seen.upgrade_gone && upgrade.slot == Slot::Production && wanted.is_none() {
+    let Some(upgrade) = &observation.upgrade else { return work };
+    if observation.upgrade_gone && upgrade.slot == Slot::Production && wanted.is_none() {
         work.at_last[0].extend(links(view, &upgrade.uid));
     }
     let lifted = wanted.is_none() && upgrade.fence.is_some();
-    let clear = seen.facts(primary).is_some_and(|facts| facts.fence.is_none());
-    if lifted && clear && seen.routed.writers != Writers::Readers {
+    let clear = observation.facts(primary).is_some_and(|facts| facts.fence.is_none());
+    if lifted && clear && observation.routed.writers != Writers::Readers {
         let readers = replicas(view).into_iter().filter(|(name, _)| *name != primary);
         let [ends, forgets] = &mut work.at_last;
         ends.extend(readers.map(|(name, _)| Step::EndSessions { replica: name.clone() }));
-        let rest = (!seen.upgrade_gone).then(|| crate::model::ActiveUpgrade { fence: None, ..upgrade.clone() });
+        let rest = (!observation.upgrade_gone).then(|| crate::model::ActiveUpgrade { fence: None, ..upgrade.clone() });
         forgets.push(Step::SetUpgrade(rest.map(Box::new)));
-    } else if seen.upgrade_gone && upgrade.fence.is_none() {
+    } else if observation.upgrade_gone && upgrade.fence.is_none() {
         work.at_last[1].push(Step::SetUpgrade(None));
     }
     work
@@ -150,7 +150,7 @@ fn links(view: &View<'_>, uid: &str) -> Vec<Step> {
 
 /// Drops triggers on replicas that did not answer when the fence was lifted.
 fn orphans(view: &View<'_>) -> Work {
-    if outlived(view.seen) {
+    if outlived(view.observation) {
         return Work::default();
     }
     let left = replicas(view).into_iter().filter(|(_, facts)| facts.fence.is_some());
@@ -165,13 +165,14 @@ fn orphans(view: &View<'_>) -> Work {
 
 /// The members that answer and hold data.
 fn replicas<'a>(view: &View<'a>) -> Vec<(&'a ReplicaName, &'a Facts)> {
-    let members = view.seen.members().filter(|(name, ..)| view.mode_of(name).holds_data());
+    let members = view.observation.members().filter(|(name, ..)| view.mode_of(name).holds_data());
     members.map(|(name, facts, _)| (name, facts)).collect()
 }
 
 /// The databases of the group, as its primary knows them, or else its newest member. A trigger recognizes the primary by its role for them.
 fn databases(view: &View<'_>) -> BTreeSet<DatabaseName> {
-    let any = view.primary().or_else(|| view.seen.members().map(|(_, _, group)| group).max_by_key(|it| it.number));
+    let any =
+        view.primary().or_else(|| view.observation.members().map(|(_, _, group)| group).max_by_key(|it| it.number));
     any.into_iter().flat_map(|own| own.databases.keys().cloned()).collect()
 }
 

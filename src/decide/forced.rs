@@ -24,7 +24,7 @@ const HALF: [&str; 2] = ["REVERTING", "INITIALIZING"];
 pub fn instead(view: &View<'_>, plan: Plan) -> Plan {
     let record = view.record;
     let served = view.primary_serves() && record.is_settled();
-    let Some(request) = view.seen.request.as_ref().filter(|_| !served) else { return plan };
+    let Some(request) = view.observation.request.as_ref().filter(|_| !served) else { return plan };
     if record.cause.request.as_ref() == Some(&request.uid) {
         // A planned request stays valid for the next election. `switchover` answers it when a primary serves.
         return if record.is_settled() && request.forced {
@@ -86,13 +86,13 @@ fn illegal(view: &View<'_>, request: &Request) -> Option<String> {
         ));
     }
     let Some(target) = &request.target else { return Some("spec.target names no replica".into()) };
-    if !view.seen.replicas.contains_key(target) {
+    if !view.observation.replicas.contains_key(target) {
         return Some(format!("{target} is not a replica of this group"));
     }
     if view.mode_of(target) == Mode::ConfigurationOnly {
         return Some(format!("{target} is a configuration-only replica: it holds no data"));
     }
-    let Some(own) = view.seen.member(target) else {
+    let Some(own) = view.observation.member(target) else {
         return Some(format!("{target} does not answer as a member of the group; start it, or name another replica"));
     };
     if let Some((database, state)) = half(own) {
@@ -119,7 +119,7 @@ fn better<'a>(
     target: &ReplicaName,
     number: SequenceNumber,
 ) -> Option<(&'a ReplicaName, SequenceNumber)> {
-    let others = view.seen.members().filter(|(name, _, group)| *name != target && group.number > number);
+    let others = view.observation.members().filter(|(name, _, group)| *name != target && group.number > number);
     others.map(|(name, _, group)| (name, group.number)).find(|(name, _)| view.mode_of(name).holds_data())
 }
 
@@ -131,14 +131,16 @@ pub fn open(view: &View<'_>, old_primary: OldPrimary, forced: &Forced) -> Plan {
     let counted = counted(view, old_primary);
     let asked = to_count(view, old_primary, &counted);
     let message = format!("election {}: {} voters counted, {target} will be forced", record.epoch, counted.len());
-    match view.seen.member(target).filter(|_| counted.contains_key(target)) {
-        Some(own) if asked.is_empty() || view.seen.election_age >= PATIENCE => {
+    match view.observation.member(target).filter(|_| counted.contains_key(target)) {
+        Some(own) if asked.is_empty() || view.observation.election_age >= PATIENCE => {
             let forced = Forced { evidence: evidence(view), ..forced.clone() };
             let mut record = record.clone();
             record.cause.forced = Some(forced);
             elect(view, &record, target.clone(), own.number)
         }
-        None if view.seen.election_age >= LIMIT => close(view, "the replica that was named did not answer in time"),
+        None if view.observation.election_age >= LIMIT => {
+            close(view, "the replica that was named did not answer in time")
+        }
         _ => Plan::new(Reason::Counting, message).wave(asked).recheck(POLL),
     }
 }
@@ -151,13 +153,13 @@ fn close(view: &View<'_>, why: &str) -> Plan {
 /// What is known about the replicas when one is forced: their sequence numbers, where their logs end, and which
 /// replicas did not answer.
 fn evidence(view: &View<'_>) -> String {
-    let seen = view.seen.members().map(|(name, _, group)| {
+    let observation = view.observation.members().map(|(name, _, group)| {
         let logs = group.databases.iter().filter_map(|(database, copy)| Some((database, copy.end_of_log.as_ref()?)));
         let logs: Vec<_> = logs.map(|(database, end)| format!(", log of {database} to {end}")).collect();
         format!("{name} at {}{}", group.number, logs.concat())
     });
     let missing: Vec<_> = view.missing().into_iter().map(|m| format!("{} ({})", m.replica, m.why)).collect();
-    let seen: Vec<_> = seen.collect();
+    let observation: Vec<_> = observation.collect();
     let missing = if missing.is_empty() { "nobody".into() } else { missing.join(", ") };
-    format!("{}; not seen: {missing}", seen.join("; "))
+    format!("{}; not seen: {missing}", observation.join("; "))
 }

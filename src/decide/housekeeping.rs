@@ -27,9 +27,9 @@ pub fn tend(view: &View<'_>, plan: Plan) -> Plan {
 
 /// Steps for pods whose labels are out of date.
 pub fn labels(view: &View<'_>) -> Vec<Step> {
-    let routed = &view.seen.routed;
+    let routed = &view.observation.routed;
     let mut steps = Vec::new();
-    for (name, _) in view.seen.replicas.iter().filter(|(_, replica)| replica.pod.exists) {
+    for (name, _) in view.observation.replicas.iter().filter(|(_, replica)| replica.pod.exists) {
         let role = role_label(view, name).or_else(|| Some(silent_label(view, name, routed.roles.get(name)?)));
         let Some(role) = role else { continue };
         let readable = readable(view, name);
@@ -41,7 +41,7 @@ pub fn labels(view: &View<'_>) -> Vec<Step> {
 }
 
 fn role_label(view: &View<'_>, name: &ReplicaName) -> Option<String> {
-    let group = view.seen.member(name)?;
+    let group = view.observation.member(name)?;
     let label = match group.role {
         Role::Primary if name == view.record.primary() => PRIMARY,
         Role::Primary | Role::Resolving => RESOLVING,
@@ -62,14 +62,14 @@ fn silent_label(view: &View<'_>, name: &ReplicaName, before: &str) -> String {
 /// Whether Service `-ro` may select a replica. It has to be a readable secondary of a settled primary, with every
 /// database synchronized. In a group that follows its twin, SQL Server calls every copy SYNCHRONIZING.
 fn readable(view: &View<'_>, name: &ReplicaName) -> bool {
-    let Some(group) = view.seen.member(name) else { return false };
+    let Some(group) = view.observation.member(name) else { return false };
     let allowed = view.primary().and_then(|own| own.members.get(name)?.connections);
-    let follows = twin::record(view.seen).is_some_and(|record| record.state == State::Following);
+    let follows = twin::record(view.observation).is_some_and(|record| record.state == State::Following);
     let is_level = |state: &str| state == SYNCHRONIZED || follows && state == SYNCHRONIZING;
     let synchronized = group.databases.values().all(|database| database.local.as_deref().is_some_and(is_level));
     view.record.is_settled()
         && name != view.record.primary()
-        && allowed.unwrap_or(view.seen.group.secondary_connections) != SecondaryConnections::No
+        && allowed.unwrap_or(view.observation.group.secondary_connections) != SecondaryConnections::No
         && view.mode_of(name) == Mode::Synchronous
         && view.is_following(name)
         && !view.is_leaving(name)
@@ -89,7 +89,8 @@ fn is_newer(view: &View<'_>, name: &ReplicaName) -> bool {
 /// waits for one replica before it removes the next. A gate changes only after an answer: clients may still reach a
 /// replica that is silent to the operator.
 pub fn gates(view: &View<'_>) -> Vec<Step> {
-    let answered = view.seen.replicas.iter().filter(|(_, replica)| replica.pod.exists && replica.facts().is_some());
+    let answered =
+        view.observation.replicas.iter().filter(|(_, replica)| replica.pod.exists && replica.facts().is_some());
     answered
         .filter_map(|(name, replica)| {
             let ready = databases::is_in_order(view, name);

@@ -11,28 +11,28 @@ use crate::model::{DatabaseName, Login, ReplicaName, group::unwanted_roles};
 /// Creates the logins of the spec and their users.
 pub fn steps(view: &View<'_>) -> Vec<Step> {
     let primary = view.record.primary();
-    let Some(facts) = view.seen.facts(primary).filter(|facts| facts.group.is_some()) else { return vec![] };
-    view.seen.group.logins.iter().flat_map(|login| login_steps(view, primary, facts, login)).collect()
+    let Some(facts) = view.observation.facts(primary).filter(|facts| facts.group.is_some()) else { return vec![] };
+    view.observation.group.logins.iter().flat_map(|login| login_steps(view, primary, facts, login)).collect()
 }
 
 /// Creates a login with the same SID on all replicas. The SID on the primary counts. If the primary does not have the
 /// login, the SID of the first replica that has it counts.
 fn login_steps(view: &View<'_>, primary: &ReplicaName, own: &Facts, login: &Login) -> Vec<Step> {
-    let anywhere = || view.seen.members().find_map(|(_, facts, _)| facts.logins.get(&login.name));
+    let anywhere = || view.observation.members().find_map(|(_, facts, _)| facts.logins.get(&login.name));
     let Some(sid) = own.logins.get(&login.name) else {
         let sid = anywhere().cloned();
         return vec![Step::EnsureLogin { replica: primary.clone(), login: login.name.clone(), sid }];
     };
     let mut steps = Vec::new();
-    for (name, facts, _) in view.seen.members() {
-        let data = view.seen.replicas.get(name).is_some_and(|replica| replica.mode.holds_data());
+    for (name, facts, _) in view.observation.members() {
+        let data = view.observation.replicas.get(name).is_some_and(|replica| replica.mode.holds_data());
         if data && !facts.logins.contains_key(&login.name) {
             steps.push(Step::EnsureLogin { replica: name.clone(), login: login.name.clone(), sid: Some(sid.clone()) });
         }
     }
     // While a fence is closed, the operator writes nothing to the databases. An upgrade would mistake it for a late
     // commit.
-    if !fence::is_closed(view.seen) && unlike_users(own, login).next().is_some() {
+    if !fence::is_closed(view.observation) && unlike_users(own, login).next().is_some() {
         steps.extend(taken_roles(own, login).map(|message| Step::Announce { reason: Reason::RoleTaken, message }));
         steps.push(Step::EnsureUsers { replica: primary.clone(), login: login.name.clone() });
     }
@@ -51,11 +51,11 @@ fn taken_roles<'a>(own: &'a Facts, login: &'a Login) -> impl Iterator<Item = Str
 
 /// A sentence about a login that is not complete on every replica yet, and what it waits for.
 pub fn missing_login(view: &View<'_>) -> Option<String> {
-    let own = view.seen.facts(view.record.primary())?;
-    view.seen.group.logins.iter().find_map(|login| {
+    let own = view.observation.facts(view.record.primary())?;
+    view.observation.group.logins.iter().find_map(|login| {
         let lacks = |facts: &Facts| !facts.logins.contains_key(&login.name);
-        let data = |name: &ReplicaName| view.seen.replicas.get(name).is_some_and(|replica| replica.mode.holds_data());
-        let members = view.seen.members().filter(|(name, facts, _)| data(name) && lacks(facts));
+        let data = |name: &ReplicaName| view.observation.replicas.get(name).is_some_and(|replica| replica.mode.holds_data());
+        let members = view.observation.members().filter(|(name, facts, _)| data(name) && lacks(facts));
         let without: Vec<_> = members.map(|(name, _, _)| name.as_str()).collect();
         let (secret, key) = &login.password_secret;
         if !without.is_empty() {
@@ -68,7 +68,7 @@ pub fn missing_login(view: &View<'_>) -> Option<String> {
         if let Some(database) = login.databases.keys().find(|database| !own.databases.contains_key(*database)) {
             return Some(format!("spec.logins lists {database} for login {}, but the primary has no such database; create it, or remove it from that list", login.name));
         }
-        let users = unlike_users(own, login).next().filter(|_| !fence::is_closed(view.seen));
+        let users = unlike_users(own, login).next().filter(|_| !fence::is_closed(view.observation));
         users.map(|database| {
             format!("the user of login {} in {database} is not there yet with the roles that the spec lists", login.name)
         })
@@ -92,16 +92,17 @@ fn unlike_users<'a>(own: &'a Facts, login: &'a Login) -> impl Iterator<Item = &'
 /// the login could not use its databases.
 pub fn differing_logins(view: &View<'_>) -> Option<String> {
     let mut found = Vec::new();
-    for login in &view.seen.group.logins {
-        let Some(own) = view.seen.facts(view.record.primary()).and_then(|facts| facts.logins.get(&login.name)) else {
+    for login in &view.observation.group.logins {
+        let Some(own) = view.observation.facts(view.record.primary()).and_then(|facts| facts.logins.get(&login.name))
+        else {
             continue;
         };
-        for (name, facts, _) in view.seen.members() {
+        for (name, facts, _) in view.observation.members() {
             if facts.logins.get(&login.name).is_some_and(|sid| sid != own) {
                 found.push(format!("{} on {name}", login.name));
             }
         }
     }
-    let remedy = "DROP LOGIN there, and it is made anew with the SID that the users of its databases have";
+    let remedy = "DROP LOGIN there, and it is made again with the SID that the users of its databases have";
     (!found.is_empty()).then(|| format!("another SID than on the primary: {}; to go on: {remedy}", found.join(", ")))
 }

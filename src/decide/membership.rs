@@ -23,12 +23,12 @@ pub fn joins(view: &View<'_>, record: &mut Election) -> Vec<Step> {
     let there = own.voters().filter(|name| *name == view.record.primary() || connected(name)).count();
     let changes = there as u32 >= quorum::majority(own.voters().count() as u32);
     let mut steps = Vec::new();
-    for (name, replica) in &view.seen.replicas {
+    for (name, replica) in &view.observation.replicas {
         let (Some(facts), Some(member)) = (replica.facts(), own.members.get(name)) else { continue };
         if member.seeded_by_hand && view.is_following(name) {
             steps.push(seeding(view, name, true));
         }
-        if facts.group.is_some() || !setup::ready(view.seen, name) {
+        if facts.group.is_some() || !setup::ready(view.observation, name) {
             continue;
         }
         if changes && replica.mode.holds_data() && !member.seeded_by_hand && !own.databases.is_empty() {
@@ -58,7 +58,7 @@ fn seeding(view: &View<'_>, name: &ReplicaName, automatic: bool) -> Step {
 pub fn seeding_again(view: &View<'_>) -> Vec<Step> {
     let waits = |replica: &Replica| replica.incomplete_for >= INCOMPLETE;
     let without =
-        view.seen.replicas.iter().filter(|(name, replica)| waits(replica) && databases::lacks_copy(view, name));
+        view.observation.replicas.iter().filter(|(name, replica)| waits(replica) && databases::lacks_copy(view, name));
     let again = |(name, _): (&ReplicaName, _)| {
         [Step::Join { replica: name.clone(), holds_data: true }, seeding(view, name, false)]
     };
@@ -71,13 +71,13 @@ pub fn steps(view: &View<'_>, record: &mut Election) -> Vec<Step> {
     let mut steps: Vec<_> = connections(view, own).collect();
     // An upgrade counts the replicas, trusts their certificates and fences them. Therefore none is added or removed
     // while it runs.
-    if view.seen.upgrade.is_some() {
+    if view.observation.upgrade.is_some() {
         return steps;
     }
     let primary = view.record.primary();
-    let fit = requirements::unmet(view.seen).is_none();
-    for (name, mode) in &view.seen.group.replicas {
-        if fit && !own.members.contains_key(name) && setup::ready(view.seen, name) {
+    let fit = requirements::unmet(view.observation).is_none();
+    for (name, mode) in &view.observation.group.replicas {
+        if fit && !own.members.contains_key(name) && setup::ready(view.observation, name) {
             if mode.votes() {
                 record.count(name);
             }
@@ -85,7 +85,9 @@ pub fn steps(view: &View<'_>, record: &mut Election) -> Vec<Step> {
         }
     }
     let lowered = own.commit_quorum <= commit_quorum::wanted(view);
-    for name in own.members.keys().filter(|name| !view.seen.group.replicas.contains_key(*name) && *name != primary) {
+    for name in
+        own.members.keys().filter(|name| !view.observation.group.replicas.contains_key(*name) && *name != primary)
+    {
         if lowered {
             steps.push(Step::RemoveReplica { primary: primary.clone(), replica: name.clone() });
         }
@@ -98,7 +100,7 @@ pub fn steps(view: &View<'_>, record: &mut Election) -> Vec<Step> {
 /// A sentence about the replicas that still have to join or to leave the group.
 pub fn difference(view: &View<'_>) -> Option<String> {
     let own = view.primary()?;
-    let wanted = &view.seen.group.replicas;
+    let wanted = &view.observation.group.replicas;
     let comes = wanted.keys().filter(|name| !own.members.contains_key(*name)).map(|name| match view.trouble_of(name) {
         trouble if trouble.is_empty() => format!("{name} is to join"),
         trouble => format!("{name} is to join ({trouble})"),
@@ -119,7 +121,7 @@ fn modes(view: &View<'_>, own: &GroupFacts, lowered: bool, record: &mut Election
         Step::SetMode { primary, replica: replica.clone(), mode, epoch }
     };
     for (name, member) in &own.members {
-        match (member.mode, view.seen.group.replicas.get(name)) {
+        match (member.mode, view.observation.group.replicas.get(name)) {
             (Mode::Asynchronous, _) if name == primary => {
                 record.count(name);
                 steps.push(set(name, Mode::Synchronous));
@@ -136,7 +138,7 @@ fn modes(view: &View<'_>, own: &GroupFacts, lowered: bool, record: &mut Election
 /// Changes which clients may connect to secondaries, if the configuration differs from the spec. Secondaries of a basic
 /// group can never be read.
 fn connections<'a>(view: &'a View<'_>, own: &'a GroupFacts) -> impl Iterator<Item = Step> + 'a {
-    let allowed = view.seen.group.secondary_connections;
+    let allowed = view.observation.group.secondary_connections;
     let differs = move |member: &Member| !own.basic && member.connections.is_some_and(|now| now != allowed);
     let differ = own.members.iter().filter(move |(_, member)| differs(member));
     differ.map(move |(name, _)| {
@@ -148,7 +150,7 @@ fn connections<'a>(view: &'a View<'_>, own: &'a GroupFacts) -> impl Iterator<Ite
 /// A sentence for users who expect readable secondaries in a basic group. A group stays basic even if its instances run
 /// another edition by now.
 pub fn unreadable(view: &View<'_>) -> Option<String> {
-    let wanted = view.seen.group.secondary_connections != SecondaryConnections::No;
+    let wanted = view.observation.group.secondary_connections != SecondaryConnections::No;
     (wanted && view.primary().is_some_and(|own| own.basic)).then(|| {
         "the group was made with edition Standard and stays a basic one, whose secondaries cannot be read; to go on: set \
          spec.secondaryConnections to No, or make another group and move the database"
@@ -162,7 +164,7 @@ fn forget(view: &View<'_>, own: &GroupFacts, record: &mut Election) {
         return;
     }
     let votes = |name: &ReplicaName| own.members.get(name).is_some_and(|member| member.mode.votes());
-    let wanted = |name: &ReplicaName| view.seen.group.replicas.get(name).is_some_and(|mode| mode.votes());
+    let wanted = |name: &ReplicaName| view.observation.group.replicas.get(name).is_some_and(|mode| mode.votes());
     let stays = |name: &ReplicaName| name == view.record.primary() || votes(name) || wanted(name);
     record.voters.retain(|name| stays(name));
     record.last_mut().followers.retain(|name| stays(name));

@@ -47,17 +47,17 @@ pub use plan::{Plan, Step};
 pub use reason::Reason;
 
 /// The whole policy: from what one pass observed to what the operator does about it.
-pub fn decide(seen: &Observation) -> Plan {
-    switchover::tell_to_wait(seen, plan(seen)).wave(replace::replace_broken(seen))
+pub fn decide(observation: &Observation) -> Plan {
+    switchover::tell_to_wait(observation, plan(observation)).wave(replace::replace_broken(observation))
 }
 
-fn plan(seen: &Observation) -> Plan {
-    if seen.group.paused {
-        let rest = if seen.postponed { "; what else was changed in the spec is not in force" } else { "" };
+fn plan(observation: &Observation) -> Plan {
+    if observation.group.paused {
+        let rest = if observation.postponed { "; what else was changed in the spec is not in force" } else { "" };
         return Plan::new(Reason::Paused, format!("spec.paused is true: nothing is done, failover included{rest}"));
     }
-    let Some(record) = &seen.record else { return bootstrap::without_record(seen) };
-    let view = diagnose::View { seen, record };
+    let Some(record) = &observation.record else { return bootstrap::without_record(observation) };
+    let view = diagnose::View { observation, record };
     if view.newest_epoch() > record.epoch {
         return failover::raise_epoch(&view);
     }
@@ -69,7 +69,7 @@ fn plan(seen: &Observation) -> Plan {
         };
         forced::instead(&view, plan)
     });
-    twin::go_on(&view, setup::let_in(seen, plan))
+    twin::go_on(&view, setup::let_in(observation, plan))
 }
 
 /// What a group with a twin has to know or do before any of its replicas is promoted.

@@ -32,11 +32,11 @@ pub fn blocked(view: &View<'_>, reason: Reason, numbers: String) -> Plan {
 pub fn open_election(view: &View<'_>, old_primary: OldPrimary, cause: Cause, why: &str) -> Plan {
     let epoch = view.next_epoch();
     let reason = if cause.planned { Reason::Counting } else { Reason::PrimarySuspected };
-    let replica = view.seen.replicas.get(view.record.primary());
+    let replica = view.observation.replicas.get(view.record.primary());
     let silent = replica.map_or(0, |replica| replica.silent_for.as_millis() as i64);
     let record = Election {
         voters: view.voter_names(),
-        ..view.record.open(epoch, old_primary, cause, view.seen.at - silent, view.seen.at)
+        ..view.record.open(epoch, old_primary, cause, view.observation.at - silent, view.observation.at)
     };
     let message = format!("{why}: election {epoch} opened; {}", view.count_in_words());
     Plan::new(reason, message.clone())

@@ -27,7 +27,7 @@ const FOLLOWED: Duration = Duration::from_secs(30 * 60);
 /// from a newer primary comes first. Then come replicas that do not vote, synchronous secondaries, those on nodes that
 /// will be drained, and the primary.
 pub fn outdated(view: &View<'_>) -> Vec<ReplicaName> {
-    let old = view.seen.replicas.iter().filter(|(_, replica)| replica.wanted && replica.pod.outdated);
+    let old = view.observation.replicas.iter().filter(|(_, replica)| replica.wanted && replica.pod.outdated);
     let mut old: Vec<_> = old.map(|(name, replica)| (name, replica.mode)).collect();
     let rank = |mode| match mode {
         Mode::Asynchronous => 0,
@@ -42,14 +42,14 @@ pub fn outdated(view: &View<'_>) -> Vec<ReplicaName> {
 }
 
 /// Whether an update has failed with the settings that the spec still asks for.
-pub fn has_failed(seen: &Observation) -> bool {
-    seen.update.failed.as_ref().is_some_and(|failed| failed.is_current)
+pub fn has_failed(observation: &Observation) -> bool {
+    observation.update.failed.as_ref().is_some_and(|failed| failed.is_current)
 }
 
 /// The first pod that did not come back with the new settings, apart from the `old` ones. A lost node is not their fault.
 pub fn failed(view: &View<'_>, old: &[ReplicaName]) -> Option<FailedPod> {
-    let known = view.seen.update.failed.as_ref().filter(|failed| failed.is_current);
-    let new = view.seen.replicas.iter().filter(|(name, replica)| replica.wanted && !old.contains(name));
+    let known = view.observation.update.failed.as_ref().filter(|failed| failed.is_current);
+    let new = view.observation.replicas.iter().filter(|(name, replica)| replica.wanted && !old.contains(name));
     let here = new.filter(|(_, replica)| !replica.pod.deleting && replica.pod.node_silent_since.is_none());
     here.filter(|(name, _)| is_behind(view, name)).find_map(|(name, replica)| {
         let is_too_old = databases::is_too_old(view, name).then_some("has an older version than the primary");
@@ -69,7 +69,7 @@ pub fn failed(view: &View<'_>, old: &[ReplicaName]) -> Option<FailedPod> {
 
 /// Whether a replica is silent or not in order.
 pub fn is_behind(view: &View<'_>, name: &ReplicaName) -> bool {
-    view.seen.facts(name).is_none() || !databases::is_in_order(view, name)
+    view.observation.facts(name).is_none() || !databases::is_in_order(view, name)
 }
 
 /// What went wrong with a pod that has restarted for an update. `None`: it may still come back.
@@ -94,12 +94,12 @@ pub fn ends_again_and_again(replica: &Replica) -> bool {
 }
 
 /// Whether clients reach the primary and every replica of the spec is in order, or waits for nothing but its own restart.
-pub fn is_in_order(seen: &Observation) -> bool {
-    let Some(record) = seen.record.as_ref().filter(|record| record.is_settled()) else { return false };
-    let view = View { seen, record };
+pub fn is_in_order(observation: &Observation) -> bool {
+    let Some(record) = observation.record.as_ref().filter(|record| record.is_settled()) else { return false };
+    let view = View { observation, record };
     let is_well = |(name, replica): (&ReplicaName, &Replica)| {
         let is_in_order = !is_behind(&view, name) || databases::waits_for_its_version(&view, name);
         replica.pod.exists && !replica.pod.deleting && is_in_order
     };
-    view.primary_serves() && routing::is_routed(&view) && seen.replicas.iter().all(is_well)
+    view.primary_serves() && routing::is_routed(&view) && observation.replicas.iter().all(is_well)
 }

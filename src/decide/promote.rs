@@ -23,7 +23,7 @@ const GUARDS: i32 = 50_000;
 
 /// Decides while a replica is elected and the election is not settled.
 pub fn elected(view: &View<'_>, candidate: &ReplicaName, number: Option<SequenceNumber>) -> Plan {
-    let Some(facts) = view.seen.facts(candidate) else { return silent(view, candidate) };
+    let Some(facts) = view.observation.facts(candidate) else { return silent(view, candidate) };
     let Some(group) = &facts.group else {
         return match view.record.bootstrapping {
             true => bootstrap::first_steps(view),
@@ -33,10 +33,10 @@ pub fn elected(view: &View<'_>, candidate: &ReplicaName, number: Option<Sequence
     if group.role == Role::Primary {
         return settle(view);
     }
-    let age = view.seen.election_age;
+    let age = view.observation.election_age;
     let message = format!("election {}: waiting for {candidate} to become primary", view.record.epoch);
     let wait = Plan::new(Reason::Promoting, message).recheck(POLL);
-    let memo = view.seen.failover.filter(|memo| memo.epoch == view.record.epoch);
+    let memo = view.observation.failover.filter(|memo| memo.epoch == view.record.epoch);
     // It is not documented that PENDING_FAILOVER is visible during the whole promotion. But if it was visible and is
     // not any more, the promotion has failed. A restart of the instance also ends the promotion.
     let accepted = memo.is_some_and(|memo| memo.answer == FailoverAnswer::Accepted && !memo.over);
@@ -45,7 +45,7 @@ pub fn elected(view: &View<'_>, candidate: &ReplicaName, number: Option<Sequence
         // The candidate has accepted FAILOVER. Meanwhile the other replicas leave their old primary. The candidate may
         // need a majority before it becomes PRIMARY. Replicas that dropped its certificate therefore import it again
         // now.
-        return wait.wave(rejoin::steps(view, false)).wave(setup::exchange(view.seen));
+        return wait.wave(rejoin::steps(view, false)).wave(setup::exchange(view.observation));
     }
     let Some(number) = number.filter(|number| group.number <= *number) else {
         // The sequence number has risen, which means that the candidate has accepted FAILOVER. Its new role may become
@@ -68,7 +68,7 @@ pub fn elected(view: &View<'_>, candidate: &ReplicaName, number: Option<Sequence
         _ => {
             let record = view.record.clone().refused();
             let why = format!("{candidate} was elected and did not become primary");
-            given_up(&View { seen: view.seen, record: &record }, &why)
+            given_up(&View { observation: view.observation, record: &record }, &why)
         }
     }
 }
@@ -92,7 +92,7 @@ fn refused(view: &View<'_>, candidate: &ReplicaName, facts: &Facts, group: &Grou
         return given_up(view, &why).wave(restart);
     }
     let record = view.record.clone().refused();
-    given_up(&View { seen: view.seen, record: &record }, &why)
+    given_up(&View { observation: view.observation, record: &record }, &why)
 }
 
 /// Whether the candidate's endpoint is stopped, and this group has not yet tried FAILOVER with a started endpoint.
@@ -114,7 +114,7 @@ fn silent(view: &View<'_>, candidate: &ReplicaName) -> Plan {
     if let Some(plan) = witnessed(view) {
         return plan;
     }
-    if view.is_late(candidate) || view.seen.election_age < CANDIDATE_SILENT {
+    if view.is_late(candidate) || view.observation.election_age < CANDIDATE_SILENT {
         return Plan::new(Reason::Promoting, format!("election {}: {candidate} does not answer", view.record.epoch))
             .recheck(POLL);
     }

@@ -208,7 +208,7 @@ reasons! {
         "Correct the field that is named.";
     OperatorFault: Stalled,
         "A fault of Quorate itself has ended its work on this object.",
-        "Nothing for a minute, no failover either; then it begins anew.",
+        "Nothing for a minute, no failover either; then it begins again.",
         "Report the message with the log of the operator.";
     Unsupported: Stalled,
         "A running instance cannot do what is asked.",
@@ -257,7 +257,7 @@ reasons! {
     LoginsDiffer: Warning,
         "A login has another SID on a replica than on the primary.",
         "Nothing: database users are tied to the SID of the login on the primary. After a failover to that replica the application could not use its databases.",
-        "Drop the login on the replica that is named; it is made anew with the right SID.";
+        "Drop the login on the replica that is named; it is made again with the right SID.";
     TwoSynchronousReplicas: Warning,
         "Two synchronous replicas without a configuration-only one.",
         "Fails over by itself only with commit quorum 1.",
@@ -358,9 +358,9 @@ reasons! {
         "SQL Server does not promote a secondary that an earlier election took OFFLINE.",
         "Deletes the pod, so that the instance restarts; its volume stays.",
         "Nothing.";
-    RejoiningAnew: Note,
+    RejoiningFromScratch: Note,
         "A replica did not get back for five minutes.",
-        "It leaves the group and joins it anew; its databases catch up from the log, or are copied whole.",
+        "It leaves the group and joins it from scratch; its databases catch up from the log, or are copied whole.",
         "Nothing.";
     Reseeding: Note,
         "A replica's copy of a database cannot catch up from the log: a log backup truncated the log meanwhile, or the copy has diverged.",

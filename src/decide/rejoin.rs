@@ -64,12 +64,12 @@ fn is_resting(rejoining: Duration) -> bool {
 /// are not online yet. Then the other replicas only leave their old primary.
 pub fn steps(view: &View<'_>, serves: bool) -> Vec<Step> {
     let (epoch, primary) = (view.record.epoch, view.record.primary());
-    let members = view.seen.members().filter(|(_, facts, _)| facts.stored.epoch <= epoch);
+    let members = view.observation.members().filter(|(_, facts, _)| facts.stored.epoch <= epoch);
     let mut steps = Vec::new();
     for (name, facts, group) in members {
         if name == primary {
             steps.extend((group.role != Role::Secondary).then(|| admission(view, name, facts)).flatten());
-        } else if let Some(replica) = view.seen.replicas.get(name) {
+        } else if let Some(replica) = view.observation.replicas.get(name) {
             steps.extend(step(view, name, (replica, facts, group), serves));
         }
     }
@@ -99,7 +99,7 @@ fn step(
         return vec![admission];
     }
     let there = follows(group, primary) && !is_stuck(group);
-    if there || !serves || setup::is_stranger(view.seen, name, primary) {
+    if there || !serves || setup::is_stranger(view.observation, name, primary) {
         return vec![];
     }
     // Every recovery step would interrupt a running copy.
@@ -128,7 +128,7 @@ fn step(
     // Clients may still be connected to a former primary that was frozen or cut off.
     let stayed = won_election(name, facts).is_some_and(|election| !is_restarted(election, facts));
     let mut steps = vec![Step::Follow { replica: name.clone(), epoch }];
-    steps.extend(fence::end_sessions(view.seen, name).filter(|_| stayed));
+    steps.extend(fence::end_sessions(view.observation, name).filter(|_| stayed));
     steps
 }
 
@@ -176,7 +176,7 @@ fn may_call(view: &View<'_>, name: &ReplicaName, facts: &Facts) -> bool {
     let restarted =
         facts.stored.promoted_before || won_election(name, facts).is_some_and(|election| is_restarted(election, facts));
     let times = &view.record.times;
-    let promoted = times.promoted.or(times.elected).map(|moment| view.seen.at.saturating_sub(moment));
+    let promoted = times.promoted.or(times.elected).map(|moment| view.observation.at.saturating_sub(moment));
     !restarted || promoted.is_none_or(|age| age >= YOUNG.as_millis() as i64)
 }
 
@@ -201,7 +201,7 @@ pub fn admission(view: &View<'_>, name: &ReplicaName, facts: &Facts) -> Option<S
 /// Starts endpoints that no election needs any more, while the operator does nothing else. An endpoint stays stopped if
 /// the secondary would use it to connect to a hidden primary.
 pub fn open_endpoints(view: &View<'_>) -> Vec<Step> {
-    let members = view.seen.members().filter(|(name, facts, group)| {
+    let members = view.observation.members().filter(|(name, facts, group)| {
         let goes_back = group.role == Role::Secondary && may_go_back(view, name, facts, group);
         view.record.is_settled() && facts.setup.endpoint_started == Some(false) && !goes_back
     });
@@ -215,7 +215,7 @@ fn recover(view: &View<'_>, name: &ReplicaName, step: u32) -> Vec<Step> {
     let (epoch, primary) = (view.record.epoch, view.record.primary());
     let spared = view.is_majority(primary, &view.followers_of(primary));
     if step >= LAST && spared && may_lose(view, name) {
-        return join_anew(view, name);
+        return rejoin_from_scratch(view, name);
     }
     let mut steps = vec![Step::RestartEndpoint { replica: name.clone(), epoch, offline: true }];
     let copies = |own: &GroupFacts| own.databases.values().any(|database| !database.seeding.is_empty());
@@ -239,16 +239,16 @@ fn may_lose(view: &View<'_>, name: &ReplicaName) -> bool {
 /// Removes a member from the group because SQL Server refuses it again and again. The member deletes its copy of the
 /// configuration, and with it any state that blocks it. Its databases stay, and a majority works without it. It joins
 /// again as soon as the operator observes that it is no member.
-fn join_anew(view: &View<'_>, name: &ReplicaName) -> Vec<Step> {
+fn rejoin_from_scratch(view: &View<'_>, name: &ReplicaName) -> Vec<Step> {
     let primary = view.record.primary();
     let minutes = moment_of(LAST).as_secs() / 60;
     let message = format!(
-        "{name} has not got back to {primary} for {minutes} minutes: it leaves the group and joins it anew; its databases \
+        "{name} has not got back to {primary} for {minutes} minutes: it leaves the group and joins it from scratch; its databases \
          catch up from the log, or are copied whole where log backups have truncated it"
     );
     vec![
         Step::Leave { replica: name.clone(), epoch: view.record.epoch, primary: primary.clone() },
-        Step::Announce { reason: Reason::RejoiningAnew, message },
+        Step::Announce { reason: Reason::RejoiningFromScratch, message },
     ]
 }
 

@@ -58,27 +58,27 @@ pub struct Report {
 }
 
 /// The status that follows from one pass.
-pub fn report(seen: &Observation, plan: &Plan) -> Report {
-    let blank = Election::first(seen.group.first().cloned().unwrap_or_else(unnamed), 0);
-    let record = seen.record.as_ref().unwrap_or(&blank);
-    let view = View { seen, record };
-    let serving = view.primary().filter(|own| own.role == Role::Primary && seen.record.is_some());
-    let routed = serving.is_some() && seen.routed.read_write.as_ref() == Some(record.primary());
-    let wanted = seen.group.synchronous().saturating_sub(1);
-    let wanted_now = |name: &&ReplicaName| seen.group.replicas.contains_key(*name);
+pub fn report(observation: &Observation, plan: &Plan) -> Report {
+    let blank = Election::first(observation.group.first().cloned().unwrap_or_else(unnamed), 0);
+    let record = observation.record.as_ref().unwrap_or(&blank);
+    let view = View { observation, record };
+    let serving = view.primary().filter(|own| own.role == Role::Primary && observation.record.is_some());
+    let routed = serving.is_some() && observation.routed.read_write.as_ref() == Some(record.primary());
+    let wanted = observation.group.synchronous().saturating_sub(1);
+    let wanted_now = |name: &&ReplicaName| observation.group.replicas.contains_key(*name);
     let synchronized =
         if serving.is_some() { view.synchronized_secondaries().filter(wanted_now).count() as u32 } else { 0 };
     let mut report = Report {
         conditions: vec![],
         reason: plan.reason,
         primary: (serving.is_some() || plan.reason == Reason::PrimaryUnreachable).then(|| record.primary().clone()),
-        replicas: seen.replicas.keys().map(|name| lines::replica(&view, name)).collect(),
+        replicas: observation.replicas.keys().map(|name| lines::replica(&view, name)).collect(),
         databases: lines::databases(&view),
         sequence_number: serving.map(|own| own.number.to_string()),
         synced: format!("{synchronized}/{wanted}"),
         commit_quorum: serving.map_or(record.commit_quorum, |own| own.commit_quorum),
-        wanted_commit_quorum: seen.group.wanted_commit_quorum().value,
-        version: seen
+        wanted_commit_quorum: observation.group.wanted_commit_quorum().value,
+        version: observation
             .facts(record.primary())
             .map(|facts| facts.server.version.clone())
             .filter(|version| !version.is_empty()),
@@ -111,7 +111,7 @@ fn conditions(view: &View<'_>, plan: &Plan, routed: bool, synchronized: u32, wan
     let quorum = commit_quorum_met(view, synchronized);
     let stalled = plan.reason.severity() == Severity::Stalled;
     // Something that the spec asks for is not in force if its step fails again and again.
-    let failing = super::warnings::failing(&view.seen.failing).filter(|_| view.seen.record.is_some());
+    let failing = super::warnings::failing(&view.observation.failing).filter(|_| view.observation.record.is_some());
     let fails = failing
         .clone()
         .filter(|_| matches!(plan.reason, Reason::Healthy | Reason::Following))
@@ -121,7 +121,7 @@ fn conditions(view: &View<'_>, plan: &Plan, routed: bool, synchronized: u32, wan
         Some(fails) => fails,
         None => (plan.reason, plan.message.clone()),
     };
-    let complete = reason.is_rest() || reason == Reason::Paused && !view.seen.postponed;
+    let complete = reason.is_rest() || reason == Reason::Paused && !view.observation.postponed;
     let all = available.status == Some(true) && in_sync.status == Some(true) && quorum.status == Some(true);
     let healthy = || format!("{}; {}", available.message, in_sync.message);
     let message = match (told.is_empty(), failing) {
@@ -132,7 +132,7 @@ fn conditions(view: &View<'_>, plan: &Plan, routed: bool, synchronized: u32, wan
     let ready = Condition { kind: ConditionType::Ready, status: (all && complete).into(), reason, message };
     let because = |kind| Condition { kind, status: Some(true), reason, message: told.clone() };
     let mut conditions = vec![ready, available, in_sync, ready_to_fail_over, quorum];
-    conditions.extend(spread::of(view.seen).map(|(reason, message)| Condition {
+    conditions.extend(spread::of(view.observation).map(|(reason, message)| Condition {
         kind: ConditionType::Spread,
         status: (reason == Reason::Spread).into(),
         reason,
@@ -165,10 +165,10 @@ fn available(view: &View<'_>, plan: &Plan, routed: bool) -> Condition {
     if let Some((holds, reason, message)) = twin::available(view) {
         return condition(holds.into(), reason, message);
     }
-    if let Some(message) = super::fence::in_words(view.seen) {
+    if let Some(message) = super::fence::in_words(view.observation) {
         return condition(Some(false), Reason::ReadOnly, message);
     }
-    if restore::is_new(view.seen) {
+    if restore::is_new(view.observation) {
         return condition(Some(false), Reason::Restoring, "the databases are not restored yet".into());
     }
     if let Some(message) = databases::not_online(view) {
@@ -224,7 +224,7 @@ fn idle_copies(view: &View<'_>) -> String {
         "; a copy is connected and waits for new log, which SQL Server refuses to write (CHECKPOINT, error 988); to go on: stop the \
          clients, then run on {}, in one batch: ALTER AVAILABILITY GROUP {} SET (REQUIRED_SYNCHRONIZED_SECONDARIES_TO_COMMIT = 0); {}",
         view.record.primary(),
-        view.seen.group.name.quoted(),
+        view.observation.group.name.quoted(),
         statements.join(" ")
     )
 }
@@ -255,7 +255,7 @@ fn failover_ready(view: &View<'_>) -> Condition {
         reason,
         message,
     };
-    let group = &view.seen.group;
+    let group = &view.observation.group;
     if group.paused {
         return condition(false, Reason::Paused, "spec.paused is true".into());
     }
@@ -284,7 +284,7 @@ fn failover_ready(view: &View<'_>) -> Condition {
             "no synchronous secondary has every database synchronized".into(),
         );
     }
-    if view.seen.since_unplanned.is_some_and(|since| since < group.failover.minimum_interval) {
+    if view.observation.since_unplanned.is_some_and(|since| since < group.failover.minimum_interval) {
         return condition(
             false,
             Reason::AntiFlap,
@@ -305,7 +305,7 @@ fn commit_quorum_met(view: &View<'_>, synchronized: u32) -> Condition {
         reason,
         message,
     };
-    let wanted = view.seen.group.wanted_commit_quorum().value;
+    let wanted = view.observation.group.wanted_commit_quorum().value;
     let Some(own) = view.primary().filter(|own| own.role == Role::Primary) else {
         return condition(false, Reason::Lost, "no primary".into());
     };
@@ -328,6 +328,6 @@ fn commit_quorum_met(view: &View<'_>, synchronized: u32) -> Condition {
 }
 
 /// Whether the group has ever had a primary that served, according to the record.
-pub fn served(seen: &Observation) -> bool {
-    seen.record.as_ref().is_some_and(|record| record.is_settled() || !record.bootstrapping)
+pub fn served(observation: &Observation) -> bool {
+    observation.record.as_ref().is_some_and(|record| record.is_settled() || !record.bootstrapping)
 }

@@ -17,16 +17,20 @@ const CONFIGURATION_ONLY: [u32; 3] = [14, 0, 3006];
 const WITHOUT_GROUPS: [&str; 2] = ["Express", "Web"];
 
 /// The first requirement that an instance does not meet, and what a user can do about it.
-pub fn unmet(seen: &Observation) -> Option<(Reason, String)> {
-    let wanted = || seen.replicas.iter().filter(|(_, replica)| replica.wanted);
+pub fn unmet(observation: &Observation) -> Option<(Reason, String)> {
+    let wanted = || observation.replicas.iter().filter(|(_, replica)| replica.wanted);
     let mut problems = wanted().filter_map(|(name, replica)| {
         let server = &replica.facts()?.server;
         alone(name, replica.mode, server)
-            .or_else(|| beside_configuration_only(seen, name, server))
-            .or_else(|| too_many_synchronous(seen.group.synchronous(), name, server))
+            .or_else(|| beside_configuration_only(observation, name, server))
+            .or_else(|| too_many_synchronous(observation.group.synchronous(), name, server))
     });
-    let problem = problems.next().or_else(|| cut(seen)).or_else(|| other_version(seen)).or_else(|| basic(seen));
-    let problem = problem.or_else(|| other_collation(seen, |facts| facts.group.is_none()));
+    let problem = problems
+        .next()
+        .or_else(|| cut(observation))
+        .or_else(|| other_version(observation))
+        .or_else(|| basic(observation));
+    let problem = problem.or_else(|| other_collation(observation, |facts| facts.group.is_none()));
     problem.map(|message| (Reason::Unsupported, message))
 }
 
@@ -49,8 +53,8 @@ fn alone(name: &ReplicaName, mode: Mode, server: &Server) -> Option<String> {
 
 /// A message for an image whose SQL Server shortens the name of its host. The replicas of a group may then all have the
 /// same name. The limit may be 15 characters (microsoft/mssql-docker issue 503). Other images were observed to keep 24.
-fn cut(seen: &Observation) -> Option<String> {
-    let wanted = || seen.replicas.iter().filter(|(_, replica)| replica.wanted);
+fn cut(observation: &Observation) -> Option<String> {
+    let wanted = || observation.replicas.iter().filter(|(_, replica)| replica.wanted);
     let longest = wanted().map(|(name, _)| name.as_str().len()).max()?;
     wanted().find_map(|(name, replica)| {
         let Probe::Silent { server: Some(server), .. } = &replica.probe else { return None };
@@ -68,8 +72,8 @@ fn cut(seen: &Observation) -> Option<String> {
     })
 }
 
-fn beside_configuration_only(seen: &Observation, name: &ReplicaName, server: &Server) -> Option<String> {
-    let wanted = seen.group.replicas.values().any(|mode| *mode == Mode::ConfigurationOnly);
+fn beside_configuration_only(observation: &Observation, name: &ReplicaName, server: &Server) -> Option<String> {
+    let wanted = observation.group.replicas.values().any(|mode| *mode == Mode::ConfigurationOnly);
     let old = parts(&server.version).is_some_and(|version| version < CONFIGURATION_ONLY);
     (wanted && old).then(|| {
         format!(
@@ -96,36 +100,37 @@ fn too_many_synchronous(wanted: u32, name: &ReplicaName, server: &Server) -> Opt
 
 /// Edition Standard supports basic groups only, and a basic group stays basic. It holds two replicas with data and one
 /// database (errors 35223 and 35200).
-fn basic(seen: &Observation) -> Option<String> {
-    let data = seen.group.replicas.values().filter(|mode| mode.holds_data()).count();
-    let databases = seen.group.databases.len();
+fn basic(observation: &Observation) -> Option<String> {
+    let data = observation.group.replicas.values().filter(|mode| mode.holds_data()).count();
+    let databases = observation.group.databases.len();
     if data <= 2 && databases <= 1 {
         return None;
     }
     let wanted = format!("{data} replicas with data and {databases} databases are asked for");
-    if let Some((name, _, _)) = seen.members().find(|(_, _, group)| group.basic) {
+    if let Some((name, _, _)) = observation.members().find(|(_, _, group)| group.basic) {
         return Some(format!(
             "{name} belongs to a basic availability group, made with edition Standard, which holds two replicas with data \
              and one database and stays so; {wanted}; to go on: make another group and move the database"
         ));
     }
     let standard = |facts: &Facts| facts.server.edition.starts_with("Standard");
-    let mut replicas = seen.replicas.iter().filter(|(_, replica)| replica.wanted && replica.mode.holds_data());
+    let mut replicas = observation.replicas.iter().filter(|(_, replica)| replica.wanted && replica.mode.holds_data());
     let (name, _) = replicas.find(|(_, replica)| replica.facts().is_some_and(standard))?;
     Some(format!(
         "{name} runs Standard, whose groups hold two replicas with data and one database; {wanted}; to go on: delete the \
          pod, which then runs {}",
-        seen.group.pods.edition
+        observation.group.pods.edition
     ))
 }
 
 /// New members must have the same major version as the group. Versions may differ only while existing members are
 /// upgraded one after the other.
-fn other_version(seen: &Observation) -> Option<String> {
-    let primary = seen.record.as_ref().map(|record| record.primary()).or(seen.group.first());
-    let (leader, major) =
-        primary.and_then(|name| seen.facts(name)).and_then(|facts| Some((facts, major(&facts.server.version)?)))?;
-    let newcomers = seen.replicas.iter().filter(|(_, replica)| replica.wanted).filter_map(|(name, replica)| {
+fn other_version(observation: &Observation) -> Option<String> {
+    let primary = observation.record.as_ref().map(|record| record.primary()).or(observation.group.first());
+    let (leader, major) = primary
+        .and_then(|name| observation.facts(name))
+        .and_then(|facts| Some((facts, major(&facts.server.version)?)))?;
+    let newcomers = observation.replicas.iter().filter(|(_, replica)| replica.wanted).filter_map(|(name, replica)| {
         let facts = replica.facts().filter(|facts| facts.group.is_none())?;
         Some((name, facts))
     });
@@ -143,9 +148,9 @@ fn other_version(seen: &Observation) -> Option<String> {
 /// A message about the first instance in `whose` whose collation differs from the spec. SQL Server sets the collation
 /// when it creates its system databases, and an old volume already contains them (SQL Server documentation, "Set or
 /// change the server collation").
-pub fn other_collation(seen: &Observation, whose: impl Fn(&Facts) -> bool) -> Option<String> {
-    let wanted = &seen.group.pods.collation;
-    let replicas = seen.replicas.iter().filter(|(_, replica)| replica.wanted);
+pub fn other_collation(observation: &Observation, whose: impl Fn(&Facts) -> bool) -> Option<String> {
+    let wanted = &observation.group.pods.collation;
+    let replicas = observation.replicas.iter().filter(|(_, replica)| replica.wanted);
     let mut others = replicas.filter_map(|(name, replica)| Some((name, replica.facts().filter(|facts| whose(facts))?)));
     let is_other = |server: &Server| !server.collation.is_empty() && !is_same(&server.collation, wanted);
     let (name, facts) = others.find(|(_, facts)| is_other(&facts.server))?;

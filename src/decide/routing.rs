@@ -5,9 +5,9 @@ use std::time::Duration;
 
 /// Whether the Services lead to the recorded primary. `-rw` may have to lead elsewhere.
 pub fn is_routed(view: &View<'_>) -> bool {
-    let routed = &view.seen.routed;
+    let routed = &view.observation.routed;
     routed.read_write.as_ref() == Some(view.record.primary())
-        && routed.writers == fence::writers(view.seen)
+        && routed.writers == fence::writers(view.observation)
         && !routed.twin_differs
 }
 
@@ -17,7 +17,7 @@ const REFUSED: Duration = Duration::from_secs(3);
 /// The error that prevents the Services from being changed.
 fn refused<'a>(view: &View<'a>) -> Option<&'a Failing> {
     let title = Step::Route(None).title();
-    view.seen.failing.iter().find(|failing| failing.step == title && failing.lasting >= REFUSED)
+    view.observation.failing.iter().find(|failing| failing.step == title && failing.lasting >= REFUSED)
 }
 
 /// Whether the Services cannot be changed at present. Other work does not have to wait for that.
@@ -34,15 +34,15 @@ pub fn not_routed(view: &View<'_>) -> Option<String> {
              admission webhook or policy that refuses it or does not answer, or exempt namespace {} from it",
             view.record.primary(),
             refused.short(),
-            view.seen.group.namespace
+            view.observation.group.namespace
         )
     })
 }
 
 /// A sentence about a Service that has no address from its load balancer yet.
 pub fn without_address(view: &View<'_>) -> Option<String> {
-    let service = view.seen.routed.without_address.first()?;
-    let namespace = &view.seen.group.namespace;
+    let service = view.observation.routed.without_address.first()?;
+    let namespace = &view.observation.group.namespace;
     Some(format!(
         "Service {service} has no address yet, which its load balancer gives it; if that lasts: kubectl describe service {service} -n {namespace}"
     ))

@@ -21,7 +21,7 @@ const WORST_FIRST: [Reason; 5] =
 
 /// Stores the settled election on the primary and on its followers, unless they already have it.
 pub fn store_settled(view: &View<'_>, record: &Election) -> Vec<Step> {
-    let members = view.seen.members().filter(|(name, facts, _)| {
+    let members = view.observation.members().filter(|(name, facts, _)| {
         let follows = *name == record.primary() || record.last().followers.contains(*name);
         follows && facts.stored.epoch <= record.epoch && facts.stored.settled.as_ref() != Some(record)
     });
@@ -41,7 +41,7 @@ pub fn keep(view: &View<'_>) -> Plan {
     let leadership = record.last_mut();
     leadership.followers.extend(view.followers_of(primary).into_iter().chain(returned));
     // A replica with a new volume does not follow the primary yet, even if the record names it.
-    leadership.followers.retain(|name| view.seen.facts(name).is_none_or(|facts| facts.group.is_some()));
+    leadership.followers.retain(|name| view.observation.facts(name).is_none_or(|facts| facts.group.is_some()));
     // A user may have restarted the primary and promoted it again. Then it runs in another process.
     let process =
         view.process_of(primary).filter(|now| leadership.process.as_ref().is_none_or(|known| known.is_another(now)));
@@ -51,8 +51,8 @@ pub fn keep(view: &View<'_>) -> Plan {
     steps.extend(membership::steps(view, &mut record));
     steps.extend(commit_quorum::set(view, &mut record));
     steps.extend(rejoin::steps(view, databases::may_be_followed(view)));
-    steps.extend(setup::steps(view.seen));
-    steps.extend(setup::passwords(view.seen));
+    steps.extend(setup::steps(view.observation));
+    steps.extend(setup::passwords(view.observation));
     steps.extend(store_settled(view, &record));
     steps.extend(setup::rotate(view));
     steps.extend(databases::steps(view));
@@ -60,9 +60,9 @@ pub fn keep(view: &View<'_>) -> Plan {
     steps.extend(databases::resume(view));
     steps.extend(housekeeping::labels(view));
     steps.extend(housekeeping::gates(view));
-    if twin::is_involved(view.seen) {
+    if twin::is_involved(view.observation) {
         steps.extend(twin::steps(view, is_stored(view)));
-        steps.extend(twin::reopened(view).into_iter().filter(|_| !fence::is_closed(view.seen)));
+        steps.extend(twin::reopened(view).into_iter().filter(|_| !fence::is_closed(view.observation)));
     }
     let fence = fence::work(view);
     steps.extend(fence.beside);
@@ -80,7 +80,7 @@ pub fn keep(view: &View<'_>) -> Plan {
     // These steps are repeated from time to time. They do not count as work that speeds up the passes.
     let plan = plan.wave(membership::seeding_again(view)).wave(databases::checkpoints(view));
     let plan = plan.wave(late).wave(left_sessions(view));
-    let plan = if twin::is_urgent(view.seen) { plan } else { update::go_on(view, plan) };
+    let plan = if twin::is_urgent(view.observation) { plan } else { update::go_on(view, plan) };
     twin::tell(view, protection::go_on(view, plan))
 }
 
@@ -92,8 +92,13 @@ fn is_stored(view: &View<'_>) -> bool {
 
 /// Ends client sessions that are still on a former primary after the Services lead to the new one.
 fn left_sessions(view: &View<'_>) -> Vec<Step> {
-    let gave_up = |name: &&ReplicaName| view.seen.member(name).is_some_and(|group| group.role != Role::Primary);
-    view.seen.staying.iter().filter(gave_up).filter_map(|name| fence::end_sessions(view.seen, name)).collect()
+    let gave_up = |name: &&ReplicaName| view.observation.member(name).is_some_and(|group| group.role != Role::Primary);
+    view.observation
+        .staying
+        .iter()
+        .filter(gave_up)
+        .filter_map(|name| fence::end_sessions(view.observation, name))
+        .collect()
 }
 
 /// The most severe fact about a group whose primary serves.
@@ -101,13 +106,13 @@ fn condition(view: &View<'_>) -> (Reason, String) {
     if let Some(problem) = databases::problem(view) {
         return problem;
     }
-    if let Some(refused) = setup::refused(view.seen).or_else(|| requirements::unmet(view.seen)) {
+    if let Some(refused) = setup::refused(view.observation).or_else(|| requirements::unmet(view.observation)) {
         return refused;
     }
     let Some(own) = view.primary() else { return (Reason::NoPrimary, String::new()) };
     // A replica that is not in the configuration has to join first. Another message reports that.
     let is_member = |name| name != view.record.primary() && own.members.contains_key(name);
-    let members = view.seen.replicas.iter().filter(|(name, replica)| replica.wanted && is_member(*name));
+    let members = view.observation.replicas.iter().filter(|(name, replica)| replica.wanted && is_member(*name));
     let mut problems: Vec<_> = members.filter_map(|(name, replica)| problem_of(view, name, replica)).collect();
     problems.extend(databases::being_added(view).map(|message| (Reason::Seeding, message)));
     problems.sort_by_key(|(reason, _)| WORST_FIRST.iter().position(|other| other == reason));
@@ -118,7 +123,7 @@ fn condition(view: &View<'_>) -> (Reason, String) {
         return (Reason::Refused, commit_quorum::refused_message(view, own.commit_quorum, why));
     }
     // A new group gets its commit quorum when it has its databases.
-    if own.commit_quorum != commit_quorum::wanted(view) && !restore::is_new(view.seen) {
+    if own.commit_quorum != commit_quorum::wanted(view) && !restore::is_new(view.observation) {
         return (
             Reason::WaitingForReplica,
             format!("commit quorum {} is not in force yet, {} is", commit_quorum::wanted(view), own.commit_quorum),
@@ -149,17 +154,17 @@ fn problem_of(view: &View<'_>, name: &ReplicaName, replica: &Replica) -> Option<
 /// The most severe thing that the spec asks for and that is not in force yet, apart from replicas and databases.
 fn not_in_force(view: &View<'_>) -> Option<(Reason, String)> {
     let told = |reason, message: Option<String>| message.map(|message| (reason, message));
-    let restore = restore::state(view.seen);
+    let restore = restore::state(view.observation);
     // Logins wait for the databases of a restore.
     let login = logins::missing_login(view).filter(|_| restore.is_none());
     restore
         .filter(|(reason, _)| *reason == Reason::Restoring)
         .or_else(|| told(Reason::LoginMissing, login))
         .or_else(|| told(Reason::LoginsDiffer, logins::differing_logins(view)))
-        .or_else(|| told(Reason::ReadOnly, fence::in_words(view.seen)))
+        .or_else(|| told(Reason::ReadOnly, fence::in_words(view.observation)))
         .or_else(|| told(Reason::ReplicasDiffer, membership::difference(view)))
         .or_else(|| told(Reason::Unsupported, membership::unreadable(view)))
-        .or_else(|| told(Reason::Unsupported, requirements::other_collation(view.seen, |_| true)))
+        .or_else(|| told(Reason::Unsupported, requirements::other_collation(view.observation, |_| true)))
         .or_else(|| told(Reason::CertificateReplaced, setup::older_certificates(view)))
         .or_else(|| told(Reason::NoAddress, routing::without_address(view)))
 }
@@ -168,13 +173,13 @@ fn not_in_force(view: &View<'_>) -> Option<(Reason, String)> {
 /// higher sequence number than the primary, no recovery step brings it back, unless the step may discard its data.
 fn not_following(view: &View<'_>, name: &ReplicaName) -> String {
     let (record, primary) = (view.record, view.record.primary());
-    let knows_more = view.seen.member(name).zip(view.primary()).is_some_and(|(it, own)| it.number > own.number);
+    let knows_more = view.observation.member(name).zip(view.primary()).is_some_and(|(it, own)| it.number > own.number);
     if record.left_behind.contains_key(name) && knows_more && !record.may_discard() {
         return format!(
             "{name} was left behind by the forced failover to {primary} and has a higher sequence number, so that it does not get \
              back; to go on: save what only it has (a snapshot of the volume), then run DROP AVAILABILITY GROUP [{}] \
-             and DROP DATABASE there, and it joins anew",
-            view.seen.group.name
+             and DROP DATABASE there, and it joins from scratch",
+            view.observation.group.name
         );
     }
     format!("{name} does not follow {primary} yet")

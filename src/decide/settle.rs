@@ -19,13 +19,13 @@ pub fn settle(view: &View<'_>) -> Plan {
     let primary = record.primary();
     let followers = view.followers_of(primary);
     let expected = view.answering().filter(|(name, _, _)| *name != primary).count();
-    let complete = followers.len() >= expected || view.seen.election_age >= PATIENCE;
+    let complete = followers.len() >= expected || view.observation.election_age >= PATIENCE;
     // After a forced failover the primary is alone until other replicas come back to it.
     let alone = record.cause.forced.is_some();
     if complete && (alone || view.is_majority(primary, &followers)) {
-        let at = view.seen.at;
+        let at = view.observation.at;
         let settled = record.settle(view.process_of(primary), followers);
-        let settled = settled.settled_at(at - view.seen.promoted_for.as_millis() as i64, at);
+        let settled = settled.settled_at(at - view.observation.promoted_for.as_millis() as i64, at);
         return serve(view, settled);
     }
     if let Some(why) = failover::unfollowed(view).filter(|_| !record.bootstrapping) {
@@ -39,7 +39,7 @@ pub fn settle(view: &View<'_>) -> Plan {
     );
     let mut next = record.clone();
     let mut steps = rejoin::steps(view, databases::may_be_followed(view));
-    steps.extend(setup::exchange(view.seen));
+    steps.extend(setup::exchange(view.observation));
     steps.extend(membership::joins(view, &mut next));
     let first = if next == *record { vec![] } else { vec![Step::Record(Box::new(next))] };
     Plan::new(Reason::Settling, message).wave(first).wave(steps).recheck(POLL)
@@ -71,8 +71,8 @@ fn serve(view: &View<'_>, settled: Election) -> Plan {
 /// Ends the client sessions on the old primary, now that the Services lead to the new one.
 fn sessions(view: &View<'_>, settled: &Election) -> Option<Step> {
     let old = settled.cause.from.as_ref().filter(|from| *from != settled.primary())?;
-    let gave_up = view.seen.member(old).is_some_and(|group| group.role != Role::Primary);
-    fence::end_sessions(view.seen, old).filter(|_| gave_up)
+    let gave_up = view.observation.member(old).is_some_and(|group| group.role != Role::Primary);
+    fence::end_sessions(view.observation, old).filter(|_| gave_up)
 }
 
 fn promoted_message(view: &View<'_>, settled: &Election) -> String {

@@ -11,53 +11,53 @@ use crate::model::{ReplicaName, name::hash};
 use std::{collections::BTreeSet, time::Duration};
 
 /// Steps that prepare every answering instance for its membership. The operator uses them only while no election runs.
-pub fn steps(seen: &Observation) -> Vec<Step> {
+pub fn steps(observation: &Observation) -> Vec<Step> {
     let mut steps = Vec::new();
-    for (name, replica) in seen.replicas.iter().filter(|(_, replica)| replica.wanted) {
+    for (name, replica) in observation.replicas.iter().filter(|(_, replica)| replica.wanted) {
         match &replica.probe {
             Probe::LoginRefused => steps.extend(as_admin(replica).then(|| Step::Provision(name.clone()))),
             Probe::Silent { .. } => {}
-            Probe::Answered(facts) => steps.extend(instance(seen, name, facts)),
+            Probe::Answered(facts) => steps.extend(instance(observation, name, facts)),
         }
     }
     steps
 }
 
-fn instance(seen: &Observation, name: &ReplicaName, facts: &Facts) -> Vec<Step> {
+fn instance(observation: &Observation, name: &ReplicaName, facts: &Facts) -> Vec<Step> {
     let mut steps = Vec::new();
     let Some(own) = &facts.setup.certificate else { return vec![Step::Provision(name.clone())] };
     // Logins are repaired before an election needs them, because the administrator may not be able to log in at that
     // time.
     let refused = |replica: &Replica| facts.setup.lacks_logins || replica.admin_refused.is_some();
-    if seen.replicas.get(name).is_some_and(|replica| refused(replica) && as_admin(replica)) {
+    if observation.replicas.get(name).is_some_and(|replica| refused(replica) && as_admin(replica)) {
         return vec![Step::Provision(name.clone())];
     }
     match facts.setup.endpoint_started {
         None => return vec![Step::Provision(name.clone())],
         // `rejoin` starts the endpoints of members, unless an election needs them stopped.
         Some(false) if facts.group.is_none() => {
-            let epoch = seen.record.as_ref().map_or(0, |record| record.epoch);
+            let epoch = observation.record.as_ref().map_or(0, |record| record.epoch);
             steps.push(Step::StartEndpoint { replica: name.clone(), epoch, deny: BTreeSet::new() });
         }
         Some(_) => {}
     }
-    if seen.certificates.get(name) != Some(own) {
+    if observation.certificates.get(name) != Some(own) {
         steps.push(Step::KeepCertificate { replica: name.clone(), certificate: own.clone() });
     }
-    steps.extend(imports(seen, name, facts));
+    steps.extend(imports(observation, name, facts));
     steps
 }
 
 /// Steps that import the public certificates which an instance lacks, or has in an old version. A partner that the
 /// instance denies must not have a certificate there.
-fn imports(seen: &Observation, name: &ReplicaName, facts: &Facts) -> Vec<Step> {
-    let admin = seen.replicas.get(name).is_some_and(as_admin);
-    let partners = seen.replicas.keys().filter(|partner| *partner != name && admin);
-    partners.filter_map(|partner| import(seen, name, facts, partner)).collect()
+fn imports(observation: &Observation, name: &ReplicaName, facts: &Facts) -> Vec<Step> {
+    let admin = observation.replicas.get(name).is_some_and(as_admin);
+    let partners = observation.replicas.keys().filter(|partner| *partner != name && admin);
+    partners.filter_map(|partner| import(observation, name, facts, partner)).collect()
 }
 
-fn import(seen: &Observation, name: &ReplicaName, facts: &Facts, partner: &ReplicaName) -> Option<Step> {
-    let certificate = certificate_of(seen, partner)?;
+fn import(observation: &Observation, name: &ReplicaName, facts: &Facts, partner: &ReplicaName) -> Option<Step> {
+    let certificate = certificate_of(observation, partner)?;
     let entry = facts.setup.partners.get(partner);
     let present = entry.and_then(|entry| entry.certificate.as_ref()) == Some(&hash(certificate));
     (!present && entry.is_none_or(|entry| entry.admitted)).then(|| Step::ImportPartner {
@@ -68,15 +68,15 @@ fn import(seen: &Observation, name: &ReplicaName, facts: &Facts, partner: &Repli
 }
 
 /// Whether an instance has to import the certificate of a partner before the two can connect.
-pub fn is_stranger(seen: &Observation, name: &ReplicaName, partner: &ReplicaName) -> bool {
-    seen.facts(name).is_some_and(|facts| import(seen, name, facts, partner).is_some())
+pub fn is_stranger(observation: &Observation, name: &ReplicaName, partner: &ReplicaName) -> bool {
+    observation.facts(name).is_some_and(|facts| import(observation, name, facts, partner).is_some())
 }
 
 /// Imports the certificates of partners that are admitted again, on every instance that answers. Elections need them
 /// before the group serves again.
-pub fn exchange(seen: &Observation) -> Vec<Step> {
-    let answering = seen.replicas.iter().filter_map(|(name, replica)| Some((name, replica.facts()?)));
-    answering.flat_map(|(name, facts)| imports(seen, name, facts)).collect()
+pub fn exchange(observation: &Observation) -> Vec<Step> {
+    let answering = observation.replicas.iter().filter_map(|(name, replica)| Some((name, replica.facts()?)));
+    answering.flat_map(|(name, facts)| imports(observation, name, facts)).collect()
 }
 
 /// How long an instance may refuse `sa` after its first start. It does so until its own setup has set the password,
@@ -95,16 +95,18 @@ fn as_admin(replica: &Replica) -> bool {
 /// instance at a time and the primary last. It goes on only while all replicas are connected and have the certificates
 /// of all others.
 pub fn rotate(view: &View<'_>) -> Vec<Step> {
-    let (seen, primary) = (view.seen, view.record.primary());
-    let Some(word) = seen.group.certificate_rotation.as_ref().filter(|_| seen.upgrade.is_none()) else { return vec![] };
-    let wanted = seen.replicas.iter().filter(|(_, replica)| replica.wanted);
-    let old = |name: &&ReplicaName| seen.facts(name).is_some_and(|facts| facts.setup.rotation != *word);
+    let (observation, primary) = (view.observation, view.record.primary());
+    let Some(word) = observation.group.certificate_rotation.as_ref().filter(|_| observation.upgrade.is_none()) else {
+        return vec![];
+    };
+    let wanted = observation.replicas.iter().filter(|(_, replica)| replica.wanted);
+    let old = |name: &&ReplicaName| observation.facts(name).is_some_and(|facts| facts.setup.rotation != *word);
     let names: Vec<_> = wanted.map(|(name, _)| name).collect();
     let connected = |name: &&ReplicaName| *name == primary || view.is_following(name);
-    if !complete(seen) || !names.iter().all(connected) {
+    if !complete(observation) || !names.iter().all(connected) {
         return vec![];
     }
-    let may = |name: &&ReplicaName| seen.replicas.get(*name).is_some_and(as_admin);
+    let may = |name: &&ReplicaName| observation.replicas.get(*name).is_some_and(as_admin);
     let next = names.iter().copied().filter(old).filter(may).min_by_key(|name| (*name == primary, name.ordinal()));
     let Some(next) = next.filter(|_| twin::holds_rotation(view).is_none()) else { return vec![] };
     let message = format!("{next} makes itself another endpoint certificate, for {word}; its partners import it");
@@ -113,8 +115,8 @@ pub fn rotate(view: &View<'_>) -> Vec<Step> {
 
 /// A sentence about the instances whose certificate still has to be replaced.
 pub fn older_certificates(view: &View<'_>) -> Option<String> {
-    let word = view.seen.group.certificate_rotation.as_ref()?;
-    let old = view.seen.members().filter(|(_, facts, _)| facts.setup.rotation != *word);
+    let word = view.observation.group.certificate_rotation.as_ref()?;
+    let old = view.observation.members().filter(|(_, facts, _)| facts.setup.rotation != *word);
     let old: Vec<_> = old.map(|(name, _, _)| name.as_str()).collect();
     let (old, waits) = (old.join(", "), twin::holds_rotation(view).unwrap_or_else(|| view.postponed()));
     (!old.is_empty())
@@ -126,13 +128,14 @@ pub fn older_certificates(view: &View<'_>) -> Option<String> {
 ///
 /// The steps are added to the last wave. If they formed a wave of their own, a failure in the last wave would prevent
 /// them.
-pub fn let_in(seen: &Observation, mut plan: Plan) -> Plan {
+pub fn let_in(observation: &Observation, mut plan: Plan) -> Plan {
     let refuses = |replica: &Replica| match &replica.probe {
         Probe::LoginRefused => true,
         Probe::Answered(_) => replica.admin_refused.is_some(),
         Probe::Silent { .. } => false,
     };
-    let refused = seen.replicas.iter().filter(|(_, replica)| replica.wanted && refuses(replica) && as_admin(replica));
+    let refused =
+        observation.replicas.iter().filter(|(_, replica)| replica.wanted && refuses(replica) && as_admin(replica));
     let steps = refused.map(|(name, _)| Step::Provision(name.clone()));
     let steps: Vec<_> = steps.filter(|step| !plan.steps().any(|known| known == step)).collect();
     let last = plan.waves.pop().unwrap_or_default();
@@ -140,9 +143,9 @@ pub fn let_in(seen: &Observation, mut plan: Plan) -> Plan {
 }
 
 /// Sets the passwords on instances that have older ones than the Secrets.
-pub fn passwords(seen: &Observation) -> Vec<Step> {
-    let version = &seen.passwords;
-    let others = seen.replicas.iter().filter(|(_, replica)| {
+pub fn passwords(observation: &Observation) -> Vec<Step> {
+    let version = &observation.passwords;
+    let others = observation.replicas.iter().filter(|(_, replica)| {
         let told = replica.facts().filter(|facts| facts.group.is_some()).map(|facts| &facts.stored.passwords);
         replica.wanted && as_admin(replica) && told.is_some_and(|told| told.as_ref() != Some(version))
     });
@@ -153,15 +156,15 @@ pub fn passwords(seen: &Observation) -> Vec<Step> {
 }
 
 /// A message about instances that refuse every administrator the operator knows.
-pub fn refused(seen: &Observation) -> Option<(Reason, String)> {
-    let refused: Vec<_> = seen
+pub fn refused(observation: &Observation) -> Option<(Reason, String)> {
+    let refused: Vec<_> = observation
         .replicas
         .iter()
         .filter(|(_, replica)| !matches!(replica.probe, Probe::Silent { .. }))
         .filter(|(_, replica)| replica.admin_refused.is_some_and(|refusal| refusal.lasting >= SETS_PASSWORD))
         .map(|(name, _)| name.as_str())
         .collect();
-    let (secret, key) = &seen.group.pods.admin_secret;
+    let (secret, key) = &observation.group.pods.admin_secret;
     (!refused.is_empty()).then(|| {
         let message = format!(
             "{} refuses the operator's logins, and sa with the password in Secret {secret}, key {key}, which would set them up \
@@ -174,21 +177,21 @@ pub fn refused(seen: &Observation) -> Option<(Reason, String)> {
 }
 
 /// The public certificate of a partner: as the partner reports it, otherwise as stored in the Secret.
-fn certificate_of<'a>(seen: &'a Observation, partner: &ReplicaName) -> Option<&'a String> {
-    let own = seen.facts(partner).and_then(|facts| facts.setup.certificate.as_ref());
-    own.or_else(|| seen.certificates.get(partner))
+fn certificate_of<'a>(observation: &'a Observation, partner: &ReplicaName) -> Option<&'a String> {
+    let own = observation.facts(partner).and_then(|facts| facts.setup.certificate.as_ref());
+    own.or_else(|| observation.certificates.get(partner))
 }
 
 /// Whether an answering instance has its certificate, its endpoint and the certificates of all known partners.
-pub fn ready(seen: &Observation, name: &ReplicaName) -> bool {
-    seen.facts(name).is_some_and(|facts| {
+pub fn ready(observation: &Observation, name: &ReplicaName) -> bool {
+    observation.facts(name).is_some_and(|facts| {
         facts.setup.certificate.is_some()
             && facts.setup.endpoint_started == Some(true)
-            && instance(seen, name, facts).is_empty()
+            && instance(observation, name, facts).is_empty()
     })
 }
 
 /// Whether every instance that the spec asks for is ready.
-pub fn complete(seen: &Observation) -> bool {
-    seen.replicas.iter().filter(|(_, replica)| replica.wanted).all(|(name, _)| ready(seen, name))
+pub fn complete(observation: &Observation) -> bool {
+    observation.replicas.iter().filter(|(_, replica)| replica.wanted).all(|(name, _)| ready(observation, name))
 }

@@ -295,8 +295,8 @@ pub enum Step {
 
 impl Step {
     /// The name of the step, for metrics and logs.
-    pub fn word(&self) -> &'static str {
-        if let Self::Twin { step, .. } = self { step.word() } else { self.into() }
+    pub fn name(&self) -> &'static str {
+        if let Self::Twin { step, .. } = self { step.name() } else { self.into() }
     }
 
     /// Whether the step belongs to a change of roles. Such a step uses the login `quorate_act`, which has fewer rights

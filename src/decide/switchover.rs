@@ -15,7 +15,7 @@ use crate::model::ReplicaName;
 /// Handles a `Failover` object, or a primary that has to go. Returns the steps for a request that needs no election,
 /// and otherwise the plan that opens one.
 pub fn asked(view: &View<'_>) -> (Vec<Step>, Option<Plan>) {
-    if let Some(request) = &view.seen.request {
+    if let Some(request) = &view.observation.request {
         return serve(view, request);
     }
     (vec![], leaving(view))
@@ -25,11 +25,11 @@ pub fn asked(view: &View<'_>) -> (Vec<Step>, Option<Plan>) {
 /// replica any more.
 fn leaving(view: &View<'_>) -> Option<Plan> {
     let primary = view.record.primary();
-    let own = view.seen.replicas.get(primary)?;
+    let own = view.observation.replicas.get(primary)?;
     // The operator tries this only once while a pod ends. If the gate elects the same replica again, the rules for a lost
     // primary apply after that.
     let cause = &view.record.cause;
-    let tried = cause.planned && cause.from.as_ref() == Some(primary) && view.seen.election_age < DELETED;
+    let tried = cause.planned && cause.from.as_ref() == Some(primary) && view.observation.election_age < DELETED;
     let goes = own.pod.deleting || !own.wanted;
     // If too few voters answer for an election, the primary serves until its pod ends.
     if !goes || tried || !view.record.is_settled() || !view.enough_answer() {
@@ -43,10 +43,10 @@ fn leaving(view: &View<'_>) -> Option<Plan> {
 
 /// The replica that takes over from a primary that has to go. Of equal ones it is one that need not restart soon.
 pub fn successor<'a>(view: &View<'a>) -> Option<&'a ReplicaName> {
-    let replica = |name: &ReplicaName| view.seen.replicas.get(name);
+    let replica = |name: &ReplicaName| view.observation.replicas.get(name);
     let wanted = |name: &&ReplicaName| replica(name).is_some_and(|replica| replica.wanted);
     let outdated = |name: &ReplicaName| replica(name).is_some_and(|replica| replica.pod.outdated);
-    let redo = |name: &ReplicaName| view.seen.member(name).map_or(0, |group| group.redo_queue() / MUCH_REDO);
+    let redo = |name: &ReplicaName| view.observation.member(name).map_or(0, |group| group.redo_queue() / MUCH_REDO);
     let best =
         |name: &&ReplicaName| (redo(name), view.version(name), view.is_cordoned(name), outdated(name), name.ordinal());
     candidates(view).filter(wanted).min_by_key(best)
@@ -54,8 +54,8 @@ pub fn successor<'a>(view: &View<'a>) -> Option<&'a ReplicaName> {
 
 /// Writes into the status of a `Failover` why it has to wait, if the plan does nothing else for it. The same reason is
 /// written only once.
-pub fn tell_to_wait(seen: &Observation, plan: Plan) -> Plan {
-    let Some(request) = &seen.request else { return plan };
+pub fn tell_to_wait(observation: &Observation, plan: Plan) -> Plan {
+    let Some(request) = &observation.request else { return plan };
     let begun = |record: &Election| record.cause.request.as_ref() == Some(&request.uid);
     let is_served = |step: &Step| match step {
         Step::Answer { .. } => true,
@@ -63,7 +63,9 @@ pub fn tell_to_wait(seen: &Observation, plan: Plan) -> Plan {
         _ => false,
     };
     let message = format!("not begun: {}", plan.reason.explained()[0]);
-    if seen.record.as_ref().is_some_and(begun) || plan.steps().any(is_served) || request.told.as_ref() == Some(&message)
+    if observation.record.as_ref().is_some_and(begun)
+        || plan.steps().any(is_served)
+        || request.told.as_ref() == Some(&message)
     {
         return plan;
     }
@@ -143,7 +145,7 @@ fn illegal(view: &View<'_>, target: Option<&ReplicaName>) -> Option<String> {
     }
     let ready: Vec<_> = candidates(view).map(ReplicaName::as_str).collect();
     match target {
-        Some(target) if !view.seen.replicas.contains_key(target) => {
+        Some(target) if !view.observation.replicas.contains_key(target) => {
             Some(format!("{target} is not a replica of this group"))
         }
         Some(target) if !ready.contains(&target.as_str()) => {

@@ -55,14 +55,14 @@ pub struct Progress {
 
 /// How far an update is. `None`: there is none.
 pub fn progress(view: &View<'_>, plan: &Plan) -> Option<Progress> {
-    let (pods, all) = (outdated(view), view.seen.group.replicas.len());
-    let ends = view.seen.update.since.is_some() && !is_in_order(view.seen);
+    let (pods, all) = (outdated(view), view.observation.group.replicas.len());
+    let ends = view.observation.update.since.is_some() && !is_in_order(view.observation);
     if pods.is_empty() && !ends {
         return None;
     }
     let failed = (plan.reason == Reason::UpdateStopped).then(|| failed(view, &pods)).flatten();
     // What has failed is known until that pod is in order with these settings, or has others.
-    let known = view.seen.update.failed.clone().filter(|failed| {
+    let known = view.observation.update.failed.clone().filter(|failed| {
         let (outdated, behind) = (pods.contains(&failed.name), is_behind(view, &failed.name));
         if failed.is_current { outdated || behind } else { outdated && behind }
     });
@@ -74,8 +74,8 @@ pub fn progress(view: &View<'_>, plan: &Plan) -> Option<Progress> {
 }
 
 /// What may be left for a person after a new version of SQL Server (SQL Server docs, "Upgrade availability group replicas").
-pub fn afterwards(seen: &Observation) -> Option<String> {
-    let databases = seen.facts(seen.record.as_ref()?.primary())?.databases.iter();
+pub fn afterwards(observation: &Observation) -> Option<String> {
+    let databases = observation.facts(observation.record.as_ref()?.primary())?.databases.iter();
     let names: Vec<_> = databases.filter(|(_, facts)| facts.replicates).map(|(name, _)| name.as_str()).collect();
     (!names.is_empty()).then(|| {
         format!(
@@ -88,15 +88,16 @@ pub fn afterwards(seen: &Observation) -> Option<String> {
 
 /// Adds the next step of an update to the plan for a group whose primary serves.
 pub fn go_on(view: &View<'_>, plan: Plan) -> Plan {
-    let (old, group) = (outdated(view), &view.seen.group);
-    if !view.seen.is_applied() {
+    let (old, group) = (outdated(view), &view.observation.group);
+    if !view.observation.is_applied() {
         return plan;
     }
     let Some(next) = old.first().filter(|next| plan.reason == Reason::Healthy || waits_alone(view, &plan, next)) else {
         let is_manual = group.update.mode == UpdateMode::Manual;
         return if is_manual { left(view, plan, &old) } else { explain(view, plan, &old) };
     };
-    let failed = view.seen.update.failed.as_ref().filter(|failed| failed.is_current && old.contains(&failed.name));
+    let failed =
+        view.observation.update.failed.as_ref().filter(|failed| failed.is_current && old.contains(&failed.name));
     if let Some(FailedPod { name, why, .. }) = failed {
         let message = format!(
             "{name} {why} with the new settings, and has the old ones again; to go on: correct the spec, or, to try the \
@@ -106,7 +107,7 @@ pub fn go_on(view: &View<'_>, plan: Plan) -> Plan {
     }
     let what = format!("{} of {} pods {}", old.len(), group.replicas.len(), why_outdated(view, &old));
     let waits = |reason, why: String| Plan { reason, message: format!("{what}; {why}"), ..plan.clone() };
-    if let Some(upgrade) = &view.seen.upgrade {
+    if let Some(upgrade) = &view.observation.upgrade {
         let why = format!("they restart when RollingUpgrade {} has ended", upgrade.name);
         return waits(Reason::PodsOutdated, why);
     }
@@ -120,7 +121,7 @@ pub fn go_on(view: &View<'_>, plan: Plan) -> Plan {
     let cause = &view.record.cause;
     let ends = old.len() == 1 && cause.planned && cause.from.as_ref() == Some(next) && next != view.record.primary();
     let ends = ends || databases::waits_for_its_version(view, next);
-    if let Some(opens) = view.seen.update.opens.filter(|_| !ends) {
+    if let Some(opens) = view.observation.update.opens.filter(|_| !ends) {
         let why = format!(
             "{next} restarts when the window opens at {}; to restart it now: take spec.update.window out",
             utc(opens)
@@ -130,7 +131,7 @@ pub fn go_on(view: &View<'_>, plan: Plan) -> Plan {
     if view.is_leaving(next) {
         return Plan { reason: Reason::Updating, message: restarts(&old), ..plan };
     }
-    if !plan.waves.is_empty() || view.seen.update.in_order_for < CALM {
+    if !plan.waves.is_empty() || view.observation.update.in_order_for < CALM {
         let does = if next == view.record.primary() { "hands over" } else { "restarts" };
         let why = format!("{next} {does} next, when the group has been in order for {} s", CALM.as_secs());
         return waits(Reason::Updating, why);
@@ -141,7 +142,7 @@ pub fn go_on(view: &View<'_>, plan: Plan) -> Plan {
     if next == view.record.primary() {
         return hand_over(view, next, waits);
     }
-    if view.seen.update.crowded && !databases::waits_for_its_version(view, next) {
+    if view.observation.update.crowded && !databases::waits_for_its_version(view, next) {
         return waits(Reason::Updating, CROWDED.into());
     }
     let message = restarts(&old) + &image::untried(view);
@@ -150,7 +151,8 @@ pub fn go_on(view: &View<'_>, plan: Plan) -> Plan {
 }
 
 fn why_outdated(view: &View<'_>, old: &[ReplicaName]) -> &'static str {
-    let has_old_certificate = |name| view.seen.replicas.get(name).is_some_and(|replica| replica.pod.old_certificate);
+    let has_old_certificate =
+        |name| view.observation.replicas.get(name).is_some_and(|replica| replica.pod.old_certificate);
     match old.iter().all(has_old_certificate) {
         true => "serve a certificate that has to be replaced",
         false => "have older settings than the spec",
@@ -162,7 +164,7 @@ fn by_hand(view: &View<'_>, next: &ReplicaName, waits: impl Fn(Reason, String) -
     if let Some(why) = cannot_go_back(view, next) {
         return waits(Reason::UpdateBlocked, why);
     }
-    if !is_released(view.seen) {
+    if !is_released(view.observation) {
         return waits(Reason::AwaitingRestart, format!("{RELEASE}; then this message says which pod to delete"));
     }
     let how = format!("next: {}, then wait until this message names another pod", delete(view, next));
@@ -176,7 +178,7 @@ fn left(view: &View<'_>, plan: Plan, old: &[ReplicaName]) -> Plan {
     let next = match image::unproven(view, old) {
         _ if old.is_empty() => return plan,
         Some((_, why, _)) => why,
-        None if !is_released(view.seen) => RELEASE.into(),
+        None if !is_released(view.observation) => RELEASE.into(),
         None => match broken {
             Some(name) => format!("to give {name} the new settings: {}", delete(view, name)),
             None => return plan,
@@ -189,7 +191,7 @@ fn left(view: &View<'_>, plan: Plan, old: &[ReplicaName]) -> Plan {
 /// restart mends that.
 fn waits_alone(view: &View<'_>, plan: &Plan, next: &ReplicaName) -> bool {
     let waits = plan.reason == Reason::NotSynchronizing && databases::waits_for_its_version(view, next);
-    waits && is_in_order(view.seen)
+    waits && is_in_order(view.observation)
 }
 
 /// Says which pod restarts now, and which ones follow.
@@ -238,16 +240,16 @@ fn keeps_from_restarting(view: &View<'_>, next: &ReplicaName) -> Option<(Reason,
 
 /// Why a pod cannot get an older major version of SQL Server.
 fn cannot_go_back(view: &View<'_>, next: &ReplicaName) -> Option<String> {
-    let own = &view.seen.facts(next)?.server.version;
+    let own = &view.observation.facts(next)?.server.version;
     let wanted = image::version(view).filter(|wanted| major(own) > major(wanted))?;
     Some(format!(
         "{next} runs SQL Server {own}, and {wanted} cannot open its system databases; to go on: write the newer image \
-         again, or {} its databases are copied anew",
-        begin_anew(next)
+         again, or {} its databases are copied again",
+        start_from_scratch(next)
     ))
 }
 
-fn begin_anew(pod: &ReplicaName) -> String {
+fn start_from_scratch(pod: &ReplicaName) -> String {
     format!("delete the volume claims of {pod} and then its pod:")
 }
 
@@ -267,7 +269,7 @@ fn keeps_writes_waiting(view: &View<'_>, next: &ReplicaName) -> Option<String> {
 
 /// Moves the role away from a primary whose pod is the last one with older settings.
 fn hand_over(view: &View<'_>, primary: &ReplicaName, waits: impl Fn(Reason, String) -> Plan) -> Plan {
-    let group = &view.seen.group;
+    let group = &view.observation.group;
     let converts = conversion(view);
     let Some(target) = switchover::successor(view) else {
         let why =
@@ -282,7 +284,7 @@ fn hand_over(view: &View<'_>, primary: &ReplicaName, waits: impl Fn(Reason, Stri
         _ if converts.is_some() => converts,
         (UpdateMode::Supervised, _) => Some("spec.update.mode is Supervised".into()),
         (_, FailoverMode::Manual) => Some("spec.failover.mode is Manual".into()),
-        _ if came_back && cause.again.is_some() && cause.again == view.seen.update.since => {
+        _ if came_back && cause.again.is_some() && cause.again == view.observation.update.since => {
             Some("two switchovers have brought the role back".into())
         }
         _ => alone_after(view, primary, target),
@@ -291,8 +293,8 @@ fn hand_over(view: &View<'_>, primary: &ReplicaName, waits: impl Fn(Reason, Stri
         let how = format!("apply a Failover object of mode Planned; {primary} restarts after that");
         return waits(Reason::AwaitingFailover, format!("{primary} is primary; {why}; to go on: {how}"));
     }
-    let backup = view.seen.facts(primary).and_then(|facts| facts.server.backup_for);
-    let first = if came_back && view.seen.update.in_order_for < AGAIN {
+    let backup = view.observation.facts(primary).and_then(|facts| facts.server.backup_for);
+    let first = if came_back && view.observation.update.in_order_for < AGAIN {
         let minutes = AGAIN.as_secs() / 60;
         Some(format!(
             "the group has been in order for {minutes} minutes, because the last switchover brought the role back"
@@ -305,10 +307,10 @@ fn hand_over(view: &View<'_>, primary: &ReplicaName, waits: impl Fn(Reason, Stri
         return waits(Reason::PodsOutdated, format!("{primary} hands over when {first}; {now}"));
     }
     // This comes last: a group that waits for anything else has given its place up.
-    if view.seen.update.crowded {
+    if view.observation.update.crowded {
         return waits(Reason::Updating, CROWDED.into());
     }
-    let again = view.seen.update.since.filter(|_| came_back);
+    let again = view.observation.update.since.filter(|_| came_back);
     let cause = Cause { planned: true, target: Some(target.clone()), again, ..Cause::default() };
     open_election(
         view,
@@ -320,7 +322,7 @@ fn hand_over(view: &View<'_>, primary: &ReplicaName, waits: impl Fn(Reason, Stri
 
 /// A sentence about a newer major version that the next primary has. Empty if it has none.
 fn conversion(view: &View<'_>) -> Option<String> {
-    let own = &view.seen.facts(view.record.primary())?.server.version;
+    let own = &view.observation.facts(view.record.primary())?.server.version;
     let version = image::version(view).filter(|version| major(version) > major(own))?;
     Some(format!(
         "the first primary with SQL Server {version} converts the databases, and there is no way back: take a full backup \
@@ -342,13 +344,13 @@ fn alone_after(view: &View<'_>, primary: &ReplicaName, target: &ReplicaName) -> 
 }
 
 fn delete(view: &View<'_>, pod: &ReplicaName) -> String {
-    format!("kubectl delete pod {pod} -n {}", view.seen.group.namespace)
+    format!("kubectl delete pod {pod} -n {}", view.observation.group.namespace)
 }
 
 /// Says that an update is the cause if only pods that have restarted for it are not in order yet.
 fn explain(view: &View<'_>, plan: Plan, old: &[ReplicaName]) -> Plan {
     let comes_back = [Reason::ReplicaDown, Reason::Rejoining, Reason::NotSynchronizing].contains(&plan.reason);
-    if !comes_back || old.is_empty() && view.seen.update.since.is_none() {
+    if !comes_back || old.is_empty() && view.observation.update.since.is_none() {
         return plan;
     }
     let waits = |name: &ReplicaName| view.is_leaving(name) || databases::waits_for_its_version(view, name);
@@ -358,13 +360,13 @@ fn explain(view: &View<'_>, plan: Plan, old: &[ReplicaName]) -> Plan {
         return Plan { message: plan.message.clone() + &image.unwrap_or_default(), ..plan };
     }
     if let Some(FailedPod { name, why, .. }) = failed(view, old) {
-        let remedy = match view.seen.update.former.is_some() {
+        let remedy = match view.observation.update.former.is_some() {
             _ if databases::is_too_old(view, &name) => "write the image that the primary runs into spec.image".into(),
             _ if why.contains(NEWER_FILES) => {
-                format!("write the newer image again, or {} its databases are copied anew", begin_anew(&name))
+                format!("write the newer image again, or {} its databases are copied again", start_from_scratch(&name))
             }
             true if conversion(view).is_some() => {
-                format!("correct the spec, or {} it then gets the old settings", begin_anew(&name))
+                format!("correct the spec, or {} it then gets the old settings", start_from_scratch(&name))
             }
             true => format!("correct the spec, or delete pod {name}, which then gets the old settings"),
             false => format!("correct the spec, or delete pod {name}"),
@@ -373,7 +375,7 @@ fn explain(view: &View<'_>, plan: Plan, old: &[ReplicaName]) -> Plan {
         let message = format!("{name} {why} with the new settings; {others}; to go on: {remedy}");
         return Plan { reason: Reason::UpdateStopped, message, ..plan };
     }
-    if view.seen.update.failed.is_some() {
+    if view.observation.update.failed.is_some() {
         return plan;
     }
     let message = format!("a pod comes back with the new settings: {}", plan.message);

@@ -66,7 +66,7 @@ pub fn to_count(view: &View<'_>, old_primary: OldPrimary, counted: &Counted) -> 
     // It should hold data. Therefore configuration-only voters are cut first.
     let witness = |name: &ReplicaName| view.mode_of(name) == Mode::ConfigurationOnly;
     let first = old_primary == OldPrimary::CutOff
-        && view.seen.election_age < WATCH
+        && view.observation.election_age < WATCH
         && waiting.iter().any(|(name, _, _)| witness(name));
     let due = waiting.into_iter().filter(|(name, _, group)| !group.pending_failover && (!first || witness(name)));
     due.map(|(name, facts, group)| {
@@ -85,7 +85,7 @@ pub fn to_count(view: &View<'_>, old_primary: OldPrimary, counted: &Counted) -> 
 /// The step for a voter that is still connected although its endpoint was stopped.
 fn still_connected(view: &View<'_>, replica: ReplicaName, group: &GroupFacts) -> Step {
     let epoch = view.record.epoch;
-    if view.seen.election_age >= STILL_CONNECTED && group.role == Role::Secondary {
+    if view.observation.election_age >= STILL_CONNECTED && group.role == Role::Secondary {
         Step::Offline { replica, epoch }
     } else {
         Step::StopEndpoint { replica, epoch, although_connected: true }
@@ -94,7 +94,7 @@ fn still_connected(view: &View<'_>, replica: ReplicaName, group: &GroupFacts) ->
 
 /// Records the candidate, then sends it FAILOVER.
 pub fn elect(view: &View<'_>, record: &Election, candidate: ReplicaName, number: SequenceNumber) -> Plan {
-    let record = record.elect(candidate.clone(), number, view.seen.at);
+    let record = record.elect(candidate.clone(), number, view.observation.at);
     let force = record.cause.forced.is_some();
     let why = if force { "is forced at" } else { "holds the highest sequence number" };
     let message = format!("election {}: {candidate} {why} {number}", record.epoch);
@@ -104,16 +104,16 @@ pub fn elect(view: &View<'_>, record: &Election, candidate: ReplicaName, number:
     let mut first = vec![Step::Record(Box::new(record))];
     // The old primary may be elected again. Clients must not reach it until a majority follows it, as with any other
     // primary.
-    let routed_there = view.seen.routed.read_write.as_ref() == Some(&candidate);
+    let routed_there = view.observation.routed.read_write.as_ref() == Some(&candidate);
     first.extend(routed_there.then_some(Step::Route(None)));
     let mut then = vec![failover, told];
-    then.extend(view.seen.routed.readable.contains(&candidate).then_some(hide));
+    then.extend(view.observation.routed.readable.contains(&candidate).then_some(hide));
     Plan::new(Reason::Promoting, message).wave(first).wave(then).recheck(POLL)
 }
 
 /// FAILOVER for the recorded candidate.
 pub fn failover(view: &View<'_>, record: &Election, candidate: &ReplicaName, number: SequenceNumber) -> Step {
-    let stopped = view.seen.facts(candidate).is_some_and(|facts| facts.setup.endpoint_started == Some(false));
+    let stopped = view.observation.facts(candidate).is_some_and(|facts| facts.setup.endpoint_started == Some(false));
     let mut hidden = view.hidden();
     hidden.remove(candidate);
     Step::Failover {

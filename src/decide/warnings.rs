@@ -15,7 +15,7 @@ use std::{
 
 /// All warnings about a group: the reason and one sentence for each.
 pub fn warnings(view: &View<'_>) -> Vec<(Reason, String)> {
-    let group = &view.seen.group;
+    let group = &view.observation.group;
     let mut warnings = Vec::new();
     let votes = group.voters().count();
     if group.synchronous() == 2 && votes == 2 {
@@ -43,11 +43,11 @@ pub fn warnings(view: &View<'_>) -> Vec<(Reason, String)> {
     }
     warnings.extend(certificate_ends(view).map(|message| (Reason::CertificateEnds, message)));
     warnings.extend(overdue(view).map(|message| (Reason::LogBackupOverdue, message)));
-    warnings.extend(unlisted(&view.seen.unlisted_logins).map(|message| (Reason::UnlistedLogin, message)));
-    warnings.extend(failing(&view.seen.failing).map(|message| (Reason::StepFails, message)));
+    warnings.extend(unlisted(&view.observation.unlisted_logins).map(|message| (Reason::UnlistedLogin, message)));
+    warnings.extend(failing(&view.observation.failing).map(|message| (Reason::StepFails, message)));
     warnings.extend(logins::differing_logins(view).map(|message| (Reason::LoginsDiffer, message)));
     warnings.extend(routing::not_routed(view).map(|message| (Reason::NotRouted, message)));
-    if let Some((kind, why)) = view.seen.unwatched.first_key_value() {
+    if let Some((kind, why)) = view.observation.unwatched.first_key_value() {
         let message = format!(
             "objects of kind {kind} are not watched, so that changes of them are seen late: {why}; to go on: apply the \
              ClusterRole of the operator's version, or see whether the API server is well"
@@ -59,7 +59,7 @@ pub fn warnings(view: &View<'_>) -> Vec<(Reason, String)> {
 
 /// A sentence about replicas with the same image and different versions of SQL Server.
 fn mixed_versions(view: &View<'_>) -> Option<String> {
-    let updated = view.seen.replicas.iter().filter(|(_, replica)| replica.wanted && !replica.pod.outdated);
+    let updated = view.observation.replicas.iter().filter(|(_, replica)| replica.wanted && !replica.pod.outdated);
     let versions: BTreeMap<_, _> =
         updated.filter_map(|(name, replica)| Some((&replica.facts()?.server.version, name))).collect();
     let (older, newer) = (versions.first_key_value()?, versions.last_key_value()?);
@@ -67,7 +67,7 @@ fn mixed_versions(view: &View<'_>) -> Option<String> {
         format!(
             "{} runs SQL Server {}, and {} runs {}: the tag of {} has moved; to go on: write the digest of the newer one \
              into spec.image (tag@sha256:..), which restarts the pods",
-            older.1, older.0, newer.1, newer.0, view.seen.group.pods.image
+            older.1, older.0, newer.1, newer.0, view.observation.group.pods.image
         )
     })
 }
@@ -78,11 +78,11 @@ const LONG_MIXED: i64 = 24 * 3_600;
 
 /// A sentence about an update that has left different versions in the group for more than a day.
 fn long_mixed(view: &View<'_>) -> Option<String> {
-    let servers = || view.seen.replicas.values().filter_map(|replica| Some(&replica.facts()?.server));
+    let servers = || view.observation.replicas.values().filter_map(|replica| Some(&replica.facts()?.server));
     let versions: BTreeSet<_> = servers().map(|server| &server.version).collect();
     let (older, newer) = (*versions.first()?, *versions.last()?);
     let since = servers().filter(|server| server.version == *newer).map(|server| server.started).min()? / 1_000;
-    (older != newer && view.seen.at / 1_000 - since > LONG_MIXED).then(|| {
+    (older != newer && view.observation.at / 1_000 - since > LONG_MIXED).then(|| {
         format!(
             "the group has run SQL Server {older} and {newer} side by side since {}, which Microsoft supports only while \
              an update goes on; to go on: finish the update, see condition Ready",
@@ -97,14 +97,14 @@ const CERTIFICATE_ENDS: i64 = 10 * 24 * 3_600;
 
 /// A sentence about the server certificate that expires first, if that is soon.
 fn certificate_ends(view: &View<'_>) -> Option<String> {
-    let pods = view.seen.replicas.iter().map(|(name, replica)| (name, &replica.pod));
+    let pods = view.observation.replicas.iter().map(|(name, replica)| (name, &replica.pod));
     let (ends, name, is_renewed) =
         pods.filter_map(|(name, pod)| Some((pod.certificate_ends?, name, pod.old_certificate))).min()?;
     let remedy = match is_renewed {
         true => "let its pod restart, see status.update",
         false => "put a new one into the Secret of spec.tls.secretName",
     };
-    (ends - view.seen.at / 1_000 < CERTIFICATE_ENDS).then(|| {
+    (ends - view.observation.at / 1_000 < CERTIFICATE_ENDS).then(|| {
         format!(
             "the certificate of {name} is valid until {}, and nobody can connect after that; to go on: {remedy}",
             utc(ends)
@@ -150,8 +150,8 @@ const LOG_BACKUP_OVERDUE: i64 = 24 * 3_600;
 /// A sentence about managed databases whose last log backup is too old. A database without a log backup counts from its
 /// creation: the first backup that the operator takes is a full backup to nowhere.
 fn overdue(view: &View<'_>) -> Option<String> {
-    let backups = view.seen.log_backups.as_ref()?;
-    let managed = view.seen.group.databases.iter().filter(|database| database.management == Management::Managed);
+    let backups = view.observation.log_backups.as_ref()?;
+    let managed = view.observation.group.databases.iter().filter(|database| database.management == Management::Managed);
     let overdue = managed.filter_map(|database| {
         let backup = backups.get(&database.name)?;
         let since = backup.last.unwrap_or(backup.created);

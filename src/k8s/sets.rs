@@ -141,7 +141,7 @@ impl Kube {
             let params = DeleteParams { preconditions: Some(preconditions), ..DeleteParams::orphan() };
             self.write(api.namespace(), what, api.delete(&text("/metadata/name").unwrap_or_default(), &params)).await?;
         }
-        Err(Error::Retry(format!("{what} is made anew for the claims that it makes; its pods stay")))
+        Err(Error::Retry(format!("{what} is made again for the claims that it makes; its pods stay")))
     }
 }
 
@@ -158,7 +158,7 @@ fn wrong_class(has: Option<&str>, bound: bool, wanted: Option<&str>) -> Option<S
             let has = has.map_or_else(|| "no storage class".into(), |has| format!("storage class {has}"));
             let remedy = match bound {
                 true => "a volume keeps its class; delete claim and pod of one secondary, and of the next one only when that one is synchronized again",
-                false => "delete the claim, which has no volume yet; it is made anew",
+                false => "delete the claim, which has no volume yet; it is made again",
             };
             Some(format!("has {has}, and the spec asks for {wanted}: {remedy}"))
         }
@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn a_set_is_made_anew_for_another_class_or_more_labels_of_its_claims_alone() {
+    fn a_set_is_made_is_recreated_for_another_class_or_more_labels_of_its_claims_alone() {
         let with = |field: &str, value: Value| {
             let mut set = set("20Gi", "q:1");
             set["spec"]["volumeClaimTemplates"][0][field] = value;
@@ -259,7 +259,7 @@ mod tests {
         let class = |class: &str| with("spec", json!({ "storageClassName": class }));
         let labels = |labels: Value| with("metadata", json!({ "name": "data", "labels": labels }));
         let (plain, larger) = (set("20Gi", "q:1"), set("30Gi", "q:2"));
-        for (wanted, live, anew) in [
+        for (wanted, live, is_recreated) in [
             (&class("gp3"), &plain, true),
             (&class("gp3"), &class("gp2"), true),
             (&labels(json!({ "team": "shop" })), &plain, true),
@@ -268,7 +268,7 @@ mod tests {
             (&plain, &class("gp2"), false),
             (&plain, &labels(json!({ "team": "shop" })), false),
         ] {
-            assert_eq!(makes_other_claims(wanted, live), anew, "{wanted} {live}");
+            assert_eq!(makes_other_claims(wanted, live), is_recreated, "{wanted} {live}");
         }
     }
 }

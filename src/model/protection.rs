@@ -71,7 +71,7 @@ impl JobKind {
     pub const ALL: [Self; 3] = [Self::Backup, Self::Restore, Self::Drill];
 
     /// The end of the Job's name.
-    pub fn word(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Self::Backup => "full-backup",
             Self::Restore => "restore",

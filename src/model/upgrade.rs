@@ -143,7 +143,8 @@ pub struct DesiredUpgrade {
     /// The group and the Service of each version of the application: first production, then the stage.
     pub slots: [(GroupName, String); 2],
     /// The name of the Service that users reach.
-    pub front: String,
+    #[serde(alias = "front")]
+    pub traffic: String,
     pub script: Script,
     /// How long the script may run.
     pub script_time: Duration,

@@ -80,7 +80,7 @@ pub fn deployment(group: &Group, backup: &Backup, runs: bool) -> Value {
 }
 
 pub fn job_name(group: &Group, kind: JobKind) -> String {
-    format!("{}-{}", group.name, kind.word())
+    format!("{}-{}", group.name, kind.name())
 }
 
 /// A Job, with just enough fields to delete it.
@@ -90,7 +90,7 @@ pub fn unwanted_job(group: &Group, kind: JobKind) -> Value {
 
 /// A Job that is tried once. The operator deletes it when its outcome is in a status.
 pub fn job(group: &Group, job: &Job) -> Value {
-    let mut template = template(group, job.kind.word(), &job.store, &job.task);
+    let mut template = template(group, job.kind.name(), &job.store, &job.task);
     set(&mut template, "/spec", "restartPolicy", json!("Never"));
     for (name, value) in stays() {
         set(&mut template, "/metadata/annotations", &name, json!(value));

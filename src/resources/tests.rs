@@ -210,7 +210,7 @@ fn the_authority_signs_for_the_names_of_its_group_alone() {
 }
 
 #[test]
-fn only_a_certificate_of_ours_with_an_elliptic_curve_is_made_anew() {
+fn only_a_certificate_of_ours_with_an_elliptic_curve_is_made_again() {
     let (authority, _) = authority(&group(), &new_key().unwrap()).unwrap();
     let curve = KeyPair::generate().unwrap().serialize_pem();
     assert!(is_outdated(Some(&authority.certificate), &curve, &authority));

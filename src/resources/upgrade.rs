@@ -1,4 +1,4 @@
-//! The objects of a staged upgrade: front Service, and the Job and Secret of its script. The `RollingUpgrade` owns the last two.
+//! The objects of a staged upgrade: traffic Service, and the Job and Secret of its script. The `RollingUpgrade` owns the last two.
 
 use super::{
     INSTANCE, PASSWORD, read_write_service, secrets::password, server_secret_name, with, workload::confined_pod,
@@ -106,8 +106,8 @@ fn complete(object: &mut Value, metadata: &str, field: &str, wanted: &BTreeMap<S
 
 /// The Service that users reach. It has the ports and the selector of the endpoint that is online. It stays when the
 /// upgrade is deleted, because users still connect through it.
-pub fn front_service(desired: &DesiredUpgrade, selector: &Value, ports: &[Value]) -> Value {
-    let mut service = object(desired, "v1", "Service", &desired.front);
+pub fn traffic_service(desired: &DesiredUpgrade, selector: &Value, ports: &[Value]) -> Value {
+    let mut service = object(desired, "v1", "Service", &desired.traffic);
     if let Some(metadata) = service.get_mut("metadata").and_then(Value::as_object_mut) {
         metadata.remove("ownerReferences");
         if let Some(labels) = metadata.get_mut("labels").and_then(Value::as_object_mut) {

@@ -94,11 +94,11 @@ impl Health {
     }
 
     /// Gives the observation of a pass to those who wait for it.
-    pub fn show(&self, key: &Key, seen: &Observation) {
+    pub fn show(&self, key: &Key, observation: &Observation) {
         let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
         for (_, sender) in waiting.extract_if(.., |(wanted, _)| wanted == key) {
             // An error means that the client has left.
-            let _ = sender.send(serde_json::to_string(seen).unwrap_or_default());
+            let _ = sender.send(serde_json::to_string(observation).unwrap_or_default());
         }
     }
 

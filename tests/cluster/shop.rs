@@ -189,7 +189,7 @@ impl Writer {
         Self { child, ledger, directory, table }
     }
 
-    /// Starts a user of the application who orders all the time. The orders begin to succeed when the front Service
+    /// Starts a user of the application who orders all the time. The orders begin to succeed when the traffic Service
     /// exists.
     pub(crate) fn user() -> Self {
         let directory = tempfile::tempdir().unwrap();

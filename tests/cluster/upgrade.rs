@@ -1,4 +1,4 @@
-//! Staged upgrades on the cluster, with two groups, two versions of an application and one front Service.
+//! Staged upgrades on the cluster, with two groups, two versions of an application and one traffic Service.
 
 use serde_json::Value;
 
@@ -45,7 +45,7 @@ fn rehearsed() -> String {
     )
 }
 
-/// Starts the upgrade by hand after a user has ordered on the old version. The front Service exists only when
+/// Starts the upgrade by hand after a user has ordered on the old version. The traffic Service exists only when
 /// everything is prepared.
 pub(crate) fn begun_by_hand(upgrade: &str, user: &Writer) {
     apply(&staged(&upgrade.replace("start: Automatic", "start: Manual")));
@@ -72,7 +72,7 @@ pub(crate) fn tell(status: &Value) {
     println!("read-only {} s, of it {} ms", status["readOnly"]["seconds"], status["readOnly"]["parts"]);
 }
 
-/// The names of the ready pods to which the front Service routes.
+/// The names of the ready pods to which the traffic Service routes.
 fn behind_the_front() -> Vec<String> {
     let slices = kubectl_json(&["get", "endpointslices", "-n", NAMESPACE, "-l", "kubernetes.io/service-name=shop"]);
     let endpoints = slices["items"].as_array().unwrap().iter().filter_map(|slice| slice["endpoints"].as_array());

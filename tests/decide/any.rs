@@ -52,19 +52,19 @@ impl Tape {
 fn observation(tape: &mut Tape) -> Observation {
     let mut world = World::new(group(tape.pick(&[3, 2, 1, 4, 5]), tape.pick(&[false, true])));
     world.healthy();
-    let mut seen = world.observe();
-    let names: Vec<_> = seen.replicas.keys().cloned().collect();
+    let mut observation = world.observe();
+    let names: Vec<_> = observation.replicas.keys().cloned().collect();
     let all: BTreeSet<_> = names.iter().cloned().collect();
-    let record = seen.record.take().unwrap();
+    let record = observation.record.take().unwrap();
     let record = any_record(tape, record, &names, &all);
     for who in &names {
-        any_answer(tape, &mut seen, who, &names);
+        any_answer(tape, &mut observation, who, &names);
     }
-    seen.suspected_for = tape.time();
-    seen.election_age = tape.time();
-    seen.promoted_for = tape.time();
-    seen.since_unplanned = tape.maybe(&[Duration::from_secs(1), Duration::from_secs(100)]);
-    seen.failover = tape
+    observation.suspected_for = tape.time();
+    observation.election_age = tape.time();
+    observation.promoted_for = tape.time();
+    observation.since_unplanned = tape.maybe(&[Duration::from_secs(1), Duration::from_secs(100)]);
+    observation.failover = tape
         .maybe(&[
             FailoverAnswer::Unknown,
             FailoverAnswer::Accepted,
@@ -72,7 +72,7 @@ fn observation(tape: &mut Tape) -> Observation {
             FailoverAnswer::Refused(50_003),
         ])
         .map(|answer| FailoverMemo { epoch: record.epoch, answer, over: record.epoch.is_multiple_of(2) });
-    seen.request = tape.pick(&[false, true]).then(|| Request {
+    observation.request = tape.pick(&[false, true]).then(|| Request {
         uid: tape.pick(&["now", "later"]).into(),
         forced: tape.pick(&[false, true]),
         target: tape.maybe(&names),
@@ -80,13 +80,13 @@ fn observation(tape: &mut Tape) -> Observation {
         expired: tape.pick(&[false, false, true]),
         ..Request::default()
     });
-    seen.group.paused = tape.pick(&[false, false, false, false, true]);
-    seen.group.failover.mode =
+    observation.group.paused = tape.pick(&[false, false, false, false, true]);
+    observation.group.failover.mode =
         tape.pick(&[FailoverMode::Automatic, FailoverMode::RequireCommitQuorum, FailoverMode::Manual]);
-    seen.routed.read_write = tape.maybe(&names);
-    any_fence(tape, &mut seen);
-    seen.record = tape.pick(&[true, true, true, true, false]).then_some(record);
-    seen
+    observation.routed.read_write = tape.maybe(&names);
+    any_fence(tape, &mut observation);
+    observation.record = tape.pick(&[true, true, true, true, false]).then_some(record);
+    observation
 }
 
 fn any_record(tape: &mut Tape, record: Election, names: &[ReplicaName], all: &BTreeSet<ReplicaName>) -> Election {
@@ -133,8 +133,8 @@ fn any_record(tape: &mut Tape, record: Election, names: &[ReplicaName], all: &BT
     }
 }
 
-fn any_answer(tape: &mut Tape, seen: &mut Observation, who: &ReplicaName, names: &[ReplicaName]) {
-    let replica = seen.replicas.get_mut(who).unwrap();
+fn any_answer(tape: &mut Tape, observation: &mut Observation, who: &ReplicaName, names: &[ReplicaName]) {
+    let replica = observation.replicas.get_mut(who).unwrap();
     replica.silent_for = tape.time();
     replica.rejoining_for = tape.time();
     replica.recovery_step = tape.pick(&[0, 1, 2, 4]);
@@ -177,14 +177,14 @@ fn any_answer(tape: &mut Tape, seen: &mut Observation, who: &ReplicaName, names:
     }
 }
 
-fn any_fence(tape: &mut Tape, seen: &mut Observation) {
+fn any_fence(tape: &mut Tape, observation: &mut Observation) {
     let states = [FenceState::Prepared, FenceState::On, FenceState::Kept, FenceState::Lifted];
-    let now = seen.at / 1_000;
+    let now = observation.at / 1_000;
     let until = tape.pick(&[now + 60, now - 60]);
     let fence = tape.maybe(&states).map(|state| Fence { state, until, allowed: BTreeSet::new() });
     let (name, namespace, uid) = ("shop-v2".into(), "shop".into(), "1".into());
     let slot = tape.pick(&[Slot::Production, Slot::Stage]);
-    seen.upgrade = tape.pick(&[false, true]).then_some(ActiveUpgrade {
+    observation.upgrade = tape.pick(&[false, true]).then_some(ActiveUpgrade {
         name,
         namespace,
         uid,
@@ -194,10 +194,10 @@ fn any_fence(tape: &mut Tape, seen: &mut Observation) {
         lent: None,
         emptying: false,
     });
-    seen.upgrade_gone = seen.upgrade.is_some() && tape.pick(&[false, true]);
-    seen.routed.writers =
+    observation.upgrade_gone = observation.upgrade.is_some() && tape.pick(&[false, true]);
+    observation.routed.writers =
         if tape.pick(&[false, true]) { quorate::model::Writers::Readers } else { quorate::model::Writers::Primary };
-    for replica in seen.replicas.values_mut() {
+    for replica in observation.replicas.values_mut() {
         if let Probe::Answered(facts) = &mut replica.probe {
             let mark = tape.maybe(&["other".to_string(), String::new()]);
             facts.fence = mark.map(|mark| FenceFacts {
@@ -211,16 +211,18 @@ fn any_fence(tape: &mut Tape, seen: &mut Observation) {
 
 /// Checks invariant 3 of docs/design/upgrades.md: no step opens a fence that has to be closed, and no step forgets a
 /// lasting fence.
-fn keeps_the_fence(seen: &Observation, step: &Step) -> Result<(), &'static str> {
-    let wanted = seen.upgrade.as_ref().and_then(|upgrade| upgrade.fence.as_ref());
+fn keeps_the_fence(observation: &Observation, step: &Step) -> Result<(), &'static str> {
+    let wanted = observation.upgrade.as_ref().and_then(|upgrade| upgrade.fence.as_ref());
     let kept = wanted.is_some_and(|fence| fence.state == FenceState::Kept);
     match step {
-        Step::SetFence { fence: None, .. } | Step::EndSessions { .. } if fence_is_closed(seen) => {
+        Step::SetFence { fence: None, .. } | Step::EndSessions { .. } if fence_is_closed(observation) => {
             Err("a fence that is closed is opened")
         }
         Step::SetFence { fence: Some(fence), .. } if Some(fence) != wanted => Err("another fence than the one wanted"),
         Step::SetUpgrade(_) if kept => Err("a fence that is kept is forgotten"),
-        Step::AddReplica { .. } | Step::RemoveReplica { .. } | Step::RotateCertificate(_) if seen.upgrade.is_some() => {
+        Step::AddReplica { .. } | Step::RemoveReplica { .. } | Step::RotateCertificate(_)
+            if observation.upgrade.is_some() =>
+        {
             Err("a replica comes, goes or gets another certificate while an upgrade counts on it")
         }
         _ => Ok(()),
@@ -232,18 +234,21 @@ fn elects(step: &Step) -> bool {
 }
 
 /// Checks the rules of the protocol that a single plan can break.
-fn keeps_the_rules(seen: &Observation, plan: &Plan) -> Result<(), String> {
+fn keeps_the_rules(observation: &Observation, plan: &Plan) -> Result<(), String> {
     let fail = |why: &str| Err(format!("{why}: {} {} {:#?}", plan.reason, plan.message, plan.waves));
-    if seen.group.paused && plan.steps().any(|step| !matches!(step, Step::Answer { .. })) {
+    if observation.group.paused && plan.steps().any(|step| !matches!(step, Step::Answer { .. })) {
         return fail("a paused group is touched");
     }
-    if plan.reason.severity() == Severity::Blocked && seen.record.is_some() && !plan.message.contains("to go on: ") {
+    if plan.reason.severity() == Severity::Blocked
+        && observation.record.is_some()
+        && !plan.message.contains("to go on: ")
+    {
         return fail("a refusal does not say what to do");
     }
-    let Some(before) = &seen.record else {
+    let Some(before) = &observation.record else {
         return if plan.steps().any(elects) { fail("a role is changed without a record") } else { Ok(()) };
     };
-    let view = View { seen, record: before };
+    let view = View { observation, record: before };
     let mut record = before.clone();
     for step in plan.steps() {
         match step {
@@ -279,15 +284,16 @@ fn keeps_the_rules(seen: &Observation, plan: &Plan) -> Result<(), String> {
                 return fail("somebody is told to follow in another election than the recorded one");
             }
             Step::Route(Some(to)) => {
-                let serves = seen.member(to).is_some_and(|own| own.role == Role::Primary);
+                let serves = observation.member(to).is_some_and(|own| own.role == Role::Primary);
                 if !record.is_settled() || to != record.primary() || !serves {
                     return fail("clients are sent to one that is not settled as primary");
                 }
             }
-            _ => keeps_the_fence(seen, step).or_else(fail)?,
+            _ => keeps_the_fence(observation, step).or_else(fail)?,
         }
-        let answered =
-            |who: &ReplicaName| !matches!(seen.replicas.get(who).map(|r| &r.probe), Some(Probe::Silent { .. }) | None);
+        let answered = |who: &ReplicaName| {
+            !matches!(observation.replicas.get(who).map(|r| &r.probe), Some(Probe::Silent { .. }) | None)
+        };
         if step.instance().is_some_and(|who| !answered(who)) {
             return fail("a batch for one that does not answer");
         }
@@ -300,15 +306,16 @@ fn keeps_the_rules(seen: &Observation, plan: &Plan) -> Result<(), String> {
 /// It would if it still names that primary. The answer is no if the named replica answers in another role, or if its
 /// process has ended.
 fn would_call_another_primary(view: &View<'_>, record: &Election, replica: &ReplicaName) -> bool {
-    let seen = view.seen;
-    let Some(facts) = seen.facts(replica).filter(|facts| facts.setup.endpoint_started == Some(false)) else {
+    let observation = view.observation;
+    let Some(facts) = observation.facts(replica).filter(|facts| facts.setup.endpoint_started == Some(false)) else {
         return false;
     };
-    let own = seen.member(replica).filter(|own| own.role == Role::Secondary && facts.stored.follows != record.epoch);
+    let own =
+        observation.member(replica).filter(|own| own.role == Role::Secondary && facts.stored.follows != record.epoch);
     let Some(named) = own.and_then(|own| own.primary.as_ref()).filter(|named| *named != record.primary()) else {
         return false;
     };
-    let group = seen.facts(named).map(|facts| facts.group.as_ref());
+    let group = observation.facts(named).map(|facts| facts.group.as_ref());
     let shows_itself = group.is_some_and(|group| group.is_none_or(|group| group.role != Role::Primary));
     let has_ended = |last: &Leadership| *named == last.primary && view.has_ended(last);
     !shows_itself && !has_ended(record.last()) && !has_ended(view.record.last())
@@ -372,7 +379,7 @@ fn is_evident(
     if highest != Some(number) || !counted.iter().any(|(who, _, group)| *who == candidate && group.number == number) {
         return Err(format!("{candidate} does not hold the highest number {highest:?}"));
     }
-    if view.seen.member(candidate).and_then(|own| own.members.get(candidate)).map(|own| own.mode)
+    if view.observation.member(candidate).and_then(|own| own.members.get(candidate)).map(|own| own.mode)
         != Some(Mode::Synchronous)
     {
         return Err(format!("{candidate} is no synchronous replica"));
@@ -395,9 +402,9 @@ proptest! {
 
     #[test]
     fn whatever_is_seen_no_plan_breaks_a_rule(tape in collection::vec(any::<u8>(), 0..400)) {
-        let seen = observation(&mut Tape(tape.into_iter()));
-        let plan = decide::decide(&seen);
-        let kept = keeps_the_rules(&seen, &plan);
-        prop_assert!(kept.is_ok(), "{}\n{seen:#?}", kept.unwrap_err());
+        let observation = observation(&mut Tape(tape.into_iter()));
+        let plan = decide::decide(&observation);
+        let kept = keeps_the_rules(&observation, &plan);
+        prop_assert!(kept.is_ok(), "{}\n{observation:#?}", kept.unwrap_err());
     }
 }

@@ -143,7 +143,7 @@ fn an_equal_number_from_an_election_that_nobody_joined_elects_nobody() {
 /// Counterexample 7: the old primary is elected again, and clients still have its address.
 #[test]
 fn clients_reach_no_primary_before_a_majority_follows_it() {
-    for seen in [false, true] {
+    for observation in [false, true] {
         let mut desired = group(3, false);
         desired.commit_quorum = Some(0);
         let mut world = World { marks_itself_alone: true, ..World::new(desired) };
@@ -151,7 +151,7 @@ fn clients_reach_no_primary_before_a_majority_follows_it() {
         world.restart(A);
         assert_eq!(until_a_failover_lands(&mut world), name(A));
         world.isolate(A);
-        world.instance(A).unreachable = !seen;
+        world.instance(A).unreachable = !observation;
         for row in 0..20 {
             assert!(!world.write(&name(A), row), "nobody followed it, and nobody would know this row");
             world.pass();

@@ -148,7 +148,7 @@ impl State {
             }
         }
         for index in 0..self.world.mail.len() {
-            let step = self.world.mail[index].word();
+            let step = self.world.mail[index].name();
             found.push(self.next(format!("{step} lands late"), |next| next.world.deliver(index)));
             found.push(self.next(format!("{step} never lands"), |next| drop(next.world.mail.swap_remove(index))));
         }
@@ -237,23 +237,23 @@ fn search(mut world: World, quorum: u32, budget: Budget) -> Result<usize, String
     (world.follows_on, world.failover_takes) = (follows_on, takes);
     let states = if std::env::var_os("QUORATE_LONG").is_some() { 120 * STATES } else { STATES };
     let start = State { world, left: budget, path: Arc::new(Path::Start) };
-    let mut seen = HashSet::from([start.key()]);
+    let mut observation = HashSet::from([start.key()]);
     let mut queue = VecDeque::from([start]);
     while let Some(state) = queue.pop_front() {
         for next in state.successors() {
-            if !seen.insert(next.key()) {
+            if !observation.insert(next.key()) {
                 continue;
             }
             if let Some(broken) = next.world.broken() {
-                return Err(format!("{broken} after {} states:{}", seen.len(), next.path));
+                return Err(format!("{broken} after {} states:{}", observation.len(), next.path));
             }
-            if seen.len() >= states {
-                return Ok(seen.len());
+            if observation.len() >= states {
+                return Ok(observation.len());
             }
             queue.push_back(next);
         }
     }
-    Ok(seen.len())
+    Ok(observation.len())
 }
 
 fn holds(synchronous: u32, witness: bool, quorum: u32, variants: &[FailoverEngine]) {

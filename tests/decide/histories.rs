@@ -67,8 +67,8 @@ fn passes(world: &mut World, dice: &mut Dice) {
         // The other operator observes and acts between the observation and the acts of this one.
         let ours = std::mem::take(&mut world.operator);
         world.history.push("======== another operator".into());
-        let (theirs, seen) = world.look();
-        world.carry_out(&theirs, seen, |_| fate(dice));
+        let (theirs, observation) = world.look();
+        world.carry_out(&theirs, observation, |_| fate(dice));
         world.operator = ours;
     }
     world.carry_out(&plan, version, |_| fate(dice));
@@ -127,8 +127,8 @@ fn run(seed: u64, mut world: World) {
     let took = world.until(&format!("seed {seed}: healthy again"), bound, |w, plan| {
         plan.reason == quorate::decide::Reason::Healthy && w.primaries().len() == 1
     });
-    let anew = world.history.iter().any(|line| line.contains("Leave {"));
-    assert!(anew || took < Duration::from_secs(120), "seed {seed}: healthy after {took:?}");
+    let again = world.history.iter().any(|line| line.contains("Leave {"));
+    assert!(again || took < Duration::from_secs(120), "seed {seed}: healthy after {took:?}");
     let primary = super::world::name(&world.primaries()[0]);
     assert!(
         world.acknowledged.iter().all(|row| world.instances[&primary].log.contains(row)),

@@ -273,7 +273,7 @@ fn a_second_failover_within_the_minimum_interval_waits() {
 }
 
 #[test]
-fn a_primary_that_came_back_resolving_is_elected_anew_without_waiting_for_the_interval() {
+fn a_primary_that_came_back_resolving_is_elected_again_without_waiting_for_the_interval() {
     let mut world = three();
     world.unplanned_at = Some(world.clock);
     world.kill("orders-0");

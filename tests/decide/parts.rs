@@ -91,8 +91,11 @@ fn a_primary_stays_suspected_while_another_one_is_elected_in_its_place() {
     world.kill("orders-0");
     let is = |w: &World, state| w.record.as_ref().is_some_and(|r| r.epoch > 1 && r.state() == state);
     world.until("elected", Duration::from_secs(20), |w, _| is(w, "Elected"));
-    let seen = world.observe();
-    assert!(decide::diagnose::primary_is_lost(&seen), "an election that comes to nothing does not begin at zero");
+    let observation = world.observe();
+    assert!(
+        decide::diagnose::primary_is_lost(&observation),
+        "an election that comes to nothing does not begin at zero"
+    );
     world.restart("orders-0");
     assert!(!decide::diagnose::primary_is_lost(&world.observe()), "it answers");
 }

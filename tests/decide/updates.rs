@@ -22,20 +22,20 @@ use quorate::{
 use std::time::Duration;
 
 /// A healthy group of three replicas whose primary is `orders-0`. These pods have older settings.
-fn seen(outdated: &[u32]) -> Observation {
+fn observation(outdated: &[u32]) -> Observation {
     let mut world = World::new(group(3, false));
     world.healthy();
-    let mut seen = world.observe();
-    seen.update.in_order_for = CALM;
+    let mut observation = world.observe();
+    observation.update.in_order_for = CALM;
     for number in outdated {
-        seen.replicas.get_mut(&name(&format!("orders-{number}"))).unwrap().pod.outdated = true;
+        observation.replicas.get_mut(&name(&format!("orders-{number}"))).unwrap().pod.outdated = true;
     }
-    seen
+    observation
 }
 
 /// The reason, and what happens to a pod.
-fn next(seen: &Observation) -> String {
-    let plan = decide::decide(seen);
+fn next(observation: &Observation) -> String {
+    let plan = decide::decide(observation);
     let acts = plan.steps().find_map(|step| match step {
         Step::DeletePod(pod) => Some(format!(": restart {pod}")),
         Step::Record(record) => Some(format!(": hand over to {}", record.cause.target.as_ref().unwrap())),
@@ -53,78 +53,82 @@ fn the_next_step_follows_from_the_pods_the_policy_and_what_else_is_under_way() {
         (&[0, 1, 2], |_| {}, "Updating: restart orders-2"),
         (&[0, 1], |_| {}, "Updating: restart orders-1"),
         (&[0], |_| {}, "Counting: hand over to orders-1"),
-        (&[0, 2], |seen| seen.update.in_order_for = CALM - Duration::from_secs(1), "Updating"),
-        (&[0, 2], |seen| seen.group.update.mode = UpdateMode::Manual, "AwaitingRestart"),
-        (&[0, 2], |seen| seen.group.update.mode = UpdateMode::Supervised, "Updating: restart orders-2"),
-        (&[0], |seen| seen.group.update.mode = UpdateMode::Supervised, "AwaitingFailover"),
-        (&[0], |seen| seen.group.failover.mode = FailoverMode::Manual, "AwaitingFailover"),
-        (&[0], |seen| came_back(seen, false, CALM), "PodsOutdated"),
-        (&[0], |seen| came_back(seen, false, Duration::from_secs(600)), "Counting: hand over to orders-1"),
-        (&[0], |seen| came_back(seen, true, Duration::from_secs(600)), "AwaitingFailover"),
-        (&[0], |seen| backs_up(seen, 3_600), "PodsOutdated"),
-        (&[0], |seen| backs_up(seen, 21_600), "Counting: hand over to orders-1"),
-        (&[0, 1], |seen| backs_up(seen, 3_600), "Updating: restart orders-1"),
-        (&[0, 2], |seen| seen.upgrade = Some(upgrade()), "PodsOutdated"),
-        (&[0, 2], |seen| by_hand(seen, "1"), "AwaitingRestart"),
-        (&[0, 2], |seen| waits_for_node(seen, 1), "Updating"),
-        (&[0, 2], |seen| waits_for_node(seen, 1_800), "UpdateStopped"),
-        (&[0, 1], |seen| needs_both(seen), "UpdateBlocked"),
-        (&[0], |seen| needs_both(seen), "Counting: hand over to orders-1"),
-        (&[0, 1], |seen| seen.group.paused = true, "Paused"),
-        (&[0, 1], |seen| seen.update.opens = Some(0), "OutsideWindow"),
-        (&[0], |seen| seen.update.opens = Some(0), "OutsideWindow"),
-        (&[1], |seen| seen.update.opens = Some(0), "OutsideWindow"),
-        (&[1], |seen| has_handed_over(seen), "Updating: restart orders-1"),
-        (&[1], |seen| silent(seen, 2, 60), "ReplicaDown"),
-        (&[1], |seen| silent(seen, 2, 120), "ReplicaDown: restart orders-1"),
-        (&[1], |seen| silent(seen, 0, 600), "ReplicaDown"),
-        (&[1], |seen| corrected(seen), "ReplicaDown: restart orders-1"),
-        (&[0, 1, 2], |seen| cordoned(seen, 2), "Updating: restart orders-1"),
-        (&[0, 2], |seen| cordoned(seen, 2), "PodsOutdated"),
-        (&[0], |seen| cordoned(seen, 0), "PodsOutdated"),
-        (&[0, 1], |seen| seen.update.crowded = true, "Updating"),
-        (&[0], |seen| seen.update.crowded = true, "Updating"),
-        (&[0, 1, 2], |seen| failed(seen, "orders-2", true), "UpdateStopped"),
-        (&[0, 1], |seen| failed(seen, "orders-2", true), "Updating: restart orders-1"),
+        (&[0, 2], |observation| observation.update.in_order_for = CALM - Duration::from_secs(1), "Updating"),
+        (&[0, 2], |observation| observation.group.update.mode = UpdateMode::Manual, "AwaitingRestart"),
+        (&[0, 2], |observation| observation.group.update.mode = UpdateMode::Supervised, "Updating: restart orders-2"),
+        (&[0], |observation| observation.group.update.mode = UpdateMode::Supervised, "AwaitingFailover"),
+        (&[0], |observation| observation.group.failover.mode = FailoverMode::Manual, "AwaitingFailover"),
+        (&[0], |observation| came_back(observation, false, CALM), "PodsOutdated"),
+        (
+            &[0],
+            |observation| came_back(observation, false, Duration::from_secs(600)),
+            "Counting: hand over to orders-1",
+        ),
+        (&[0], |observation| came_back(observation, true, Duration::from_secs(600)), "AwaitingFailover"),
+        (&[0], |observation| backs_up(observation, 3_600), "PodsOutdated"),
+        (&[0], |observation| backs_up(observation, 21_600), "Counting: hand over to orders-1"),
+        (&[0, 1], |observation| backs_up(observation, 3_600), "Updating: restart orders-1"),
+        (&[0, 2], |observation| observation.upgrade = Some(upgrade()), "PodsOutdated"),
+        (&[0, 2], |observation| by_hand(observation, "1"), "AwaitingRestart"),
+        (&[0, 2], |observation| waits_for_node(observation, 1), "Updating"),
+        (&[0, 2], |observation| waits_for_node(observation, 1_800), "UpdateStopped"),
+        (&[0, 1], |observation| needs_both(observation), "UpdateBlocked"),
+        (&[0], |observation| needs_both(observation), "Counting: hand over to orders-1"),
+        (&[0, 1], |observation| observation.group.paused = true, "Paused"),
+        (&[0, 1], |observation| observation.update.opens = Some(0), "OutsideWindow"),
+        (&[0], |observation| observation.update.opens = Some(0), "OutsideWindow"),
+        (&[1], |observation| observation.update.opens = Some(0), "OutsideWindow"),
+        (&[1], |observation| has_handed_over(observation), "Updating: restart orders-1"),
+        (&[1], |observation| silent(observation, 2, 60), "ReplicaDown"),
+        (&[1], |observation| silent(observation, 2, 120), "ReplicaDown: restart orders-1"),
+        (&[1], |observation| silent(observation, 0, 600), "ReplicaDown"),
+        (&[1], |observation| corrected(observation), "ReplicaDown: restart orders-1"),
+        (&[0, 1, 2], |observation| cordoned(observation, 2), "Updating: restart orders-1"),
+        (&[0, 2], |observation| cordoned(observation, 2), "PodsOutdated"),
+        (&[0], |observation| cordoned(observation, 0), "PodsOutdated"),
+        (&[0, 1], |observation| observation.update.crowded = true, "Updating"),
+        (&[0], |observation| observation.update.crowded = true, "Updating"),
+        (&[0, 1, 2], |observation| failed(observation, "orders-2", true), "UpdateStopped"),
+        (&[0, 1], |observation| failed(observation, "orders-2", true), "Updating: restart orders-1"),
         (
             &[0, 1],
-            |seen| seen.replicas.get_mut(&name("orders-1")).unwrap().wanted = false,
+            |observation| observation.replicas.get_mut(&name("orders-1")).unwrap().wanted = false,
             "Counting: hand over to orders-2",
         ),
-        (&[1], |seen| unstarted(seen, UpdateMode::Automatic), "ReplicaDown: restart orders-1"),
-        (&[1], |seen| unstarted(seen, UpdateMode::Supervised), "ReplicaDown: restart orders-1"),
-        (&[1], |seen| unstarted(seen, UpdateMode::Manual), "ReplicaDown"),
+        (&[1], |observation| unstarted(observation, UpdateMode::Automatic), "ReplicaDown: restart orders-1"),
+        (&[1], |observation| unstarted(observation, UpdateMode::Supervised), "ReplicaDown: restart orders-1"),
+        (&[1], |observation| unstarted(observation, UpdateMode::Manual), "ReplicaDown"),
     ];
     for (outdated, change, wanted) in table {
-        let mut seen = seen(outdated);
-        change(&mut seen);
-        let record = seen.record.clone();
-        for_all(&mut seen, |facts| facts.stored.settled.clone_from(&record));
-        assert_eq!(next(&seen), wanted, "{outdated:?}: {}", decide::decide(&seen).message);
+        let mut observation = observation(outdated);
+        change(&mut observation);
+        let record = observation.record.clone();
+        for_all(&mut observation, |facts| facts.stored.settled.clone_from(&record));
+        assert_eq!(next(&observation), wanted, "{outdated:?}: {}", decide::decide(&observation).message);
         if !wanted.contains(':') {
-            seen.update.crowded = true;
-            assert_eq!(next(&seen), wanted, "{outdated:?}: a group that waits needs no place for that");
+            observation.update.crowded = true;
+            assert_eq!(next(&observation), wanted, "{outdated:?}: a group that waits needs no place for that");
         }
     }
 }
 
 /// The node of this replica will be drained.
-fn cordoned(seen: &mut Observation, number: u32) {
-    seen.replicas.get_mut(&name(&format!("orders-{number}"))).unwrap().pod.cordoned = true;
+fn cordoned(observation: &mut Observation, number: u32) {
+    observation.replicas.get_mut(&name(&format!("orders-{number}"))).unwrap().pod.cordoned = true;
 }
 
 /// The last switchover has brought the role back to `orders-0`. It was the second one if it was done `again`.
-fn came_back(seen: &mut Observation, again: bool, in_order_for: Duration) {
+fn came_back(observation: &mut Observation, again: bool, in_order_for: Duration) {
     let from = Some(name("orders-0"));
-    seen.update.since = Some(1);
+    observation.update.since = Some(1);
     let again = again.then_some(1);
-    seen.record.as_mut().unwrap().cause = Cause { planned: true, from, again, ..Cause::default() };
-    seen.update.in_order_for = in_order_for;
+    observation.record.as_mut().unwrap().cause = Cause { planned: true, from, again, ..Cause::default() };
+    observation.update.in_order_for = in_order_for;
 }
 
 /// A full backup of the primary began some seconds ago.
-fn backs_up(seen: &mut Observation, seconds: u64) {
-    for_all(seen, |facts| facts.server.backup_for = Some(Duration::from_secs(seconds)));
+fn backs_up(observation: &mut Observation, seconds: u64) {
+    for_all(observation, |facts| facts.server.backup_for = Some(Duration::from_secs(seconds)));
 }
 
 fn upgrade() -> ActiveUpgrade {
@@ -133,77 +137,78 @@ fn upgrade() -> ActiveUpgrade {
 }
 
 /// People restart the pods. The spec has this word in `update.restart`.
-fn by_hand(seen: &mut Observation, word: &str) {
-    seen.group.update.mode = UpdateMode::Manual;
-    seen.update.former = Some(Box::new(seen.group.pods.clone()));
-    seen.replicas.values_mut().for_each(|replica| replica.pod.former = replica.pod.outdated);
-    seen.group.pods.restart = Some(word.into());
+fn by_hand(observation: &mut Observation, word: &str) {
+    observation.group.update.mode = UpdateMode::Manual;
+    observation.update.former = Some(Box::new(observation.group.pods.clone()));
+    observation.replicas.values_mut().for_each(|replica| replica.pod.former = replica.pod.outdated);
+    observation.group.pods.restart = Some(word.into());
 }
 
 /// The pod of `orders-1` has the new settings, and no node takes it.
-fn waits_for_node(seen: &mut Observation, seconds: u64) {
-    silent(seen, 0, seconds);
-    let pod = &mut seen.replicas.get_mut(&name("orders-1")).unwrap().pod;
+fn waits_for_node(observation: &mut Observation, seconds: u64) {
+    silent(observation, 0, seconds);
+    let pod = &mut observation.replicas.get_mut(&name("orders-1")).unwrap().pod;
     (pod.running, pod.waits_for_node) = (false, true);
 }
 
 /// `orders-1` was the primary before a planned switchover, and the window has closed since.
-fn has_handed_over(seen: &mut Observation) {
-    seen.update.opens = Some(0);
-    seen.record.as_mut().unwrap().cause = Cause { planned: true, from: Some(name("orders-1")), ..Cause::default() };
+fn has_handed_over(observation: &mut Observation) {
+    observation.update.opens = Some(0);
+    observation.record.as_mut().unwrap().cause =
+        Cause { planned: true, from: Some(name("orders-1")), ..Cause::default() };
 }
 
-fn failed(seen: &mut Observation, pod: &str, is_current: bool) {
+fn failed(observation: &mut Observation, pod: &str, is_current: bool) {
     let (name, why, revision) = (name(pod), "does not answer".into(), "1".into());
-    seen.update.failed = Some(FailedPod { name, why, revision, is_current });
+    observation.update.failed = Some(FailedPod { name, why, revision, is_current });
 }
 
 /// `orders-1` does not answer. Its container runs unless it was started again before.
-fn silent(seen: &mut Observation, restarts: u32, seconds: u64) {
-    let replica = seen.replicas.get_mut(&name("orders-1")).unwrap();
+fn silent(observation: &mut Observation, restarts: u32, seconds: u64) {
+    let replica = observation.replicas.get_mut(&name("orders-1")).unwrap();
     replica.probe = Probe::silent("nobody listens");
     replica.silent_for = Duration::from_secs(seconds);
     (replica.pod.running, replica.pod.restarts) = (restarts == 0, restarts);
 }
 
 /// `orders-1` runs and never answered with the settings that the spec had before.
-fn corrected(seen: &mut Observation) {
-    silent(seen, 0, 1_000);
-    failed(seen, "orders-1", false);
+fn corrected(observation: &mut Observation) {
+    silent(observation, 0, 1_000);
+    failed(observation, "orders-1", false);
 }
 
-fn for_all(seen: &mut Observation, change: impl Fn(&mut Facts)) {
-    for replica in seen.replicas.values_mut() {
+fn for_all(observation: &mut Observation, change: impl Fn(&mut Facts)) {
+    for replica in observation.replicas.values_mut() {
         if let Probe::Answered(facts) = &mut replica.probe {
             change(facts);
         }
     }
 }
 
-fn needs_both(seen: &mut Observation) {
-    seen.group.commit_quorum = Some(2);
-    seen.record.as_mut().unwrap().commit_quorum = 2;
-    for_all(seen, |facts| facts.group.as_mut().unwrap().commit_quorum = 2);
+fn needs_both(observation: &mut Observation) {
+    observation.group.commit_quorum = Some(2);
+    observation.record.as_mut().unwrap().commit_quorum = 2;
+    for_all(observation, |facts| facts.group.as_mut().unwrap().commit_quorum = 2);
 }
 
-fn unstarted(seen: &mut Observation, mode: UpdateMode) {
-    seen.group.update.mode = mode;
-    let replica = seen.replicas.get_mut(&name("orders-1")).unwrap();
+fn unstarted(observation: &mut Observation, mode: UpdateMode) {
+    observation.group.update.mode = mode;
+    let replica = observation.replicas.get_mut(&name("orders-1")).unwrap();
     (replica.probe, replica.silent_for) = (Probe::silent("nobody listens"), Duration::from_secs(30));
     (replica.pod.running, replica.pod.unstarted) = (false, true);
 }
 
 /// All pods have another image than the spec. `orders-2` runs on `n2`, and so on.
 fn with_new_image(answers: &[(&str, ImageCheck)]) -> Observation {
-    let mut seen = seen(&[0, 1, 2]);
-    for (number, replica) in seen.replicas.values_mut().enumerate() {
+    let mut observation = observation(&[0, 1, 2]);
+    for (number, replica) in observation.replicas.values_mut().enumerate() {
         (replica.pod.image, replica.pod.node) = (Some("former".into()), Some(format!("n{number}")));
         replica.pod.former = true;
     }
-    for_all(&mut seen, |facts| facts.server.version = "16.0.4225.2".into());
-    seen.update.former = Some(Box::new(seen.group.pods.clone()));
-    seen.update.image = answers.iter().map(|(node, answer)| ((*node).to_string(), answer.clone())).collect();
-    seen
+    for_all(&mut observation, |facts| facts.server.version = "16.0.4225.2".into());
+    observation.update.former = Some(Box::new(observation.group.pods.clone()));
+    observation.update.image = answers.iter().map(|(node, answer)| ((*node).to_string(), answer.clone())).collect();
+    observation
 }
 
 #[test]
@@ -225,9 +230,9 @@ fn no_pod_restarts_with_an_image_that_its_nodes_have_not_tried() {
         (&on_all(ImageCheck::Untried("exceeded quota".into())), "Updating: restart orders-2", false),
     ];
     for (answers, wanted, former) in table {
-        let seen = with_new_image(answers);
-        assert_eq!(next(&seen), wanted, "{answers:?}: {}", decide::decide(&seen).message);
-        assert_eq!(keeps_former(&seen), former, "{answers:?}: what pods that are lost now get");
+        let observation = with_new_image(answers);
+        assert_eq!(next(&observation), wanted, "{answers:?}: {}", decide::decide(&observation).message);
+        assert_eq!(keeps_former(&observation), former, "{answers:?}: what pods that are lost now get");
     }
     let mut runs = with_new_image(&[]);
     let pod = &mut runs.replicas.get_mut(&name("orders-2")).unwrap().pod;
@@ -243,38 +248,48 @@ fn a_pod_that_is_lost_before_an_update_may_begin_comes_back_as_it_was() {
         ("the window is closed", true, |_| {}, (true, false)),
         ("one pod has the new settings", true, updated, (false, false)),
         ("people restart the pods", true, manual, (true, false)),
-        ("they have written another word", true, |seen| by_hand(seen, "2"), (false, false)),
-        ("the former settings are not known", true, |seen| seen.update.former = None, (false, false)),
-        ("the update has failed", false, |seen| failed(seen, "orders-2", true), (true, false)),
-        ("a pod from neither does not start", true, |seen| broken(seen, false, 30), (true, true)),
-        ("a pod from neither starts", true, |seen| broken(seen, false, 29), (true, false)),
-        ("the lost pod starts", true, |seen| broken(seen, true, 60), (true, false)),
-        ("it does not start, and would come back as it was", true, |seen| broken(seen, true, 300), (true, false)),
-        ("it does not start, and the window is open", false, |seen| broken(seen, true, 300), (false, true)),
+        ("they have written another word", true, |observation| by_hand(observation, "2"), (false, false)),
+        ("the former settings are not known", true, |observation| observation.update.former = None, (false, false)),
+        ("the update has failed", false, |observation| failed(observation, "orders-2", true), (true, false)),
+        ("a pod from neither does not start", true, |observation| broken(observation, false, 30), (true, true)),
+        ("a pod from neither starts", true, |observation| broken(observation, false, 29), (true, false)),
+        ("the lost pod starts", true, |observation| broken(observation, true, 60), (true, false)),
+        (
+            "it does not start, and would come back as it was",
+            true,
+            |observation| broken(observation, true, 300),
+            (true, false),
+        ),
+        (
+            "it does not start, and the window is open",
+            false,
+            |observation| broken(observation, true, 300),
+            (false, true),
+        ),
     ];
     for (what, is_closed, change, wanted) in table {
-        let mut seen = seen(&[0, 1, 2]);
-        seen.update.former = Some(Box::new(seen.group.pods.clone()));
-        seen.replicas.values_mut().for_each(|replica| replica.pod.former = true);
-        seen.update.opens = is_closed.then_some(0);
-        change(&mut seen);
-        let restarts = decide::decide(&seen).steps().any(|step| matches!(step, Step::DeletePod(_)));
-        assert_eq!((keeps_former(&seen), restarts), wanted, "{what}: the former settings, a restart");
+        let mut observation = observation(&[0, 1, 2]);
+        observation.update.former = Some(Box::new(observation.group.pods.clone()));
+        observation.replicas.values_mut().for_each(|replica| replica.pod.former = true);
+        observation.update.opens = is_closed.then_some(0);
+        change(&mut observation);
+        let restarts = decide::decide(&observation).steps().any(|step| matches!(step, Step::DeletePod(_)));
+        assert_eq!((keeps_former(&observation), restarts), wanted, "{what}: the former settings, a restart");
     }
 }
 
-fn manual(seen: &mut Observation) {
-    seen.group.update.mode = UpdateMode::Manual;
+fn manual(observation: &mut Observation) {
+    observation.group.update.mode = UpdateMode::Manual;
 }
 
-fn updated(seen: &mut Observation) {
-    let pod = &mut seen.replicas.get_mut(&name("orders-2")).unwrap().pod;
+fn updated(observation: &mut Observation) {
+    let pod = &mut observation.replicas.get_mut(&name("orders-2")).unwrap().pod;
     (pod.outdated, pod.former) = (false, false);
 }
 
-fn broken(seen: &mut Observation, former: bool, seconds: u64) {
-    unstarted(seen, UpdateMode::Automatic);
-    let replica = seen.replicas.get_mut(&name("orders-1")).unwrap();
+fn broken(observation: &mut Observation, former: bool, seconds: u64) {
+    unstarted(observation, UpdateMode::Automatic);
+    let replica = observation.replicas.get_mut(&name("orders-1")).unwrap();
     (replica.pod.former, replica.silent_for) = (former, Duration::from_secs(seconds));
 }
 
@@ -293,27 +308,29 @@ fn a_pod_that_does_not_come_back_stops_the_update_after_its_time_and_is_named() 
         ("scripts never end", true, 99, 60 * 60, "UpdateStopped"),
     ];
     for (what, running, restarts, silent, wanted) in table {
-        let mut seen = seen(&[0, 1]);
-        let replica = seen.replicas.get_mut(&name("orders-2")).unwrap();
+        let mut observation = observation(&[0, 1]);
+        let replica = observation.replicas.get_mut(&name("orders-2")).unwrap();
         replica.probe = Probe::Silent { why: "nobody listens".into(), server: None, in_upgrade: restarts == 99 };
         replica.silent_for = Duration::from_secs(silent);
         (replica.pod.running, replica.pod.restarts) = (running, restarts % 99);
-        let plan = decide::decide(&seen);
+        let plan = decide::decide(&observation);
         assert_eq!(plan.reason.as_str(), wanted, "{what}: {}", plan.message);
         assert!(plan.message.contains("orders-2"), "{what}: {}", plan.message);
-        let stalled =
-            report::report(&seen, &plan).conditions.iter().any(|condition| condition.kind == ConditionType::Stalled);
+        let stalled = report::report(&observation, &plan)
+            .conditions
+            .iter()
+            .any(|condition| condition.kind == ConditionType::Stalled);
         assert_eq!(stalled, wanted == "UpdateStopped", "{what}");
     }
 }
 
 #[test]
 fn replicas_that_do_not_vote_restart_first_and_the_primary_last() {
-    let mut seen = seen(&[0, 1, 2]);
-    seen.replicas.get_mut(&name("orders-1")).unwrap().mode = Mode::Asynchronous;
-    let record = seen.record.clone().unwrap();
-    let view = decide::diagnose::View { seen: &seen, record: &record };
-    let progress = progress(&view, &decide::decide(&seen)).unwrap();
+    let mut observation = observation(&[0, 1, 2]);
+    observation.replicas.get_mut(&name("orders-1")).unwrap().mode = Mode::Asynchronous;
+    let record = observation.record.clone().unwrap();
+    let view = decide::diagnose::View { observation: &observation, record: &record };
+    let progress = progress(&view, &decide::decide(&observation)).unwrap();
     let pods: Vec<_> = progress.pods.iter().map(ToString::to_string).collect();
     assert_eq!((pods.join(" ").as_str(), progress.updated.as_str()), ("orders-1 orders-2 orders-0", "0/3"));
 }
@@ -321,7 +338,7 @@ fn replicas_that_do_not_vote_restart_first_and_the_primary_last() {
 /// Without another word in `spec.update.restart`, no pod gets the new settings, and the message says so.
 #[test]
 fn people_who_restart_the_pods_say_first_that_the_new_settings_may_be_used() {
-    let mut held = seen(&[0, 1, 2]);
+    let mut held = observation(&[0, 1, 2]);
     held.update.former = Some(Box::new(held.group.pods.clone()));
     held.replicas.values_mut().for_each(|replica| replica.pod.former = true);
     held.group.update.mode = UpdateMode::Manual;
@@ -330,7 +347,7 @@ fn people_who_restart_the_pods_say_first_that_the_new_settings_may_be_used() {
     silent(&mut held, 0, 60);
     let told = decide::decide(&held).message;
     assert!(told.contains("pods that are created now get the former settings"), "with problems, too: {told}");
-    let mut released = seen(&[0, 1, 2]);
+    let mut released = observation(&[0, 1, 2]);
     by_hand(&mut released, "now");
     let told = decide::decide(&released).message;
     assert!(told.contains("kubectl delete pod orders-2 -n"), "{told}");
@@ -340,10 +357,10 @@ fn people_who_restart_the_pods_say_first_that_the_new_settings_may_be_used() {
 fn a_primary_that_nobody_can_replace_waits_for_a_person_and_the_group_stays_ready() {
     let mut world = World::new(group(1, false));
     world.healthy();
-    let mut seen = world.observe();
-    seen.update.in_order_for = CALM;
-    seen.replicas.get_mut(&name("orders-0")).unwrap().pod.outdated = true;
-    let plan = decide::decide(&seen);
+    let mut observation = world.observe();
+    observation.update.in_order_for = CALM;
+    observation.replicas.get_mut(&name("orders-0")).unwrap().pod.outdated = true;
+    let plan = decide::decide(&observation);
     assert_eq!(plan.reason.as_str(), "AwaitingRestart", "{}", plan.message);
     assert!(plan.message.contains("kubectl delete pod orders-0"), "{}", plan.message);
 }

@@ -16,12 +16,12 @@ const HOUR: i64 = 3_600;
 const NOW: i64 = 1_000 * HOUR;
 
 /// The warning about overdue log backups that an observation leads to.
-fn overdue(seen: &Observation) -> Option<String> {
-    let report = report::report(seen, &decide::decide(seen));
+fn overdue(observation: &Observation) -> Option<String> {
+    let report = report::report(observation, &decide::decide(observation));
     report.warnings.into_iter().find(|(reason, _)| *reason == Reason::LogBackupOverdue).map(|(_, message)| message)
 }
 
-fn seen(last: Option<i64>, created: i64) -> Observation {
+fn observation(last: Option<i64>, created: i64) -> Observation {
     let mut world = World::new(group(3, false));
     world.healthy();
     let backups = [(DatabaseName::new("orders").unwrap(), LogBackup { last, created, read: NOW })];
@@ -39,7 +39,7 @@ fn a_log_backup_is_overdue_after_a_day_counted_from_creation_when_there_was_none
         (None, NOW - 25 * HOUR, Some("orders (never; there since ")),
     ];
     for (last, created, expected) in table {
-        let found = overdue(&seen(last, created));
+        let found = overdue(&observation(last, created));
         match expected {
             None => assert_eq!(found, None, "{last:?} {created}"),
             Some(words) => assert!(found.as_ref().is_some_and(|found| found.contains(words)), "{found:?}"),
@@ -51,12 +51,12 @@ fn a_log_backup_is_overdue_after_a_day_counted_from_creation_when_there_was_none
 fn a_step_that_fails_for_half_a_minute_is_told_with_the_error() {
     let mut world = World::new(group(3, false));
     world.healthy();
-    let mut seen = world.observe();
+    let mut observation = world.observe();
     for (lasting, told) in [(29, false), (30, true)] {
         let why = format!("error 15118: Password validation failed.{}", "x".repeat(1_000));
         let (of, step) = ("orders-1".into(), "changing the passwords of logins".into());
-        seen.failing = vec![Failing { of, step, why, lasting: Duration::from_secs(lasting) }];
-        let report = report::report(&seen, &decide::decide(&seen));
+        observation.failing = vec![Failing { of, step, why, lasting: Duration::from_secs(lasting) }];
+        let report = report::report(&observation, &decide::decide(&observation));
         let warning = report.warnings.iter().find(|(reason, _)| *reason == Reason::StepFails);
         assert_eq!(warning.is_some(), told, "{lasting} s");
         let ready = report.conditions.iter().find(|condition| condition.kind == ConditionType::Ready).unwrap();
@@ -71,18 +71,19 @@ fn a_step_that_fails_for_half_a_minute_is_told_with_the_error() {
 fn nobody_is_told_to_delete_pods_while_the_new_template_is_refused() {
     let mut world = World::new(group(3, false));
     world.healthy();
-    let mut seen = world.observe();
-    seen.replicas.values_mut().for_each(|replica| replica.pod.outdated = true);
-    let ready = |seen: &Observation| report::report(seen, &decide::decide(seen)).conditions.remove(0);
-    assert_eq!(ready(&seen).reason, Reason::Updating);
+    let mut observation = world.observe();
+    observation.replicas.values_mut().for_each(|replica| replica.pod.outdated = true);
+    let ready =
+        |observation: &Observation| report::report(observation, &decide::decide(observation)).conditions.remove(0);
+    assert_eq!(ready(&observation).reason, Reason::Updating);
     let why = "StatefulSet orders is invalid: metadata.labels".to_string();
     let (of, step) = ("orders".into(), Failing::APPLYING.into());
-    seen.failing = vec![Failing { of, step, why: why.clone(), lasting: Duration::from_secs(30) }];
-    let told = ready(&seen);
+    observation.failing = vec![Failing { of, step, why: why.clone(), lasting: Duration::from_secs(30) }];
+    let told = ready(&observation);
     assert!(told.reason == Reason::StepFails && told.message.contains(&why), "{told:?}");
     // Another reason does not hide the error.
     world.kill("orders-2");
-    let failing = seen.failing.clone();
+    let failing = observation.failing.clone();
     let told = ready(&Observation { failing, ..world.observe() });
     assert!(told.reason == Reason::ReplicaDown && told.message.contains(&why), "{told:?}");
 }
@@ -91,26 +92,26 @@ fn nobody_is_told_to_delete_pods_while_the_new_template_is_refused() {
 fn a_database_that_the_spec_spells_in_another_case_is_the_one_that_is_there() {
     let mut world = World::new(group(3, false));
     world.healthy();
-    let mut seen = world.observe();
-    let there = seen.group.databases[0].name.clone();
-    seen.group.databases[0].name = DatabaseName::new(there.as_str().to_uppercase()).unwrap();
-    let before = decide::decide(&seen);
+    let mut observation = world.observe();
+    let there = observation.group.databases[0].name.clone();
+    observation.group.databases[0].name = DatabaseName::new(there.as_str().to_uppercase()).unwrap();
+    let before = decide::decide(&observation);
     assert_eq!(before.reason, Reason::Seeding, "another name is another database");
-    seen.respell();
-    assert_eq!((&seen.group.databases[0].name, decide::decide(&seen).reason), (&there, Reason::Healthy));
+    observation.respell();
+    assert_eq!((&observation.group.databases[0].name, decide::decide(&observation).reason), (&there, Reason::Healthy));
 }
 
 #[test]
 fn what_was_not_read_is_not_overdue_and_what_a_person_looks_after_neither() {
-    assert_eq!(overdue(&Observation { log_backups: None, ..seen(None, 0) }), None);
-    let mut ignored = seen(None, 0);
+    assert_eq!(overdue(&Observation { log_backups: None, ..observation(None, 0) }), None);
+    let mut ignored = observation(None, 0);
     ignored.group.databases[0].management = Management::Ignore;
     assert_eq!(overdue(&ignored), None);
 }
 
 #[test]
 fn an_overdue_log_backup_stalls_nothing_and_its_sentence_does_not_change_as_time_goes_on() {
-    let first = seen(None, 0);
+    let first = observation(None, 0);
     let report = report::report(&first, &decide::decide(&first));
     assert_eq!(report.reason, Reason::Healthy);
     assert!(report.conditions.iter().all(|condition| condition.kind != ConditionType::Stalled));
@@ -126,12 +127,14 @@ fn an_overdue_log_backup_stalls_nothing_and_its_sentence_does_not_change_as_time
 fn a_group_is_ready_while_its_primary_shows_a_newer_configuration_than_the_looks_at_its_secondaries() {
     let mut world = World::new(group(3, false));
     world.healthy();
-    let mut seen = world.observe();
-    let Probe::Answered(facts) = &mut seen.replicas.get_mut(&name("orders-0")).unwrap().probe else { panic!("silent") };
+    let mut observation = world.observe();
+    let Probe::Answered(facts) = &mut observation.replicas.get_mut(&name("orders-0")).unwrap().probe else {
+        panic!("silent")
+    };
     let own = facts.group.as_mut().unwrap();
     own.number = SequenceNumber(own.number.0 + 1);
-    let plan = decide::decide(&seen);
-    let report = report::report(&seen, &plan);
+    let plan = decide::decide(&observation);
+    let report = report::report(&observation, &plan);
     let ready = report.conditions.iter().find(|condition| condition.kind == ConditionType::Ready).unwrap();
     assert_eq!((ready.status, report.synced.as_str(), plan.reason), (Some(true), "2/2", Reason::Healthy), "{ready:?}");
 }
@@ -139,23 +142,23 @@ fn a_group_is_ready_while_its_primary_shows_a_newer_configuration_than_the_looks
 #[test]
 fn a_database_that_is_being_copied_or_added_does_not_hide_a_replica_that_is_down() {
     type Change = fn(&mut Observation);
-    let copied: Change = |seen| {
-        let Probe::Answered(facts) = &mut seen.replicas.get_mut(&name("orders-0")).unwrap().probe else {
+    let copied: Change = |observation| {
+        let Probe::Answered(facts) = &mut observation.replicas.get_mut(&name("orders-0")).unwrap().probe else {
             panic!("silent")
         };
         for database in facts.group.as_mut().unwrap().databases.values_mut() {
             database.seeding.insert(name("orders-1"));
         }
     };
-    let added: Change = |seen| seen.group.databases[0].name = DatabaseName::new("another").unwrap();
+    let added: Change = |observation| observation.group.databases[0].name = DatabaseName::new("another").unwrap();
     for (change, words) in [(copied, "is being copied whole to orders-1"), (added, "another is being created")] {
         let mut world = World::new(group(3, false));
         world.healthy();
-        let mut seen = world.observe();
-        change(&mut seen);
-        assert_eq!(decide::decide(&seen).reason, Reason::Seeding);
-        seen.replicas.get_mut(&name("orders-2")).unwrap().probe = Probe::silent("no connection");
-        let plan = decide::decide(&seen);
+        let mut observation = world.observe();
+        change(&mut observation);
+        assert_eq!(decide::decide(&observation).reason, Reason::Seeding);
+        observation.replicas.get_mut(&name("orders-2")).unwrap().probe = Probe::silent("no connection");
+        let plan = decide::decide(&observation);
         assert_eq!(plan.reason, Reason::ReplicaDown);
         assert!(plan.message.starts_with("orders-2 does not answer") && plan.message.contains(words), "{plan:?}");
     }

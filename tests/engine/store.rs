@@ -32,7 +32,7 @@ questions! { ABOUT_STORES;
     "Does a copy that was restored from backups join a distributed group, and continue from there?" yes,
         "`src/decide/twin/copies.rs`: else a follower cannot have `restoreFrom`" => restored_copy_joins;
     "Does a copy whose distributed group was dropped take a log backup, and join a new one?" either,
-        "`dropped_copies_join_links`; else a follower waits for ten minutes after a long cut, and then restores its copies anew" => dropped_copy_joins;
+        "`dropped_copies_join_links`; else a follower waits for ten minutes after a long cut, and then restores its copies again" => dropped_copy_joins;
 }
 
 pub struct Store {

@@ -168,12 +168,12 @@ fn no_lower_numbers(seed: u64) -> Setup {
 }
 
 #[tokio::test(start_paused = true)]
-async fn replicas_left_behind_with_a_higher_number_join_anew_when_the_request_said_that_they_may_lose() {
+async fn replicas_left_behind_with_a_higher_number_rejoin_from_scratch_when_the_request_said_that_they_may_lose() {
     let (stage, nodes) = only_the_asynchronous_one_is_left(no_lower_numbers(94), true, true).await;
     let client = stage.client(2, OFTEN);
     nodes.iter().for_each(|node| stage.node_on(node));
     stage.becomes_ready_within(seconds(600)).await;
-    stage.check(stage.events("RejoiningAnew").len() == 2, "each left and joined anew, announced");
+    stage.check(stage.events("RejoiningFromScratch").len() == 2, "each left and joined again, announced");
     goes_home(&stage, client).await;
 }
 
@@ -186,7 +186,7 @@ async fn replicas_left_behind_with_a_higher_number_wait_for_a_person_who_is_told
     let told = stage.group()["status"]["conditions"].to_string();
     let wanted = "save what only it has (a snapshot of the volume), then run DROP AVAILABILITY GROUP [orders] and DROP DATABASE there";
     stage.check(!stage.is_ready() && told.contains(wanted), &told);
-    stage.check(stage.events("RejoiningAnew").is_empty(), "nobody said that they may lose anything");
+    stage.check(stage.events("RejoiningFromScratch").is_empty(), "nobody said that they may lose anything");
     for pod in ["orders-0", "orders-1"] {
         let person = stage.connection("person", &direct(pod)).in_master();
         person.run("DROP AVAILABILITY GROUP [orders]; DROP DATABASE [orders];").await.unwrap();

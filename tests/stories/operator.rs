@@ -40,7 +40,7 @@ async fn an_operator_that_is_told_to_stop_hands_over_within_two_seconds() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_panic_of_the_operator_is_told_and_its_work_begins_anew() {
+async fn a_panic_of_the_operator_is_told_and_its_work_begins_again() {
     let stage = Stage::ready(Setup::new(6)).await;
     stage.is_faulty.store(true, Ordering::Relaxed);
     stage.change(|spec| spec["storage"]["size"] = "2Gi".into());

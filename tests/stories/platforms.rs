@@ -227,7 +227,7 @@ async fn an_api_server_that_went_with_the_primary_delays_a_failover_by_two_secon
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_host_name_that_clients_outside_call_gets_into_the_certificate_and_nobody_has_to_trust_anew_at_once() {
+async fn a_host_name_that_clients_outside_call_gets_into_the_certificate_and_nobody_has_to_trust_again_at_once() {
     let stage = Stage::ready(Setup::new(212)).await;
     let certificate = || stage.plane.api.find("secrets", "shop", "orders-tls").unwrap()["data"]["tls.crt"].clone();
     let authorities = || {
@@ -237,7 +237,7 @@ async fn a_host_name_that_clients_outside_call_gets_into_the_certificate_and_nob
     let before = certificate();
     stage.change(|spec| spec["tls"] = json!({ "names": ["sql.shop.example"] }));
     let told = Some(("False".to_owned(), "Updating".to_owned()));
-    stage.until("made anew", seconds(60), |stage| certificate() != before && stage.condition("Ready") == told).await;
+    stage.until("made again", seconds(60), |stage| certificate() != before && stage.condition("Ready") == told).await;
     let made = certificate();
     stage.check(authorities() == 2, "clients trust what the pods serve, and what they will");
     stage.becomes_ready_within(seconds(600)).await;

@@ -26,7 +26,7 @@ async fn promises_in_vain(stage: &Stage, pod: &str) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_secondary_that_no_other_cure_brings_back_joins_the_group_anew_while_the_others_write() {
+async fn a_secondary_that_no_other_cure_brings_back_joins_the_group_again_while_the_others_write() {
     let engine = FailoverEngine::MajorityBeforePromotion;
     let stage = Stage::ready(Setup::new(81).engine(engine)).await;
     let client = stage.client(1, OFTEN);
@@ -36,9 +36,9 @@ async fn a_secondary_that_no_other_cure_brings_back_joins_the_group_anew_while_t
     stage.ledger.take_gap();
     stage.pass(seconds(200)).await;
     stage.check(!stage.is_ready(), "cured too early");
-    stage.check(stage.events("RejoiningAnew").is_empty(), "it left too early");
+    stage.check(stage.events("RejoiningFromScratch").is_empty(), "it left too early");
     stage.becomes_ready_within(seconds(90)).await;
-    stage.check(stage.events("RejoiningAnew").len() == 1, "it left once, announced");
+    stage.check(stage.events("RejoiningFromScratch").len() == 1, "it left once, announced");
     let gap = stage.ledger.take_gap();
     stage.check(gap < seconds(2), &format!("writes stopped for {gap:?}"));
     stage.ends_well(seconds(60), vec![client]).await;
@@ -74,7 +74,7 @@ fn after_all_replicas_were_down_two_of_three_elect_in_whatever_order_they_return
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_secondary_that_lost_its_volume_is_no_voice_and_is_copied_anew() {
+async fn a_secondary_that_lost_its_volume_is_no_voice_and_is_copied_again() {
     let stage = Stage::ready(Setup::new(83)).await;
     let client = stage.client(1, OFTEN);
     stage.pass(seconds(2)).await;
@@ -93,7 +93,7 @@ async fn an_empty_primary(engine: standin::faults::FailoverEngine) {
 }
 
 #[test]
-fn a_primary_that_lost_its_volume_is_replaced_and_copied_anew() {
+fn a_primary_that_lost_its_volume_is_replaced_and_copied_again() {
     with_an_engine(2, an_empty_primary);
 }
 
@@ -143,7 +143,7 @@ async fn away_while_the_log_is_backed_up(stage: &Stage) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_secondary_whose_log_was_truncated_meanwhile_is_copied_anew_and_that_is_told() {
+async fn a_secondary_whose_log_was_truncated_meanwhile_is_copied_again_and_that_is_told() {
     let stage = Stage::ready(Setup::new(86).switch(|switches| switches.log_held_for_absent_replicas = false)).await;
     let client = stage.client(1, OFTEN);
     stage.pass(seconds(2)).await;
@@ -154,7 +154,7 @@ async fn a_secondary_whose_log_was_truncated_meanwhile_is_copied_anew_and_that_i
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_secondary_that_was_away_while_the_log_was_kept_for_it_is_not_copied_anew() {
+async fn a_secondary_that_was_away_while_the_log_was_kept_for_it_is_not_copied_again() {
     let stage = Stage::ready(Setup::new(87)).await;
     let client = stage.client(1, OFTEN);
     stage.pass(seconds(2)).await;
@@ -164,7 +164,7 @@ async fn a_secondary_that_was_away_while_the_log_was_kept_for_it_is_not_copied_a
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_replica_that_joins_anew_after_its_log_was_truncated_is_copied_anew() {
+async fn a_replica_that_joins_again_after_its_log_was_truncated_is_copied_again() {
     let engine = FailoverEngine::MajorityBeforePromotion;
     let setup = Setup::new(88).engine(engine).switch(|switches| switches.log_held_for_absent_replicas = false);
     let stage = Stage::ready(setup).await;
@@ -177,7 +177,7 @@ async fn a_replica_that_joins_anew_after_its_log_was_truncated_is_copied_anew() 
         stage.pass(seconds(55)).await;
         person.run("BACKUP LOG [orders] TO DISK = N'/backup/1.trn'").await.unwrap();
     }
-    stage.until("it leaves", seconds(90), |stage| !stage.events("RejoiningAnew").is_empty()).await;
+    stage.until("it leaves", seconds(90), |stage| !stage.events("RejoiningFromScratch").is_empty()).await;
     let told = |stage: &Stage| stage.group()["status"]["conditions"].to_string().contains("DROP DATABASE");
     stage.until("told", seconds(60), told).await;
     stage.connection("person", &direct("orders-1")).in_master().run("DROP DATABASE orders;").await.unwrap();

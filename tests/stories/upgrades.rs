@@ -206,7 +206,7 @@ fn correct(stage: &Stage) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_corrected_script_begins_anew_on_a_fresh_copy() {
+async fn a_corrected_script_begins_again_on_a_fresh_copy() {
     let (stage, user) = Stage::staged(Setup::new(204), "SELECT 1 / 0;\nGO\n").await;
     stage.upgrade(|_| {});
     assert_eq!(stage.is_over_within(seconds(120)).await, "RolledBack");
@@ -231,7 +231,7 @@ async fn whatever_an_attempt_left_on_the_stage_is_taken_away_for_the_next_one() 
         assert_eq!(stage.is_over_within(seconds(120)).await, "RolledBack", "{step}");
         correct(&stage);
         stage.pass(seconds(30)).await;
-        stage.check(stage.step() == "RolledBack", "it begins anew though a person gave up");
+        stage.check(stage.step() == "RolledBack", "it begins again though a person gave up");
         stage.upgrade(|_| {});
         stage.until("another attempt", seconds(60), |stage| stage.rolling_upgrade()["status"]["attempt"] == 2).await;
         assert_eq!(stage.is_over_within(seconds(120)).await, "Succeeded", "{step}");

@@ -37,7 +37,7 @@ pub fn parse_upgrade(object: &RollingUpgrade) -> Result<DesiredUpgrade, FieldErr
             (Some(production), Some(stage)) => [production, stage],
             _ => return Err(FieldErrors(validator.0)),
         },
-        front: spec.traffic.service.clone(),
+        traffic: spec.traffic.service.clone(),
         script: match script(&mut validator, &spec.script) {
             Some(script) => script,
             None => return Err(FieldErrors(validator.0)),

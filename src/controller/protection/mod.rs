@@ -111,13 +111,18 @@ impl Protection {
     }
 
     /// Adds what was read to an observation, and reads again if that is due. Returns why a Job cannot be read.
-    pub async fn observe(&mut self, kube: &Kube, instances: &Instances, seen: &mut Observation) -> Option<String> {
+    pub async fn observe(
+        &mut self,
+        kube: &Kube,
+        instances: &Instances,
+        observation: &mut Observation,
+    ) -> Option<String> {
         let has_job = |jobs: &BTreeMap<_, (Found, _)>| jobs.values().any(|(found, _)| found.is_some());
-        if !seen.group.protection.is_asked_for() && !has_job(&self.jobs) {
+        if !observation.group.protection.is_asked_for() && !has_job(&self.jobs) {
             *self = Self { secrets: std::mem::take(&mut self.secrets), ..Self::default() };
             return None;
         }
-        let subject = subject(seen);
+        let subject = subject(observation);
         if self.subject.as_ref().is_none_or(|(known, _)| *known != subject) {
             // The last reports stay until there are others, but they are too old to count.
             let read = self.reading.take().map(|mut read| {
@@ -132,11 +137,11 @@ impl Protection {
         let before = self.reading.get().map(|reading| (reading.at, reading.reports.clone()));
         self.reading.ask(self.pause, || read(kube.clone(), instances.clone(), primary, kinds, before)).await;
         self.take_jobs();
-        self.add_to(seen, since);
-        let is_calm = matches!(recoverable::condition(seen), Some((Reason::Continuous, _)))
-            || seen.group.protection.backup.is_none();
+        self.add_to(observation, since);
+        let is_calm = matches!(recoverable::condition(observation), Some((Reason::Continuous, _)))
+            || observation.group.protection.backup.is_none();
         let is_calm = is_calm
-            && seen.protection.silence.is_empty()
+            && observation.protection.silence.is_empty()
             && self.jobs.len() == JobKind::ALL.len()
             && !has_job(&self.jobs);
         let changed = self.jobs.values().map(|(_, at)| *at).fold(since, Instant::max);
@@ -174,8 +179,8 @@ impl Protection {
         }
     }
 
-    fn add_to(&self, seen: &mut Observation, since: Instant) {
-        let facts = &mut seen.protection;
+    fn add_to(&self, observation: &mut Observation, since: Instant) {
+        let facts = &mut observation.protection;
         if let Some(reading) = self.reading.get() {
             (facts.reports, facts.silence) = (reading.reports.clone(), reading.silence.clone());
             facts.expected_for = reading.at - since;
@@ -189,12 +194,13 @@ impl Protection {
     }
 }
 
-fn subject(seen: &Observation) -> Subject {
-    let store = seen.group.protection.backup.as_ref().map(|backup| backup.store.clone());
-    let runs = store.is_some() && recoverable::paused(seen).is_none();
-    // A primary that is silent now and then must not start the time anew in which the pod has to report.
-    let databases: BTreeSet<_> = recoverable::databases(seen).chain(&seen.known_databases).filter(|_| runs).collect();
-    let primary = seen.record.as_ref().map(|record| record.primary().clone());
+fn subject(observation: &Observation) -> Subject {
+    let store = observation.group.protection.backup.as_ref().map(|backup| backup.store.clone());
+    let runs = store.is_some() && recoverable::paused(observation).is_none();
+    // A primary that is silent now and then must not start the time again in which the pod has to report.
+    let databases: BTreeSet<_> =
+        recoverable::databases(observation).chain(&observation.known_databases).filter(|_| runs).collect();
+    let primary = observation.record.as_ref().map(|record| record.primary().clone());
     Subject { primary, databases: databases.into_iter().cloned().collect(), store }
 }
 

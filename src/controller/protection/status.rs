@@ -100,8 +100,8 @@ fn last_drill(status: Before<'_>) -> Option<&DrillStatus> {
 }
 
 /// `Recoverable` and `Proven`, as far as the spec asks for backups and drills.
-pub fn conditions(seen: &Observation, before: Before<'_>) -> Vec<Condition> {
-    if seen.group.protection.backup.is_none() {
+pub fn conditions(observation: &Observation, before: Before<'_>) -> Vec<Condition> {
+    if observation.group.protection.backup.is_none() {
         return vec![];
     }
     let made = |kind, (reason, message): (Reason, String)| {
@@ -109,21 +109,24 @@ pub fn conditions(seen: &Observation, before: Before<'_>) -> Vec<Condition> {
         condition(kind, holds, reason, &message)
     };
     let first = || made(ConditionType::Recoverable, (Reason::FirstBackup, "the backup pod is starting".into()));
-    let now = recoverable::condition(seen).map(|now| made(ConditionType::Recoverable, now));
+    let now = recoverable::condition(observation).map(|now| made(ConditionType::Recoverable, now));
     let recoverable = now.or_else(|| find(before, ConditionType::Recoverable).cloned()).unwrap_or_else(first);
-    [recoverable].into_iter().chain(drill::condition(seen).map(|now| made(ConditionType::Proven, now))).collect()
+    [recoverable].into_iter().chain(drill::condition(observation).map(|now| made(ConditionType::Proven, now))).collect()
 }
 
-pub fn warnings(seen: &Observation, before: Before<'_>) -> Vec<Warning> {
+pub fn warnings(observation: &Observation, before: Before<'_>) -> Vec<Warning> {
     let known = || {
-        let known = before.filter(|_| seen.group.protection.backup.is_some()).into_iter().flat_map(|it| &it.warnings);
+        let known =
+            before.filter(|_| observation.group.protection.backup.is_some()).into_iter().flat_map(|it| &it.warnings);
         known.filter_map(|warning| Some((reason(&warning.reason)?, warning.message.clone()))).collect()
     };
-    let mut all = recoverable::reports(seen).map_or_else(known, |reports| recoverable::warnings(&reports));
+    let mut all = recoverable::reports(observation).map_or_else(known, |reports| recoverable::warnings(&reports));
     // Who has named a moment must not take other data for that moment.
-    let has_moment = seen.group.protection.restore_from.as_ref().is_some_and(|from| from.moment.is_some());
-    let nothing = restored(seen, before).filter(|_| has_moment).and_then(|restored| restored.message);
-    for (reason, message) in [(Reason::NothingRestored, nothing), (Reason::RestoreLeftOver, restore::left_over(seen))] {
+    let has_moment = observation.group.protection.restore_from.as_ref().is_some_and(|from| from.moment.is_some());
+    let nothing = restored(observation, before).filter(|_| has_moment).and_then(|restored| restored.message);
+    for (reason, message) in
+        [(Reason::NothingRestored, nothing), (Reason::RestoreLeftOver, restore::left_over(observation))]
+    {
         all.remove(&reason);
         all.extend(message.map(|message| (reason, message)));
     }
@@ -131,26 +134,29 @@ pub fn warnings(seen: &Observation, before: Before<'_>) -> Vec<Warning> {
 }
 
 /// `status.backup`. Without current reports it stays as it was.
-pub fn backup(seen: &Observation, before: Before<'_>) -> Option<GroupBackupStatus> {
-    seen.group.protection.backup.as_ref()?;
-    let has_moved = recoverable::has_moved(seen);
+pub fn backup(observation: &Observation, before: Before<'_>) -> Option<GroupBackupStatus> {
+    observation.group.protection.backup.as_ref()?;
+    let has_moved = recoverable::has_moved(observation);
     let before = before.filter(|_| !has_moved).and_then(|status| status.backup.clone()).unwrap_or_default();
     // The last reports of a silent pod still tell how far the backups reach.
-    let to = |name| match &seen.protection.reports.get(name)?.report {
+    let to = |name| match &observation.protection.reports.get(name)?.report {
         Report::Protection(report) => report.to,
         Report::Restoring { .. } => None,
     };
-    let recoverable_to = match recoverable::condition(seen) {
+    let recoverable_to = match recoverable::condition(observation) {
         Some((Reason::Continuous, _)) => None,
-        Some(_) if !has_moved && !seen.protection.reports.is_empty() => {
-            recoverable::databases(seen).map(to).min().flatten().map(time)
+        Some(_) if !has_moved && !observation.protection.reports.is_empty() => {
+            recoverable::databases(observation).map(to).min().flatten().map(time)
         }
         _ => before.recoverable_to.clone(),
     };
-    let drill = drill::last(seen)
+    let drill = drill::last(observation)
         .map(|last| DrillStatus { restored: to_status(last.at, last.outcome.as_ref()), settings: last.settings });
-    let status =
-        GroupBackupStatus { recoverable_to, drill, ..recoverable::reports(seen).map_or(before, |all| reported(&all)) };
+    let status = GroupBackupStatus {
+        recoverable_to,
+        drill,
+        ..recoverable::reports(observation).map_or(before, |all| reported(&all))
+    };
     // An apply that takes the last field out of an object makes it null, and the API server refuses the whole status.
     (status != GroupBackupStatus::default()).then_some(status)
 }
@@ -186,17 +192,17 @@ fn last_data_backup(all: &BTreeMap<&DatabaseName, &Protection>) -> Option<DataBa
 }
 
 /// `status.restored`. A new group gets it only when its databases are in the group.
-pub fn restored(seen: &Observation, before: Before<'_>) -> Option<Restored> {
-    let wall = Timestamp::from_millisecond(seen.at).unwrap_or_default();
+pub fn restored(observation: &Observation, before: Before<'_>) -> Option<Restored> {
+    let wall = Timestamp::from_millisecond(observation.at).unwrap_or_default();
     let before = before.and_then(|status| status.restored.clone());
-    match restore::done(seen) {
+    match restore::done(observation) {
         // A group that waits for its twin has not begun to restore.
-        _ if restore::is_new(seen) || !twin::takes_writes(seen) => before,
+        _ if restore::is_new(observation) || !twin::takes_writes(observation) => before,
         Some(done) => {
             let same = before.filter(|before| *before == to_status(before.at.0, Ok(done)));
             Some(same.unwrap_or_else(|| to_status(wall, Ok(done))))
         }
-        None => before.or_else(|| restore::why_nothing(seen).map(|why| to_status(wall, Err(&why)))),
+        None => before.or_else(|| restore::why_nothing(observation).map(|why| to_status(wall, Err(&why)))),
     }
 }
 

@@ -80,13 +80,13 @@ impl Exchange {
     }
 
     /// Begins an exchange if one is due, and adds what is known to the observation.
-    pub async fn run(&mut self, shared: &Shared, instances: &Instances, seen: &mut Observation, steady: bool) {
-        self.show(seen);
+    pub async fn run(&mut self, shared: &Shared, instances: &Instances, observation: &mut Observation, steady: bool) {
+        self.show(observation);
         let mut patience = PENDING;
         if self.asking.is_none() && self.is_time() {
-            (self.began, self.asked_at) = (Some(Instant::now()), seen.at / 1_000);
-            self.tell(shared, instances, seen);
-            self.asking = twin::card(seen).and_then(|card| ask(instances, card, seen));
+            (self.began, self.asked_at) = (Some(Instant::now()), observation.at / 1_000);
+            self.tell(shared, instances, observation);
+            self.asking = twin::card(observation).and_then(|card| ask(instances, card, observation));
             patience = if steady && !self.fails() { WAIT } else { PENDING };
         }
         if let Some(task) = &mut self.asking
@@ -106,12 +106,12 @@ impl Exchange {
         {
             (self.telling, self.untold) = (None, answer.ok().and_then(Result::err).map(|error| error.to_string()));
         }
-        self.show(seen);
+        self.show(observation);
     }
 
-    fn show(&mut self, seen: &mut Observation) {
-        seen.twin.silence.clone_from(&self.silence);
-        seen.twin.reading = self.told.as_ref().map(|(told, began, asked_at)| {
+    fn show(&mut self, observation: &mut Observation) {
+        observation.twin.silence.clone_from(&self.silence);
+        observation.twin.reading = self.told.as_ref().map(|(told, began, asked_at)| {
             let old = told.news.as_ref().map(|(_, age)| *age).unwrap_or_default();
             Reading {
                 row: told.row.clone(),
@@ -123,15 +123,20 @@ impl Exchange {
                 logins: sql::twin::digest(&told.logins),
             }
         });
-        self.urgent = twin::is_urgent(seen);
+        self.urgent = twin::is_urgent(observation);
     }
 
-    fn tell(&mut self, shared: &Shared, instances: &Instances, seen: &Observation) {
-        let Some(election) = seen.record.as_ref().filter(|_| self.telling.is_none() && !seen.group.paused) else {
+    fn tell(&mut self, shared: &Shared, instances: &Instances, observation: &Observation) {
+        let Some(election) =
+            observation.record.as_ref().filter(|_| self.telling.is_none() && !observation.group.paused)
+        else {
             return;
         };
-        let Some((record, told)) = twin::record(seen).zip(twin::news(&View { seen, record: election })) else { return };
-        let is_needed = record.state.is_changing() || seen.upgrade.is_some() && !self.urgent;
+        let Some((record, told)) = twin::record(observation).zip(twin::news(&View { observation, record: election }))
+        else {
+            return;
+        };
+        let is_needed = record.state.is_changing() || observation.upgrade.is_some() && !self.urgent;
         let offers = record.state.leads() && self.offered.is_none_or(|at| at.elapsed() >= LOGINS || is_needed);
         if offers {
             self.offered = Some(Instant::now());
@@ -149,16 +154,17 @@ impl Exchange {
 
 /// Reads the twin by its present card. If that fails, at the address that a user has given: the twin may have told a wrong
 /// address, and cannot take it back.
-fn ask(instances: &Instances, card: Card, seen: &Observation) -> Option<Task<Result<Told, String>>> {
+fn ask(instances: &Instances, card: Card, observation: &Observation) -> Option<Task<Result<Told, String>>> {
     let (password, name, address) = (password(instances)?, card.name.clone(), card.address.clone());
-    let given = match &seen.twin.given {
+    let given = match &observation.twin.given {
         Given::Card(given) if given.address != card.address => {
             Some(Card { address: given.address.clone(), ..card.clone() })
         }
         _ => None,
     };
     // Old news may come from a replica that is no longer the primary. A new connection leads to the present one.
-    let kept = twin::reading(seen).is_some_and(|reading| reading.news.is_some() && reading.news_age < EVERY.0 * 3);
+    let kept =
+        twin::reading(observation).is_some_and(|reading| reading.news.is_some() && reading.news_age < EVERY.0 * 3);
     let target = |card: Card, kept| Target {
         key: format!("{}/{} twin", instances.group.namespace, instances.group.name),
         host: card.host,

@@ -88,13 +88,18 @@ pub struct Pass<'a> {
 }
 
 /// Fills in what an observation says about the twin. `known` is `None` while there is none.
-pub async fn observe(known: &mut Option<Box<Twin>>, pass: Pass<'_>, seen: &mut Observation, failures: &mut Failures) {
+pub async fn observe(
+    known: &mut Option<Box<Twin>>,
+    pass: Pass<'_>,
+    observation: &mut Observation,
+    failures: &mut Failures,
+) {
     let Pass { shared, snapshot, instances: Instances { group, .. }, .. } = pass;
-    seen.twin.request = snapshot.leader_request.as_ref().and_then(|request| request_of(request, shared.wall()));
-    if twin::is_involved(seen) {
-        return known.get_or_insert_default().observe(pass, seen, failures).await;
+    observation.twin.request = snapshot.leader_request.as_ref().and_then(|request| request_of(request, shared.wall()));
+    if twin::is_involved(observation) {
+        return known.get_or_insert_default().observe(pass, observation, failures).await;
     }
-    let is_left = snapshot.twin.is_some() && seen.record.is_some() && !group.paused;
+    let is_left = snapshot.twin.is_some() && observation.record.is_some() && !group.paused;
     let error = if is_left { shared.kube.remove(&resources::unwanted_twin_service(group)).await.err() } else { None };
     failures.work(READING_CARDS, error.map(|error| error.to_string()));
     failures.work(READING_LINK, None);
@@ -102,35 +107,35 @@ pub async fn observe(known: &mut Option<Box<Twin>>, pass: Pass<'_>, seen: &mut O
 }
 
 impl Twin {
-    async fn observe(&mut self, pass: Pass<'_>, seen: &mut Observation, failures: &mut Failures) {
+    async fn observe(&mut self, pass: Pass<'_>, observation: &mut Observation, failures: &mut Failures) {
         let Pass { shared, instances, snapshot, steady, is_restoring } = pass;
         let (group, instances) =
             (&instances.group, &Instances { servers: shared.upgrade_servers.clone(), ..instances.clone() });
-        seen.twin.own = own_card(instances, snapshot, self);
-        let every = if twin::record(seen).is_some() && !self.exchange.fails() { CARDS.0 } else { CARDS.1 };
-        if self.cards.as_ref().is_none_or(|(at, own)| steady && *own != seen.twin.own || at.elapsed() >= every) {
-            let error = self.cards(&shared.kube, group, seen.twin.own.as_ref()).await.err();
+        observation.twin.own = own_card(instances, snapshot, self);
+        let every = if twin::record(observation).is_some() && !self.exchange.fails() { CARDS.0 } else { CARDS.1 };
+        if self.cards.as_ref().is_none_or(|(at, own)| steady && *own != observation.twin.own || at.elapsed() >= every) {
+            let error = self.cards(&shared.kube, group, observation.twin.own.as_ref()).await.err();
             failures.work(READING_CARDS, error.map(|error| error.to_string()));
         }
-        seen.twin.given = self.given.clone();
-        let wrong = self.probe(instances, seen, steady).await;
-        seen.twin.instances = self.instances.clone();
+        observation.twin.given = self.given.clone();
+        let wrong = self.probe(instances, observation, steady).await;
+        observation.twin.instances = self.instances.clone();
         let before = self.waiting.take().filter(|_| !is_restoring);
-        self.waiting = twin::copies::waiting(seen)
-            .map(|now| before.filter(|(it, _)| *it == now).unwrap_or((now, seen.at / 1_000)));
-        seen.twin.waiting_since = self.waiting.as_ref().map(|(_, since)| *since);
+        self.waiting = twin::copies::waiting(observation)
+            .map(|now| before.filter(|(it, _)| *it == now).unwrap_or((now, observation.at / 1_000)));
+        observation.twin.waiting_since = self.waiting.as_ref().map(|(_, since)| *since);
         let key = (group.namespace.clone(), group.name.to_string());
-        seen.twin.upgrades = shared.mail.outbox.get(&key);
-        self.exchange.run(shared, instances, seen, steady).await;
-        shared.mail.inbox.replace(&key, twin::upgrades(seen).cloned().unwrap_or_default());
+        observation.twin.upgrades = shared.mail.outbox.get(&key);
+        self.exchange.run(shared, instances, observation, steady).await;
+        shared.mail.inbox.replace(&key, twin::upgrades(observation).cloned().unwrap_or_default());
         failures.work(READING_LINK, wrong.or_else(|| self.exchange.untold()));
-        if let Some(is_linked) = twin::is_linked(seen) {
-            self.unlinked_since = (!is_linked).then(|| self.unlinked_since.unwrap_or(seen.at / 1_000));
+        if let Some(is_linked) = twin::is_linked(observation) {
+            self.unlinked_since = (!is_linked).then(|| self.unlinked_since.unwrap_or(observation.at / 1_000));
         }
-        seen.twin.unlinked_since = self.unlinked_since;
-        seen.twin.level_at = std::mem::take(&mut self.level_at);
-        self.level_at = twin::level_at(seen);
-        seen.twin.level_at.clone_from(&self.level_at);
+        observation.twin.unlinked_since = self.unlinked_since;
+        observation.twin.level_at = std::mem::take(&mut self.level_at);
+        self.level_at = twin::level_at(observation);
+        observation.twin.level_at.clone_from(&self.level_at);
     }
 
     /// Reads the card of the twin, and publishes the own one.
@@ -156,13 +161,14 @@ impl Twin {
     }
 
     /// Probes the members that answer. During an election, only those of which nothing is known. Returns an error of one.
-    async fn probe(&mut self, instances: &Instances, seen: &Observation, steady: bool) -> Option<String> {
-        self.instances.retain(|name, _| seen.member(name).is_some());
-        self.probes.retain(|name, _| seen.member(name).is_some());
+    async fn probe(&mut self, instances: &Instances, observation: &Observation, steady: bool) -> Option<String> {
+        self.instances.retain(|name, _| observation.member(name).is_some());
+        self.probes.retain(|name, _| observation.member(name).is_some());
         self.instances.values_mut().for_each(|instance| instance.is_fresh = false);
-        for (name, _, facts) in seen.members().filter(|(name, ..)| steady || !self.instances.contains_key(*name)) {
+        for (name, _, facts) in observation.members().filter(|(name, ..)| steady || !self.instances.contains_key(*name))
+        {
             // Marks are read on the primary only.
-            let is_primary = seen.record.as_ref().is_some_and(|record| record.primary() == name);
+            let is_primary = observation.record.as_ref().is_some_and(|record| record.primary() == name);
             let databases = facts.databases.keys().filter(|_| is_primary).cloned().collect();
             let (all, replica) = (instances.clone(), name.clone());
             self.probes.entry(name.clone()).or_insert_with(|| {

@@ -18,10 +18,10 @@ pub fn follows(report: &Report) -> Condition {
 }
 
 /// An operator that has started after the leader fell silent knows less than the one before it, whose evidence stays.
-pub fn status(seen: &Observation, report: &Report, before: Option<&AvailabilityGroupStatus>) -> TwinStatus {
+pub fn status(observation: &Observation, report: &Report, before: Option<&AvailabilityGroupStatus>) -> TwinStatus {
     let before =
         before.and_then(|status| status.twin.as_ref()).filter(|it| it.era == report.era && it.role == report.role);
-    let knows_less = report.follows.is_none() || seen.twin.reading.is_none() && !report.evidence.is_empty();
+    let knows_less = report.follows.is_none() || observation.twin.reading.is_none() && !report.evidence.is_empty();
     let kept = before.map(|twin| &twin.evidence).filter(|evidence| knows_less && !evidence.is_empty());
     TwinStatus { role: report.role.clone(), era: report.era, evidence: kept.unwrap_or(&report.evidence).clone() }
 }

@@ -41,8 +41,8 @@ const HASHES: Duration = Duration::from_secs(5);
 pub type Hashes = BTreeMap<LoginName, Secret>;
 
 impl execute::Step for Step {
-    fn word(&self) -> &'static str {
-        self.word()
+    fn name(&self) -> &'static str {
+        self.name()
     }
 
     fn title(&self) -> String {
@@ -84,7 +84,7 @@ pub struct Actor<'a> {
     /// The object as it was read last. After the record was written, this is the new version.
     pub object: &'a mut RollingUpgrade,
     /// The observation from which the plan was decided.
-    pub seen: &'a Observed,
+    pub observation: &'a Observed,
     pub state: &'a mut State,
     /// The password hashes of production's logins, once this pass has read them.
     pub hashes: Option<Result<Hashes, Error>>,
@@ -120,7 +120,7 @@ impl Executor for Actor<'_> {
     async fn batches(&mut self, step: &Step) -> Result<(Instances, Vec<sql::Batch>), Error> {
         let Step::Sql(statement) = step else { return Err(Error::Retry("it is a step in Kubernetes".into())) };
         let at = statement.at();
-        let mut slots = self.seen.slots.values();
+        let mut slots = self.observation.slots.values();
         let slot = slots.find(|slot| slot.group.name == at.group && slot.group.namespace == at.namespace);
         let instances = slot.ok_or_else(|| Error::Retry("its group is gone".into()))?.instances.clone();
         Ok((instances, self.statements(statement).await?))
@@ -175,7 +175,7 @@ impl Actor<'_> {
 
     /// Reads the password hashes of production's logins.
     async fn hashes(&self) -> Result<Hashes, Error> {
-        let production = self.seen.slots.get(&model::Slot::Production);
+        let production = self.observation.slots.get(&model::Slot::Production);
         let Some((slot, (primary, _))) = production.and_then(|slot| Some((slot, slot.group.primary()?))) else {
             return Err(Error::Retry("production's primary does not answer".into()));
         };
@@ -186,7 +186,7 @@ impl Actor<'_> {
     /// The password of the script's login. It is generated once, and stored in the Secret from
     /// which the script's pod reads it.
     async fn runner(&self) -> Result<Secret, k8s::Error> {
-        let (desired, attempt) = (&self.seen.desired, self.attempt());
+        let (desired, attempt) = (&self.observation.desired, self.attempt());
         let (kube, name) = (&self.shared.kube, resources::upgrade::script_name(desired, attempt));
         let secret = resources::upgrade::script_secret(desired, attempt, &(self.shared.random)());
         kube.keep(&self.labelled(secret)).await?;
@@ -196,7 +196,7 @@ impl Actor<'_> {
     }
 
     fn attempt(&self) -> u32 {
-        self.seen.record.as_ref().map_or(1, |record| record.attempt)
+        self.observation.record.as_ref().map_or(1, |record| record.attempt)
     }
 
     async fn kubernetes(&mut self, step: &Step) -> Result<(), k8s::Error> {
@@ -205,16 +205,20 @@ impl Actor<'_> {
             Step::Claim(slot, upgrade) => self.claim(*slot, upgrade.as_deref()).await,
             Step::Lead { endpoint, selector } => {
                 self.state.observer.expire();
-                let (desired, endpoint) = (&self.seen.desired, self.seen.surroundings.services.get(endpoint));
+                let (desired, endpoint) =
+                    (&self.observation.desired, self.observation.surroundings.services.get(endpoint));
                 let ports = endpoint.map(|service| service.ports.clone()).unwrap_or_default();
                 let selector = serde_json::to_value(selector).unwrap_or_default();
-                let service = resources::upgrade::front_service(desired, &selector, &ports);
+                let service = resources::upgrade::traffic_service(desired, &selector, &ports);
                 self.shared.kube.apply(&self.labelled(service)).await.map(drop)
             }
             Step::RunScript(order) => self.run_script(order).await,
             Step::ForgetScript | Step::ForgetRehearsal => {
-                let job =
-                    resources::upgrade::bare_job(&self.seen.desired, self.attempt(), *step == Step::ForgetRehearsal);
+                let job = resources::upgrade::bare_job(
+                    &self.observation.desired,
+                    self.attempt(),
+                    *step == Step::ForgetRehearsal,
+                );
                 self.shared.kube.remove(&job).await.map(drop)
             }
             Step::Announce(reason, message) => {
@@ -222,7 +226,7 @@ impl Actor<'_> {
                 kube.announce(&*self.object, at, reason.severity() != Severity::Note, reason.as_str(), message);
                 Ok(())
             }
-            Step::Sql(step) => Err(k8s::Error::Retry(format!("{} is no step for Kubernetes", step.word()))),
+            Step::Sql(step) => Err(k8s::Error::Retry(format!("{} is no step for Kubernetes", step.name()))),
         }
     }
 
@@ -234,7 +238,7 @@ impl Actor<'_> {
 
     /// Writes into a group in which upgrade it takes part. A group that takes part in another upgrade is refused.
     async fn claim(&self, slot: model::Slot, upgrade: Option<&ActiveUpgrade>) -> Result<(), k8s::Error> {
-        let desired = &self.seen.desired;
+        let desired = &self.observation.desired;
         let (name, _) = desired.slot(slot);
         let Some(group) = self.shared.kube.group(&desired.namespace, name.as_str()).await? else {
             return Err(k8s::Error::Retry(format!("AvailabilityGroup {name} does not exist")));
@@ -252,17 +256,17 @@ impl Actor<'_> {
 
     /// The object with the labels and annotations that production's spec asks for on every object.
     fn labelled(&self, object: Value) -> Value {
-        match self.seen.slots.get(&model::Slot::Production) {
+        match self.observation.slots.get(&model::Slot::Production) {
             Some(slot) => resources::upgrade::as_of(&slot.desired, object),
             None => object,
         }
     }
 
     async fn run_script(&self, order: &ScriptOrder) -> Result<(), k8s::Error> {
-        let Some(Slot { desired: stage, .. }) = self.seen.slots.get(&model::Slot::Stage) else {
+        let Some(Slot { desired: stage, .. }) = self.observation.slots.get(&model::Slot::Stage) else {
             return Err(k8s::Error::Retry("the group of the stage is gone".into()));
         };
-        let (desired, attempt) = (&self.seen.desired, self.attempt());
+        let (desired, attempt) = (&self.observation.desired, self.attempt());
         let login = runner(&sql_step::attempt(&desired.name, attempt));
         let run = ScriptRun { desired, attempt, stage, login: &login, order };
         let job = match &desired.script {

@@ -37,19 +37,20 @@ async fn pass(shared: &Shared, key: &Key, state: &mut State) -> Result<Duration,
         }
     };
     act::collect(state).await;
-    let seen = state.observer.observe(shared, &object, desired, record).await.map_err(|error| {
+    let observation = state.observer.observe(shared, &object, desired, record).await.map_err(|error| {
         state.errors.failed(shared, &object, UNREAD, &error);
         state.pace.failed()
     })?;
 
-    let plan = decide(&seen);
-    if let Some(progress) = upgrade::tells(&seen, &plan) {
-        shared.mail.outbox.add((key.0.clone(), seen.production.group.clone()), key.1.clone(), progress);
+    let plan = decide(&observation);
+    if let Some(progress) = upgrade::tells(&observation, &plan) {
+        shared.mail.outbox.add((key.0.clone(), observation.production.group.clone()), key.1.clone(), progress);
     }
 
-    let done = Actor { shared, object: &mut object, seen: &seen, state, hashes: None }.execute(&plan).await;
+    let done =
+        Actor { shared, object: &mut object, observation: &observation, state, hashes: None }.execute(&plan).await;
 
-    publish::report(shared, &object, &seen, spec_error.as_deref(), &plan, &done, state).await;
+    publish::report(shared, &object, &observation, spec_error.as_deref(), &plan, &done, state).await;
     Ok(state.pace.after(&plan, &done))
 }
 

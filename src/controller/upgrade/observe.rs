@@ -6,7 +6,7 @@ use crate::{
     controller::{objects::text, shared::Shared, trouble},
     decide::upgrade::{
         self, Observation, Record, UpgradeStep,
-        observation::{self, Answer, Endpoint, Front, Job, Script},
+        observation::{self, Answer, Endpoint, Job, Script, Traffic},
         rehearsal::{Phase, Rehearsal},
         sql_step::{self, runner},
     },
@@ -40,7 +40,7 @@ const VERIFY: Duration = Duration::from_secs(30);
 /// What an upgrade needs besides its groups: Services and the script.
 #[derive(Clone)]
 pub struct Surroundings {
-    /// The front Service and the endpoints, by name.
+    /// The traffic Service and the endpoints, by name.
     pub services: BTreeMap<String, ServiceView>,
     /// The script as it is now.
     script: Script,
@@ -109,7 +109,7 @@ impl Observer {
             heard: shared.mail.inbox.get(&(desired.namespace.clone(), production.group.clone())).remove(&desired.name),
             production,
             stage,
-            front: front(&surroundings, &desired),
+            traffic: traffic(&surroundings, &desired),
             script: surroundings.script.clone(),
             job,
             answers: Vec::new(),
@@ -169,7 +169,7 @@ impl Observer {
             return Ok(surroundings.clone());
         }
         let endpoints = desired.slots.iter().map(|(_, endpoint)| endpoint);
-        let names: Vec<_> = [&desired.front].into_iter().chain(endpoints).cloned().collect();
+        let names: Vec<_> = [&desired.traffic].into_iter().chain(endpoints).cloned().collect();
         let services = shared.kube.services_with_pods(&desired.namespace, &names).await?;
         let surroundings = Surroundings { services, script: script(shared, desired).await };
         self.surroundings = Some((Instant::now(), surroundings.clone()));
@@ -178,8 +178,8 @@ impl Observer {
 
     /// The answers to the queries, while the stage or a rehearsal is verified. The operator repeats the queries until it has an
     /// answer to each of them.
-    async fn answers(&mut self, shared: &Shared, seen: &Observation, stage: Option<&slot::Slot>) -> Vec<Answer> {
-        let Some(record) = seen.own_record() else { return Vec::new() };
+    async fn answers(&mut self, shared: &Shared, observation: &Observation, stage: Option<&slot::Slot>) -> Vec<Answer> {
+        let Some(record) = observation.own_record() else { return Vec::new() };
         let (since, replica) = match rehearsal(record) {
             Some(Rehearsal { phase: Phase::Verifying { since, .. }, lent, .. }) => (*since, Some(lent)),
             _ if record.step == UpgradeStep::Verifying => {
@@ -187,12 +187,12 @@ impl Observer {
             }
             _ => return Vec::new(),
         };
-        let known = self.answers.0 == since && self.answers.1.len() == seen.desired.verify.len();
+        let known = self.answers.0 == since && self.answers.1.len() == observation.desired.verify.len();
         if known && !self.answers.1.iter().any(|answer| matches!(answer, Answer::Silent(_))) {
             return self.answers.1.clone();
         }
         let began = Instant::now();
-        let answers = ask(shared, seen, record.attempt, stage.zip(replica)).await;
+        let answers = ask(shared, observation, record.attempt, stage.zip(replica)).await;
         self.answered_in = began.elapsed().as_millis() as i64;
         self.answers = (since, answers.clone());
         answers
@@ -257,9 +257,9 @@ fn endpoint(surroundings: &Surroundings, name: &str) -> Endpoint {
     }
 }
 
-fn front(surroundings: &Surroundings, desired: &DesiredUpgrade) -> Option<Front> {
+fn traffic(surroundings: &Surroundings, desired: &DesiredUpgrade) -> Option<Traffic> {
     let here = |name: &String| surroundings.services.get(name);
-    let service = here(&desired.front)?;
+    let service = here(&desired.traffic)?;
     let mut leads_to = BTreeMap::new();
     for pod in service.pods.iter().filter(|(_, ready)| **ready).map(|(pod, _)| pod) {
         let endpoints = desired.slots.iter().map(|(_, endpoint)| endpoint);
@@ -270,7 +270,7 @@ fn front(surroundings: &Surroundings, desired: &DesiredUpgrade) -> Option<Front>
     let label = |name: &str| service.labels.get(name).map(String::as_str);
     let ours =
         label("app.kubernetes.io/managed-by") == Some("quorate") && label(crate::resources::upgrade::UPGRADE).is_some();
-    Some(Front { selector: service.selector.clone(), ours, leads_to })
+    Some(Traffic { selector: service.selector.clone(), ours, leads_to })
 }
 
 async fn job(shared: &Shared, desired: &DesiredUpgrade, attempt: u32, rehearses: bool) -> Job {
@@ -289,11 +289,11 @@ async fn job(shared: &Shared, desired: &DesiredUpgrade, attempt: u32, rehearses:
 /// Runs the queries as the login of the script, so that they have no more rights than the stage's databases give.
 async fn ask(
     shared: &Shared,
-    seen: &Observation,
+    observation: &Observation,
     attempt: u32,
     at: Option<(&slot::Slot, &ReplicaName)>,
 ) -> Vec<Answer> {
-    let desired = &seen.desired;
+    let desired = &observation.desired;
     let silent = |why: &str| vec![Answer::Silent(why.into()); desired.verify.len()];
     let Some((stage, replica)) = at else { return silent("the primary of the stage does not answer") };
     let secret = match shared.kube.secret(&desired.namespace, &script_name(desired, attempt)).await {

@@ -20,7 +20,7 @@ use crate::{
 pub async fn report(
     shared: &Shared,
     object: &RollingUpgrade,
-    seen: &Observation,
+    observation: &Observation,
     spec_error: Option<&str>,
     plan: &Plan,
     done: &Done,
@@ -35,15 +35,16 @@ pub async fn report(
     let record = spec::record_of(object).ok().flatten();
     let failing = warnings::failing(&state.failures.all());
     let besides: Vec<_> = spec_error.into_iter().chain(failing.as_deref()).collect();
-    write(shared, object, status::status(object, seen, record.as_ref(), plan, &besides, shared.wall()), state).await;
-    let (namespace, upgrade) = (&seen.desired.namespace, &seen.desired.name);
+    write(shared, object, status::status(object, observation, record.as_ref(), plan, &besides, shared.wall()), state)
+        .await;
+    let (namespace, upgrade) = (&observation.desired.namespace, &observation.desired.name);
     if is_new && warns {
-        let json = serde_json::to_string(&seen.reportable()).unwrap_or_default();
+        let json = serde_json::to_string(&observation.reportable()).unwrap_or_default();
         shared.health.keep(namespace, &format!("rollingupgrade/{upgrade}"), json);
     }
     shared.health.metrics.upgrade_pass(plan.reason);
     if !done.steps.is_empty() || is_new {
-        let (step, steps) = (plan.upgrade_step(seen.record.as_ref()), done.steps.join("; "));
+        let (step, steps) = (plan.upgrade_step(observation.record.as_ref()), done.steps.join("; "));
         tracing::info!(namespace, upgrade, %step, reason = %plan.reason, message = plan.message, steps, "pass");
     }
 }

@@ -56,6 +56,6 @@ fn is_of(object: &RollingUpgrade, desired: &DesiredUpgrade) -> bool {
     let said = desired.slots.each_ref().map(|(group, endpoint)| (group.as_str(), endpoint.as_str()));
     let identity = (Some(&desired.name), Some(&desired.namespace), Some(&desired.uid));
     identity == (meta.name.as_ref(), meta.namespace.as_ref(), meta.uid.as_ref())
-        && desired.front == spec.traffic.service
+        && desired.traffic == spec.traffic.service
         && said == named
 }

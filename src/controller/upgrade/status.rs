@@ -32,7 +32,7 @@ use std::collections::BTreeMap;
 /// that are not part of the plan.
 pub fn status(
     object: &RollingUpgrade,
-    seen: &Observation,
+    observation: &Observation,
     record: Option<&Record>,
     plan: &Plan,
     besides: &[&str],
@@ -45,15 +45,15 @@ pub fn status(
     let message = sentences.map(|sentence| sentence.trim_end_matches('.')).collect::<Vec<_>>().join("; ");
     RollingUpgradeStatus {
         observed_generation: Some(generation),
-        conditions: renew(before, conditions(seen, record, step, plan.reason, &message), generation, wall),
+        conditions: renew(before, conditions(observation, record, step, plan.reason, &message), generation, wall),
         step: Some(step.to_string()),
         attempt: record.and_then(|record| i32::try_from(record.attempt).ok()),
-        online: online(seen),
-        endpoints: endpoints(seen),
-        read_only: record.and_then(|record| read_only(record, seen.at)),
-        rehearsal: record.and_then(|record| rehearsal(record, seen.at)),
-        restore_point: own.and_then(|record| restore_point(object, seen, record)),
-        databases: own.map(|record| databases(seen, record)).unwrap_or_default(),
+        online: online(observation),
+        endpoints: endpoints(observation),
+        read_only: record.and_then(|record| read_only(record, observation.at)),
+        rehearsal: record.and_then(|record| rehearsal(record, observation.at)),
+        restore_point: own.and_then(|record| restore_point(object, observation, record)),
+        databases: own.map(|record| databases(observation, record)).unwrap_or_default(),
         approvals: record.map(approvals).unwrap_or_default(),
         steps: record.map(steps).unwrap_or_default(),
         record: None,
@@ -73,7 +73,7 @@ pub fn refused(object: &RollingUpgrade, reason: Reason, why: &str, wall: Timesta
 }
 
 fn conditions(
-    seen: &Observation,
+    observation: &Observation,
     record: Option<&Record>,
     step: UpgradeStep,
     reason: Reason,
@@ -83,7 +83,7 @@ fn conditions(
     let switched = matches!(step, UpgradeStep::Soaking | UpgradeStep::Retiring | UpgradeStep::Succeeded);
     // With `rehearsal: Only`, this is all that was asked for.
     let rehearsed = (step, reason) == (UpgradeStep::Rehearsing, Reason::Rehearsed)
-        && seen.desired.rehearsal == Some(RehearsalMode::Only);
+        && observation.desired.rehearsal == Some(RehearsalMode::Only);
     let mut all = vec![made(ConditionType::Ready, switched || rehearsed)];
     let stalled = step == UpgradeStep::RolledBack
         || (step, reason) == (UpgradeStep::RunningScript, Reason::ScriptFailed)
@@ -104,13 +104,17 @@ fn conditions(
     if record.cutover.leader().is_some() {
         return all.into_iter().chain(ends).collect();
     }
-    let claim = seen.production.found.as_ref().and_then(|group| group.claim(&seen.desired.uid));
+    let claim = observation.production.found.as_ref().and_then(|group| group.claim(&observation.desired.uid));
     let kept = claim.and_then(|claim| claim.fence.as_ref()).is_some_and(|fence| fence.state == FenceState::Kept);
     let fenced = kept || record.cutover.window().is_some_and(|window| switched || window.until.is_none());
     let read_only = ["writers are kept out of production", "production takes writes"];
     all.push(fact(ConditionType::ProductionReadOnly, fenced, read_only));
     let level = ["the stage has everything that production has", "the stage does not have everything yet"];
-    all.push(fact(ConditionType::StageSynchronized, seen.level > 0 || record.cutover.barrier().is_some(), level));
+    all.push(fact(
+        ConditionType::StageSynchronized,
+        observation.level > 0 || record.cutover.barrier().is_some(),
+        level,
+    ));
     let back =
         ["spec.abort gives production its writers back, and nothing is lost", "users were switched, or it is over"];
     all.push(fact(ConditionType::RollbackPossible, !record.cutover.has_switched() && !step.is_last(), back));
@@ -119,21 +123,21 @@ fn conditions(
 }
 
 /// The endpoint whose pods users reach.
-fn online(seen: &Observation) -> Option<String> {
-    let front = seen.front.as_ref().filter(|front| front.ours)?;
-    let leads = |slot: &&Slot| slot.endpoint.selector.as_ref() == Some(&front.selector);
-    let slots = [&seen.production, &seen.stage];
+fn online(observation: &Observation) -> Option<String> {
+    let traffic = observation.traffic.as_ref().filter(|traffic| traffic.ours)?;
+    let leads = |slot: &&Slot| slot.endpoint.selector.as_ref() == Some(&traffic.selector);
+    let slots = [&observation.production, &observation.stage];
     slots.into_iter().find(leads).map(|slot| slot.endpoint.name.clone())
 }
 
-fn endpoints(seen: &Observation) -> Vec<EndpointStatus> {
-    let online = online(seen);
+fn endpoints(observation: &Observation) -> Vec<EndpointStatus> {
+    let online = online(observation);
     let line = |Slot { endpoint, .. }: &Slot| EndpointStatus {
         name: endpoint.name.clone(),
         traffic: if online.as_ref() == Some(&endpoint.name) { "Online" } else { "Offline" }.into(),
         ready: endpoint.selector.as_ref().map(|_| format!("{}/{}", endpoint.ready, endpoint.pods)),
     };
-    seen.slots().map(|(_, slot)| line(slot)).collect()
+    observation.slots().map(|(_, slot)| line(slot)).collect()
 }
 
 /// The name of the part of the read-only time to which a step belongs (docs/design/upgrades.md, invariant 5).
@@ -156,8 +160,8 @@ fn time(at: i64) -> Option<Time> {
 }
 
 /// A moment at which production had every commit of its users and took no more. It stays when production is deleted.
-fn restore_point(object: &RollingUpgrade, seen: &Observation, record: &Record) -> Option<Time> {
-    let Some(production) = &seen.production.found else { return object.status.as_ref()?.restore_point.clone() };
+fn restore_point(object: &RollingUpgrade, observation: &Observation, record: &Record) -> Option<Time> {
+    let Some(production) = &observation.production.found else { return object.status.as_ref()?.restore_point.clone() };
     if production.recoverable.is_none() || !record.is_switched() {
         return None;
     }
@@ -209,9 +213,9 @@ fn rehearsal(record: &Record, at: i64) -> Option<RehearsalStatus> {
     })
 }
 
-fn databases(seen: &Observation, record: &Record) -> Vec<CopyStatus> {
-    let own = seen.production.found.as_ref().and_then(|group| group.primary()).map(|(_, facts)| facts);
-    let link = own.and_then(|facts| facts.links.get(&link_name(&seen.desired.uid)));
+fn databases(observation: &Observation, record: &Record) -> Vec<CopyStatus> {
+    let own = observation.production.found.as_ref().and_then(|group| group.primary()).map(|(_, facts)| facts);
+    let link = own.and_then(|facts| facts.links.get(&link_name(&observation.desired.uid)));
     let line = |name: &DatabaseName| {
         let remote = link.and_then(|link| link.databases.get(name));
         let seeded = own.and_then(|facts| facts.sent(name)?.moved());

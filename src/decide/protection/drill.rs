@@ -12,8 +12,8 @@ use crate::{
 use jiff::{Timestamp, tz::TimeZone};
 use serde_json::json;
 
-fn now(seen: &Observation) -> Timestamp {
-    Timestamp::from_second(seen.at / 1_000).unwrap_or_default()
+fn now(observation: &Observation) -> Timestamp {
+    Timestamp::from_second(observation.at / 1_000).unwrap_or_default()
 }
 
 fn settings(backup: &Backup) -> String {
@@ -22,47 +22,50 @@ fn settings(backup: &Backup) -> String {
 
 /// The drill that is due: the first one with these settings, or the next one of the schedule. It begins when every database
 /// has a backup.
-pub(super) fn job(seen: &Observation) -> Option<Job> {
-    let backup = seen.group.protection.backup.as_ref()?;
-    let (drill, last) = (backup.drill.as_ref()?, seen.protection.last_drill.as_ref());
-    let (settings, scheduled) = (settings(backup), drill.schedule.last(now(seen), &TimeZone::UTC));
+pub(super) fn job(observation: &Observation) -> Option<Job> {
+    let backup = observation.group.protection.backup.as_ref()?;
+    let (drill, last) = (backup.drill.as_ref()?, observation.protection.last_drill.as_ref());
+    let (settings, scheduled) = (settings(backup), drill.schedule.last(now(observation), &TimeZone::UTC));
     if last.is_some_and(|last| last.settings == settings && scheduled <= Some(last.at)) {
         return None;
     }
-    let reports = recoverable::reports(seen).filter(|all| all.values().all(|report| report.from.is_some()));
+    let reports = recoverable::reports(observation).filter(|all| all.values().all(|report| report.from.is_some()));
     let job = Job {
         kind: JobKind::Drill,
         id: format!("{settings}-{}", last.map_or(0, |last| last.at.as_second())),
         store: backup.store.clone(),
-        task: Task::Drill { databases: recoverable::databases(seen).cloned().collect(), verify: drill.verify.clone() },
+        task: Task::Drill {
+            databases: recoverable::databases(observation).cloned().collect(),
+            verify: drill.verify.clone(),
+        },
         bytes: reports.iter().flatten().fold(0, |sum: u64, (_, report)| sum.saturating_add(report.bytes)),
     };
-    (reports.is_some() || jobs::facts(seen, &job).is_some()).then_some(job)
+    (reports.is_some() || jobs::facts(observation, &job).is_some()).then_some(job)
 }
 
 /// The last drill: one that has just ended, or that in the status.
-pub fn last(seen: &Observation) -> Option<LastDrill> {
-    let outcome = match job(seen).and_then(|job| jobs::outcome(seen, &job)) {
+pub fn last(observation: &Observation) -> Option<LastDrill> {
+    let outcome = match job(observation).and_then(|job| jobs::outcome(observation, &job)) {
         Some(Outcome::Done(done)) => Ok(done.clone()),
         Some(Outcome::Failed(problem)) => Err(problem.message.clone()),
-        Some(Outcome::NothingToRestore) | None => return seen.protection.last_drill.clone(),
+        Some(Outcome::NothingToRestore) | None => return observation.protection.last_drill.clone(),
     };
-    Some(LastDrill { at: now(seen), settings: settings(seen.group.protection.backup.as_ref()?), outcome })
+    Some(LastDrill { at: now(observation), settings: settings(observation.group.protection.backup.as_ref()?), outcome })
 }
 
 /// Whether a recent drill has succeeded. `None`: the spec asks for none.
-pub fn condition(seen: &Observation) -> Option<(Reason, String)> {
-    let backup = seen.group.protection.backup.as_ref()?;
+pub fn condition(observation: &Observation) -> Option<(Reason, String)> {
+    let backup = observation.group.protection.backup.as_ref()?;
     let schedule = &backup.drill.as_ref()?.schedule;
     let waits = || "it begins when the backup pod reports a backup of every database".into();
-    let next = || job(seen).map_or_else(waits, |job| jobs::in_words(seen, &job));
-    let Some(last) = last(seen).filter(|last| last.settings == settings(backup)) else {
+    let next = || job(observation).map_or_else(waits, |job| jobs::in_words(observation, &job));
+    let Some(last) = last(observation).filter(|last| last.settings == settings(backup)) else {
         return Some((Reason::FirstDrill, format!("no drill has ended with these settings yet; {}", next())));
     };
     let second = schedule.next(last.at, &TimeZone::UTC).and_then(|first| schedule.next(first, &TimeZone::UTC));
     Some(match &last.outcome {
         Err(why) => (Reason::DrillFailed, format!("{why}; to try again at once, change anything in spec.backup.drill")),
-        Ok(_) if second.is_some_and(|second| second < now(seen)) => {
+        Ok(_) if second.is_some_and(|second| second < now(observation)) => {
             (Reason::DrillOverdue, format!("the last drill ended at {}; {}", last.at, next()))
         }
         Ok(done) => (Reason::DrillSucceeded, format!("restored and checked {}", done.in_words())),

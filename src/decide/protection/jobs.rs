@@ -16,26 +16,26 @@ use std::time::Duration;
 const STUCK: Duration = Duration::from_secs(600);
 
 /// The Job of this kind, whichever it is.
-pub fn present(seen: &Observation, kind: JobKind) -> Option<&JobFacts> {
-    seen.protection.jobs.get(&kind)?.as_ref()
+pub fn present(observation: &Observation, kind: JobKind) -> Option<&JobFacts> {
+    observation.protection.jobs.get(&kind)?.as_ref()
 }
 
 /// This very Job, if it exists.
-pub fn facts<'a>(seen: &'a Observation, job: &Job) -> Option<&'a JobFacts> {
-    present(seen, job.kind).filter(|there| there.id == job.id)
+pub fn facts<'a>(observation: &'a Observation, job: &Job) -> Option<&'a JobFacts> {
+    present(observation, job.kind).filter(|there| there.id == job.id)
 }
 
-pub fn outcome<'a>(seen: &'a Observation, job: &Job) -> Option<&'a Outcome> {
-    match &facts(seen, job)?.state {
+pub fn outcome<'a>(observation: &'a Observation, job: &Job) -> Option<&'a Outcome> {
+    match &facts(observation, job)?.state {
         JobState::Ended(outcome) => Some(outcome),
         JobState::Runs(_) => None,
     }
 }
 
 /// "Job orders-drill runs", or why it does not.
-pub fn in_words(seen: &Observation, job: &Job) -> String {
-    let name = format!("Job {}-{}", seen.group.name, job.kind.word());
-    match facts(seen, job).map(|there| &there.state) {
+pub fn in_words(observation: &Observation, job: &Job) -> String {
+    let name = format!("Job {}-{}", observation.group.name, job.kind.name());
+    match facts(observation, job).map(|there| &there.state) {
         None => format!("{name} is being started"),
         Some(JobState::Runs(why)) if why.is_empty() => format!("{name} runs"),
         Some(JobState::Runs(why)) => format!("the pod of {name} does not run yet: {why}"),
@@ -44,10 +44,10 @@ pub fn in_words(seen: &Observation, job: &Job) -> String {
 }
 
 /// The next step towards the wanted Job. There is none as long as the present one was not read.
-pub fn step(seen: &Observation, kind: JobKind, wanted: Option<Job>) -> Option<Step> {
+pub fn step(observation: &Observation, kind: JobKind, wanted: Option<Job>) -> Option<Step> {
     let is_stuck =
         |job: &JobFacts| job.lasting >= STUCK && matches!(&job.state, JobState::Runs(why) if !why.is_empty());
-    match (seen.protection.jobs.get(&kind)?, wanted) {
+    match (observation.protection.jobs.get(&kind)?, wanted) {
         (Some(there), Some(wanted)) if there.id == wanted.id && !is_stuck(there) => None,
         (Some(_), _) => Some(Step::DeleteJob(kind)),
         (None, wanted) => wanted.map(|job| Step::StartJob(Box::new(job))),

@@ -16,11 +16,11 @@ use crate::model::{backup::LOGIN, protection::JobKind};
 /// Adds the steps for Jobs to the plan for a group whose primary serves. A restore that has failed is told only now, so
 /// that it holds up no update: another image or a new CA may be its remedy.
 pub fn go_on(view: &View<'_>, plan: Plan) -> Plan {
-    let seen = view.seen;
-    let mut steps = requests::steps(seen);
-    steps.extend(jobs::step(seen, JobKind::Drill, drill::job(seen)));
-    steps.extend(restore::step(seen));
-    let plan = match restore::state(seen).filter(|(reason, _)| *reason != plan.reason) {
+    let observation = view.observation;
+    let mut steps = requests::steps(observation);
+    steps.extend(jobs::step(observation, JobKind::Drill, drill::job(observation)));
+    steps.extend(restore::step(observation));
+    let plan = match restore::state(observation).filter(|(reason, _)| *reason != plan.reason) {
         Some((reason, message)) if plan.reason == super::Reason::Healthy => Plan { reason, message, ..plan },
         // The update that brings the remedy may wait for a person.
         Some((reason, message)) if plan.reason.is_rest() => {
@@ -33,13 +33,13 @@ pub fn go_on(view: &View<'_>, plan: Plan) -> Plan {
 }
 
 /// Gives the login that takes backups its role in every database of the group, whether the spec lists that or not.
-pub fn complete_login(seen: &mut Observation) {
-    if seen.group.protection.backup.is_none() {
+pub fn complete_login(observation: &mut Observation) {
+    if observation.group.protection.backup.is_none() {
         return;
     }
-    let databases = recoverable::databases(seen).filter(|_| recoverable::paused(seen).is_none());
+    let databases = recoverable::databases(observation).filter(|_| recoverable::paused(observation).is_none());
     let roles = databases.map(|name| (name.clone(), vec!["db_backupoperator".to_string()])).collect();
-    if let Some(login) = seen.group.logins.iter_mut().find(|login| login.name.as_str() == LOGIN) {
+    if let Some(login) = observation.group.logins.iter_mut().find(|login| login.name.as_str() == LOGIN) {
         login.databases = roles;
     }
 }

@@ -12,43 +12,48 @@ use crate::{
     },
 };
 
-pub fn steps(seen: &Observation) -> Vec<Step> {
-    let Some((first, others)) = seen.protection.requests.split_first() else {
+pub fn steps(observation: &Observation) -> Vec<Step> {
+    let Some((first, others)) = observation.protection.requests.split_first() else {
         // A Job that runs may belong to a request which the watch has not delivered yet.
-        let ended = jobs::present(seen, JobKind::Backup).filter(|job| matches!(job.state, JobState::Ended(_)));
+        let ended = jobs::present(observation, JobKind::Backup).filter(|job| matches!(job.state, JobState::Ended(_)));
         return ended.map(|_| Step::DeleteJob(JobKind::Backup)).into_iter().collect();
     };
     let waiting = others.iter().filter_map(|other| answer(other, None, "it waits for older Backup objects".into()));
-    serve(seen, first).into_iter().flatten().chain(waiting).collect()
+    serve(observation, first).into_iter().flatten().chain(waiting).collect()
 }
 
-fn serve(seen: &Observation, request: &BackupRequest) -> [Option<Step>; 2] {
+fn serve(observation: &Observation, request: &BackupRequest) -> [Option<Step>; 2] {
     let refuse = |cause, message: String| {
         let problem = Problem { cause, message: message.clone() };
         [answer(request, Some(Outcome::Failed(problem)), format!("{message}; then make another Backup")), None]
     };
-    let Some(backup) = &seen.group.protection.backup else {
+    let Some(backup) = &observation.group.protection.backup else {
         return refuse(
             Cause::Unsupported,
-            format!("{} has no store; to go on: set spec.backup there", seen.group.name),
+            format!("{} has no store; to go on: set spec.backup there", observation.group.name),
         );
     };
     let task = Task::Once { keep_days: request.keep_days };
     let job = Job { kind: JobKind::Backup, id: request.uid.clone(), store: backup.store.clone(), task, bytes: 0 };
-    match jobs::outcome(seen, &job) {
+    match jobs::outcome(observation, &job) {
         Some(Outcome::Done(done)) => {
             return [answer(request, Some(Outcome::Done(done.clone())), done.in_words()), None];
         }
         Some(Outcome::Failed(problem)) => return refuse(problem.cause, problem.message.clone()),
         Some(Outcome::NothingToRestore) | None => {}
     }
-    let wrong = seen.protection.wrong_secrets.get(&backup.store.secret).cloned();
-    let is_early = recoverable::reports(seen).is_none();
-    let early =
-        is_early.then(|| format!("no database has a report yet; see condition Recoverable of {}", seen.group.name));
-    match recoverable::paused(seen).or(wrong.or(early).filter(|_| jobs::facts(seen, &job).is_none())) {
-        Some(why) => [answer(request, None, format!("it waits: {why}")), jobs::step(seen, JobKind::Backup, None)],
-        None => [answer(request, None, jobs::in_words(seen, &job)), jobs::step(seen, JobKind::Backup, Some(job))],
+    let wrong = observation.protection.wrong_secrets.get(&backup.store.secret).cloned();
+    let is_early = recoverable::reports(observation).is_none();
+    let early = is_early
+        .then(|| format!("no database has a report yet; see condition Recoverable of {}", observation.group.name));
+    match recoverable::paused(observation).or(wrong.or(early).filter(|_| jobs::facts(observation, &job).is_none())) {
+        Some(why) => {
+            [answer(request, None, format!("it waits: {why}")), jobs::step(observation, JobKind::Backup, None)]
+        }
+        None => [
+            answer(request, None, jobs::in_words(observation, &job)),
+            jobs::step(observation, JobKind::Backup, Some(job)),
+        ],
     }
 }
 

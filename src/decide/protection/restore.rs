@@ -23,60 +23,67 @@ use std::time::Duration;
 /// pause is as long, because the next one may read everything again and fail in the same place.
 const AGAIN: Duration = Duration::from_secs(60);
 
-fn managed(seen: &Observation) -> impl Iterator<Item = &DatabaseName> {
-    let managed = seen.group.databases.iter().filter(|database| database.management == Management::Managed);
+fn managed(observation: &Observation) -> impl Iterator<Item = &DatabaseName> {
+    let managed = observation.group.databases.iter().filter(|database| database.management == Management::Managed);
     managed.map(|database| &database.name)
 }
 
 /// Whether a database is in the group, or ever was. Such a one is never restored.
-fn has_arrived(seen: &Observation, name: &DatabaseName) -> bool {
-    seen.known_databases.contains(name) || seen.members().any(|(_, _, group)| group.databases.contains_key(name))
+fn has_arrived(observation: &Observation, name: &DatabaseName) -> bool {
+    observation.known_databases.contains(name)
+        || observation.members().any(|(_, _, group)| group.databases.contains_key(name))
 }
 
 /// Whether the group still has to get its databases by `spec.restoreFrom`.
-pub fn is_new(seen: &Observation) -> bool {
-    let spec = &seen.group.protection;
-    let Some(from) = spec.restore_from.as_ref().filter(|_| !seen.protection.was_restored) else { return false };
+pub fn is_new(observation: &Observation) -> bool {
+    let spec = &observation.group.protection;
+    let Some(from) = spec.restore_from.as_ref().filter(|_| !observation.protection.was_restored) else { return false };
     // A group that has followed this twin has its databases from there.
-    if twin::record(seen).is_some_and(|record| record.twin == from.group && record.era > 1) {
+    if twin::record(observation).is_some_and(|record| record.twin == from.group && record.era > 1) {
         return false;
     }
     // In a group that begins empty, a database with a source of its own needs the first backups of that group.
-    managed(seen).any(|name| !(has_arrived(seen, name) || from.or_create && spec.sources.contains_key(name)))
+    managed(observation)
+        .any(|name| !(has_arrived(observation, name) || from.or_create && spec.sources.contains_key(name)))
 }
 
 /// The Job that should run now.
-fn job(seen: &Observation) -> Option<Job> {
-    let spec = &seen.group.protection;
+fn job(observation: &Observation) -> Option<Job> {
+    let spec = &observation.group.protection;
     let own = |name: &DatabaseName| spec.sources.get(name).map(|(source, _)| source.clone());
-    let (store, restore) = match spec.restore_from.as_ref().filter(|_| is_new(seen) || copies::from_backups(seen)) {
-        Some(from) if copies::from_backups(seen) => (&from.store, copies::to_restore(seen)??),
-        Some(from) => {
-            let sources = |name: &DatabaseName| {
-                let same = Source { database: name.clone(), moment: from.moment, era: None };
-                (name.clone(), [same].into_iter().chain(own(name)).collect())
-            };
-            let databases = managed(seen).map(sources).collect();
-            (&from.store, Restore { group: from.group.clone(), databases, or_create: from.or_create, link: None })
-        }
-        None => {
-            let name = managed(seen).find(|name| spec.sources.contains_key(*name) && !has_arrived(seen, name))?;
-            let (source, store) = spec.sources.get(name)?;
-            let is_twins = |record: &&Record| source.era.is_some_and(|era| (era % 2 == 1) != record.odd);
-            let group = twin::record(seen).filter(is_twins).map_or(&seen.group.name, |record| &record.twin).clone();
-            (
-                store,
-                Restore {
-                    group,
-                    databases: [(name.clone(), vec![source.clone()])].into(),
-                    or_create: false,
-                    link: None,
-                },
-            )
-        }
-    };
+    let (store, restore) =
+        match spec.restore_from.as_ref().filter(|_| is_new(observation) || copies::from_backups(observation)) {
+            Some(from) if copies::from_backups(observation) => (&from.store, copies::to_restore(observation)??),
+            Some(from) => {
+                let sources = |name: &DatabaseName| {
+                    let same = Source { database: name.clone(), moment: from.moment, era: None };
+                    (name.clone(), [same].into_iter().chain(own(name)).collect())
+                };
+                let databases = managed(observation).map(sources).collect();
+                (&from.store, Restore { group: from.group.clone(), databases, or_create: from.or_create, link: None })
+            }
+            None => {
+                let name = managed(observation)
+                    .find(|name| spec.sources.contains_key(*name) && !has_arrived(observation, name))?;
+                let (source, store) = spec.sources.get(name)?;
+                let is_twins = |record: &&Record| source.era.is_some_and(|era| (era % 2 == 1) != record.odd);
+                let group = twin::record(observation)
+                    .filter(is_twins)
+                    .map_or(&observation.group.name, |record| &record.twin)
+                    .clone();
+                (
+                    store,
+                    Restore {
+                        group,
+                        databases: [(name.clone(), vec![source.clone()])].into(),
+                        or_create: false,
+                        link: None,
+                    },
+                )
+            }
+        };
     // What was restored on a former primary does not help.
-    let id = hash(&json!([store, restore, seen.record.as_ref()?.primary()]).to_string());
+    let id = hash(&json!([store, restore, observation.record.as_ref()?.primary()]).to_string());
     Some(Job { kind: JobKind::Restore, id, store: store.clone(), task: Task::Restore(restore), bytes: 0 })
 }
 
@@ -88,15 +95,15 @@ fn databases(job: &Job) -> Vec<&DatabaseName> {
 }
 
 /// Whether a database may be neither created nor added to the group yet, because it comes from backups.
-pub fn awaits(seen: &Observation, name: &DatabaseName) -> bool {
-    let has_source = seen.group.protection.sources.contains_key(name);
-    if !has_source && !is_new(seen) || has_arrived(seen, name) {
+pub fn awaits(observation: &Observation, name: &DatabaseName) -> bool {
+    let has_source = observation.group.protection.sources.contains_key(name);
+    if !has_source && !is_new(observation) || has_arrived(observation, name) {
         return false;
     }
-    let job = job(seen).filter(|job| databases(job).contains(&name));
-    match job.and_then(|job| jobs::outcome(seen, &job)) {
+    let job = job(observation).filter(|job| databases(job).contains(&name));
+    match job.and_then(|job| jobs::outcome(observation, &job)) {
         Some(Outcome::Done(_)) => {
-            let own = seen.record.as_ref().and_then(|record| seen.facts(record.primary()));
+            let own = observation.record.as_ref().and_then(|record| observation.facts(record.primary()));
             own.and_then(|own| own.databases.get(name)).is_none_or(|there| there.state != "ONLINE")
         }
         Some(Outcome::NothingToRestore) => has_source,
@@ -104,30 +111,32 @@ pub fn awaits(seen: &Observation, name: &DatabaseName) -> bool {
     }
 }
 
-pub(super) fn step(seen: &Observation) -> Option<Step> {
-    let follows = copies::from_backups(seen);
+pub(super) fn step(observation: &Observation) -> Option<Step> {
+    let follows = copies::from_backups(observation);
     // The outcome of a new group's Job has to get into the status first.
-    let is_untold = seen.group.protection.restore_from.is_some() && !seen.protection.was_restored && !is_new(seen);
-    if follows && copies::to_restore(seen).is_none() || !follows && is_untold {
+    let is_untold = observation.group.protection.restore_from.is_some()
+        && !observation.protection.was_restored
+        && !is_new(observation);
+    if follows && copies::to_restore(observation).is_none() || !follows && is_untold {
         return None;
     }
-    let pause = seen.protection.restore_failure.as_ref().map_or(AGAIN, |failure| failure.took.max(AGAIN));
+    let pause = observation.protection.restore_failure.as_ref().map_or(AGAIN, |failure| failure.took.max(AGAIN));
     let is_over = |job: &Job| {
-        let is_old = jobs::facts(seen, job).is_some_and(|there| there.lasting >= pause);
+        let is_old = jobs::facts(observation, job).is_some_and(|there| there.lasting >= pause);
         is_old
-            && jobs::outcome(seen, job).is_some()
-            && databases(job).into_iter().any(|name| follows || awaits(seen, name))
+            && jobs::outcome(observation, job).is_some()
+            && databases(job).into_iter().any(|name| follows || awaits(observation, name))
     };
-    jobs::step(seen, JobKind::Restore, job(seen).filter(|job| !is_over(job)))
+    jobs::step(observation, JobKind::Restore, job(observation).filter(|job| !is_over(job)))
 }
 
 /// How far the restore is, or why it has failed. `None`: nothing is to be restored.
-pub fn state(seen: &Observation) -> Option<(Reason, String)> {
-    let job = job(seen)?;
-    if let Some(wrong) = seen.protection.wrong_secrets.get(&job.store.secret) {
+pub fn state(observation: &Observation) -> Option<(Reason, String)> {
+    let job = job(observation)?;
+    if let Some(wrong) = observation.protection.wrong_secrets.get(&job.store.secret) {
         return Some((Reason::RestoreFailed, wrong.clone()));
     }
-    let failure = seen.protection.restore_failure.as_ref().filter(|failure| failure.id == job.id);
+    let failure = observation.protection.restore_failure.as_ref().filter(|failure| failure.id == job.id);
     if let Some(problem) = failure.filter(|failure| !failure.is_retried).map(|failure| &failure.problem) {
         let reason = match problem.cause {
             Cause::BackupMissing => Reason::BackupMissing,
@@ -135,34 +144,34 @@ pub fn state(seen: &Observation) -> Option<(Reason, String)> {
             Cause::VolumeTooSmall => Reason::VolumeTooSmall,
             _ => Reason::RestoreFailed,
         };
-        let is_fixed = reason == Reason::BackupMissing && is_new(seen);
+        let is_fixed = reason == Reason::BackupMissing && is_new(observation);
         let how = if is_fixed { "; to change spec.restoreFrom, delete the group and apply it again" } else { "" };
         let seeding = "; or take spec.restoreFrom out, and the databases are copied over the link";
-        let how = if copies::from_backups(seen) { seeding } else { how };
+        let how = if copies::from_backups(observation) { seeding } else { how };
         return Some((reason, format!("{}{how}", problem.message)));
     }
-    let progress = |name: &DatabaseName| match seen.protection.reports.get(name).map(|row| &row.report) {
+    let progress = |name: &DatabaseName| match observation.protection.reports.get(name).map(|row| &row.report) {
         Some(Report::Restoring { progress, .. }) => format!("{name} ({progress})"),
         _ => name.to_string(),
     };
     let all: Vec<_> = databases(&job).into_iter().map(progress).collect();
     let before =
         failure.map(|failure| format!("; the attempt before failed: {}", failure.problem.message)).unwrap_or_default();
-    Some((Reason::Restoring, format!("restoring {}; {}{before}", all.join(", "), jobs::in_words(seen, &job))))
+    Some((Reason::Restoring, format!("restoring {}; {}{before}", all.join(", "), jobs::in_words(observation, &job))))
 }
 
 /// What the last Job has restored, as long as that Job is there.
-pub fn done(seen: &Observation) -> Option<&Done> {
-    match &jobs::present(seen, JobKind::Restore)?.state {
+pub fn done(observation: &Observation) -> Option<&Done> {
+    match &jobs::present(observation, JobKind::Restore)?.state {
         JobState::Ended(Outcome::Done(done)) => Some(done),
         _ => None,
     }
 }
 
 /// Why `spec.restoreFrom` has restored nothing, once that is known.
-pub fn why_nothing(seen: &Observation) -> Option<String> {
-    let from = seen.group.protection.restore_from.as_ref()?;
-    let why = match seen.protection.jobs.get(&JobKind::Restore)?.as_ref().map(|job| &job.state) {
+pub fn why_nothing(observation: &Observation) -> Option<String> {
+    let from = observation.group.protection.restore_from.as_ref()?;
+    let why = match observation.protection.jobs.get(&JobKind::Restore)?.as_ref().map(|job| &job.state) {
         Some(JobState::Ended(Outcome::NothingToRestore)) => {
             format!("the databases begin empty, because {}/{} has no backups", from.store.place(), from.group)
         }
@@ -174,13 +183,15 @@ pub fn why_nothing(seen: &Observation) -> Option<String> {
 }
 
 /// A sentence about a database whose restore was given up halfway.
-pub fn left_over(seen: &Observation) -> Option<String> {
-    let primary = seen.record.as_ref().filter(|_| !copies::from_backups(seen))?.primary();
-    let is_ours =
-        |name| seen.protection.reports.get(name).is_some_and(|row| matches!(row.report, Report::Restoring { .. }));
-    let mut all = seen.facts(primary)?.databases.iter();
-    let (name, _) = all.find(|(name, facts)| facts.state == "RESTORING" && is_ours(*name) && !awaits(seen, name))?;
-    if twin::record(seen).is_some_and(|record| record.era > 1) {
+pub fn left_over(observation: &Observation) -> Option<String> {
+    let primary = observation.record.as_ref().filter(|_| !copies::from_backups(observation))?.primary();
+    let is_ours = |name| {
+        observation.protection.reports.get(name).is_some_and(|row| matches!(row.report, Report::Restoring { .. }))
+    };
+    let mut all = observation.facts(primary)?.databases.iter();
+    let (name, _) =
+        all.find(|(name, facts)| facts.state == "RESTORING" && is_ours(*name) && !awaits(observation, name))?;
+    if twin::record(observation).is_some_and(|record| record.era > 1) {
         let recover = format!("RESTORE DATABASE {} WITH RECOVERY", name.quoted());
         return Some(format!(
             "{name} on {primary} is RESTORING; if it is the copy of a twin that is lost: {recover} there; else drop it"

@@ -46,7 +46,7 @@ pub struct DatabaseReport {
 
 pub fn replica(view: &View<'_>, name: &ReplicaName) -> ReplicaReport {
     let primary = view.record.primary();
-    let facts = view.seen.facts(name);
+    let facts = view.observation.facts(name);
     let group = facts.and_then(|facts| facts.group.as_ref());
     let serving = view.primary().filter(|own| own.role == Role::Primary);
     let is_primary = name == primary && serving.is_some();
@@ -65,24 +65,24 @@ pub fn replica(view: &View<'_>, name: &ReplicaName) -> ReplicaReport {
         sequence_number: group.map(|group| group.number.to_string()),
         version: facts.map(|facts: &Facts| facts.server.version.clone()),
         reseeding: databases::reseeding(view, name).cloned().collect(),
-        silent_since: view.seen.replicas.get(name).and_then(|replica| replica.silent_since),
+        silent_since: view.observation.replicas.get(name).and_then(|replica| replica.silent_since),
         message: missing.map(|missing| missing.why).unwrap_or_default(),
     }
 }
 
 pub fn databases(view: &View<'_>) -> Vec<DatabaseReport> {
     let serving = view.primary().filter(|own| own.role == Role::Primary);
-    let lines = view.seen.group.databases.iter().map(|database| {
+    let lines = view.observation.group.databases.iter().map(|database| {
         let there = serving.and_then(|own| own.databases.get(&database.name));
         let remote = there.map_or(0, |db| db.remote.values().filter(|state| *state == SYNCHRONIZED).count() as u32);
-        let synchronous = view.seen.group.synchronous();
+        let synchronous = view.observation.group.synchronous();
         let state = match there {
             _ if database.management == Management::Ignore => "Ignored",
             Some(_) if remote + 1 >= synchronous => "Synchronized",
             Some(_) => "Synchronizing",
             None if serving.is_none() => "Unknown",
-            None if view.seen.known_databases.contains(&database.name) => "Missing",
-            None if restore::awaits(view.seen, &database.name) => "Restoring",
+            None if view.observation.known_databases.contains(&database.name) => "Missing",
+            None if restore::awaits(view.observation, &database.name) => "Restoring",
             None => "Seeding",
         };
         DatabaseReport {

@@ -51,8 +51,8 @@ impl Step {
             Self::Label { replica, .. } => return format!("labelling pod {replica}"),
             Self::SetReadiness { replica, .. } => return format!("setting the readiness of pod {replica}"),
             Self::Answer { request, .. } => return format!("answering Failover {request}"),
-            Self::StartJob(job) => return format!("creating its {} Job", job.kind.word()),
-            Self::DeleteJob(kind) => return format!("deleting its {} Job", kind.word()),
+            Self::StartJob(job) => return format!("creating its {} Job", job.kind.name()),
+            Self::DeleteJob(kind) => return format!("deleting its {} Job", kind.name()),
             Self::AnswerBackup { request, .. } => return format!("answering Backup {request}"),
             Self::Announce { .. } => "telling people",
         };

@@ -25,23 +25,24 @@ use std::time::Duration;
 /// meanwhile, and the Job runs again.
 const JOINS: Duration = Duration::from_secs(30);
 
-/// A copy that cannot follow is made anew when it has made no progress for this long.
+/// A copy that cannot follow is made again when it has made no progress for this long.
 const STUCK: Duration = Duration::from_secs(600);
 
 /// Whether this group follows, and makes its copies from the backups of its leader.
-pub fn from_backups(seen: &Observation) -> bool {
-    let both = super::pair::record(seen).zip(seen.group.protection.restore_from.as_ref());
+pub fn from_backups(observation: &Observation) -> bool {
+    let both = super::pair::record(observation).zip(observation.group.protection.restore_from.as_ref());
     both.is_some_and(|(record, from)| record.state == State::Following && from.group == record.twin)
 }
 
 /// Whether the Job has begun this copy, and it has not joined yet. One that an earlier link has refused does not count.
 fn is_restored(pair: &Pair<'_>, name: &DatabaseName) -> bool {
-    let Some(Report::Restoring { progress, .. }) = pair.seen.protection.reports.get(name).map(|row| &row.report) else {
+    let Some(Report::Restoring { progress, .. }) = pair.observation.protection.reports.get(name).map(|row| &row.report)
+    else {
         return false;
     };
     let is_due =
         progress != RESTORED && progress.strip_prefix(WAITS).is_none_or(|link| link == pair.record.link.to_string());
-    from_backups(pair.seen) && is_due && pair.own().is_some_and(|own| outside(own).any(|there| there == name))
+    from_backups(pair.observation) && is_due && pair.own().is_some_and(|own| outside(own).any(|there| there == name))
 }
 
 /// Copies that are RESTORING and in no group.
@@ -53,30 +54,30 @@ fn outside(instance: &Instance) -> impl Iterator<Item = &DatabaseName> {
 /// The copies on an instance of a follower without a link that have to go: those of its group on the primary, and what is
 /// left of them.
 pub fn in_the_way<'a>(pair: &Pair<'_>, leader: &News, instance: &'a Instance) -> Vec<&'a DatabaseName> {
-    let (seen, is_primary) = (pair.seen, instance.facts.leads());
+    let (observation, is_primary) = (pair.observation, instance.facts.leads());
     // The Job starts when nothing is in the way, so whatever appears while it exists is its own.
-    let may_run = !matches!(seen.protection.jobs.get(&JobKind::Restore), Some(None));
+    let may_run = !matches!(observation.protection.jobs.get(&JobKind::Restore), Some(None));
     // If the leader has dropped the link only to free its log, the copies lack nothing but that log.
-    let theirs = seen.twin.reading.as_ref().and_then(|reading| reading.row.record.as_ref());
+    let theirs = observation.twin.reading.as_ref().and_then(|reading| reading.row.record.as_ref());
     let goes_on = theirs.is_some_and(|theirs| theirs.freed_log && theirs.link == pair.record.link);
-    let is_kept = |name| is_primary && from_backups(seen) && (may_run || goes_on || is_restored(pair, name));
-    let is_copy = |name: &DatabaseName| leader.commits.contains_key(name) || seen.known_databases.contains(name);
+    let is_kept = |name| is_primary && from_backups(observation) && (may_run || goes_on || is_restored(pair, name));
+    let is_copy = |name: &DatabaseName| leader.commits.contains_key(name) || observation.known_databases.contains(name);
     let joined = instance.facts.databases.iter().filter(|(_, database)| is_primary && database.group.is_some());
     joined.map(|(name, _)| name).chain(outside(instance).filter(|name| is_copy(name) && !is_kept(name))).collect()
 }
 
 /// Whether no instance has a link to the twin, or a copy that has to go.
 pub fn is_clear(pair: &Pair<'_>, leader: &News) -> bool {
-    let mut instances = pair.seen.twin.instances.values();
+    let mut instances = pair.observation.twin.instances.values();
     pair.links().next().is_none()
         && pair.databases().next().is_none()
         && instances.all(|it| in_the_way(pair, leader, it).is_empty())
 }
 
 /// What the Job has to restore. The outer `None`: that is not known now, and a Job that runs goes on.
-pub fn to_restore(seen: &Observation) -> Option<Option<Restore>> {
-    let pair = Pair::of(&View { seen, record: seen.record.as_ref()? })?;
-    let leader = pair.own().and(seen.twin.reading.as_ref())?.news.as_ref()?;
+pub fn to_restore(observation: &Observation) -> Option<Option<Restore>> {
+    let pair = Pair::of(&View { observation, record: observation.record.as_ref()? })?;
+    let leader = pair.own().and(observation.twin.reading.as_ref())?.news.as_ref()?;
     // Once there is a link, a database that the leader adds is seeded over it.
     let has_joined = |name: &DatabaseName| pair.databases().any(|joined| joined == name);
     let names =
@@ -95,14 +96,14 @@ pub fn to_restore(seen: &Observation) -> Option<Option<Restore>> {
 
 /// Whether the Job has just ended well, so that the copies are as far as the leader's backups.
 fn are_level(pair: &Pair<'_>) -> bool {
-    let job = pair.seen.protection.jobs.get(&JobKind::Restore).and_then(Option::as_ref);
+    let job = pair.observation.protection.jobs.get(&JobKind::Restore).and_then(Option::as_ref);
     job.is_some_and(|job| matches!(job.state, JobState::Ended(Outcome::Done(_))) && job.lasting < JOINS)
 }
 
 /// Whether the follower may join the link. Databases that it has not restored by then cross the link whole.
 pub fn may_link(pair: &Pair<'_>, leader: &News) -> bool {
     let has_all = || are_level(pair) && leader.commits.keys().all(|name| is_restored(pair, name));
-    is_clear(pair, leader) && (!from_backups(pair.seen) || leader.commits.is_empty() || has_all())
+    is_clear(pair, leader) && (!from_backups(pair.observation) || leader.commits.is_empty() || has_all())
 }
 
 /// The restored copies that join the link now.
@@ -123,22 +124,24 @@ fn blocks_seeding<'a>(pair: &Pair<'a>) -> Vec<&'a DatabaseName> {
 }
 
 fn is_of_leader(pair: &Pair<'_>, name: &DatabaseName) -> bool {
-    let news = pair.seen.twin.reading.as_ref().and_then(|reading| reading.news.as_ref());
-    news.map_or(pair.seen.known_databases.contains(name), |news| news.commits.contains_key(name))
+    let news = pair.observation.twin.reading.as_ref().and_then(|reading| reading.news.as_ref());
+    news.map_or(pair.observation.known_databases.contains(name), |news| news.commits.contains_key(name))
 }
 
 /// The leader's databases that the primary has outside its group, in this state. A disaster may leave nothing else.
 pub fn not_joined<'a>(pair: &Pair<'a>, state: &str) -> Vec<&'a DatabaseName> {
     let all = pair.own().into_iter().flat_map(|own| &own.facts.databases);
-    let is_wanted =
-        |name| is_of_leader(pair, name) || from_backups(pair.seen) && pair.seen.protection.reports.contains_key(name);
+    let is_wanted = |name| {
+        is_of_leader(pair, name)
+            || from_backups(pair.observation) && pair.observation.protection.reports.contains_key(name)
+    };
     all.filter(|(name, it)| it.group.is_none() && it.state == state && is_wanted(name)).map(|(name, _)| name).collect()
 }
 
 /// The copies of a follower that undo their own commits, or have not joined, although the link is connected. The text
 /// changes when they make progress. `None`: there are none.
-pub fn waiting(seen: &Observation) -> Option<String> {
-    let pair = Pair::of(&View { seen, record: seen.record.as_ref()? })?;
+pub fn waiting(observation: &Observation) -> Option<String> {
+    let pair = Pair::of(&View { observation, record: observation.record.as_ref()? })?;
     let own = pair.own().filter(|_| pair.record.state == State::Following && pair.is_connected())?;
     let copies = own.facts.databases.values().filter_map(|database| database.own.as_ref());
     let reverting: Vec<_> =
@@ -149,17 +152,17 @@ pub fn waiting(seen: &Observation) -> Option<String> {
 
 /// A sentence about copies that have made no progress for a while.
 pub fn stuck_in_words(pair: &Pair<'_>) -> Option<String> {
-    let since = pair.seen.twin.waiting_since.filter(|since| pair.seen.since(*since) >= JOINS)?;
+    let since = pair.observation.twin.waiting_since.filter(|since| pair.observation.since(*since) >= JOINS)?;
     let what = match blocks_seeding(pair).first() {
         Some(name) => {
             format!("SQL Server does not let the copy of {name} that is here join the link, see its error log")
         }
         None => "a copy makes no progress in undoing its own commits".into(),
     };
-    Some(format!("{what}; unless that ends, all copies are made anew at {}", utc(since + STUCK.as_secs() as i64)))
+    Some(format!("{what}; unless that ends, all copies are made again at {}", utc(since + STUCK.as_secs() as i64)))
 }
 
 /// Whether only a new link, with new copies, helps.
 pub fn is_stuck(pair: &Pair<'_>) -> bool {
-    pair.seen.twin.waiting_since.is_some_and(|since| pair.seen.since(since) >= STUCK)
+    pair.observation.twin.waiting_since.is_some_and(|since| pair.observation.since(since) >= STUCK)
 }

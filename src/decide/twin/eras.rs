@@ -27,7 +27,7 @@ pub const WITH_REQUIRED: u32 = 16;
 /// A newer record than that of the object, which was restored from a backup. It counts if the primary or a majority of
 /// the voters has stored it.
 pub fn stored<'a>(view: &View<'a>) -> Option<&'a Record> {
-    let of = |name| view.seen.facts(name)?.stored.settled.as_ref()?.twin.as_deref();
+    let of = |name| view.observation.facts(name)?.stored.settled.as_ref()?.twin.as_deref();
     let (voters, serial) = (&view.record.voters, view.record.twin.as_ref().map_or(0, |record| record.serial));
     let counts = |record: &&Record| {
         let agreeing = voters.iter().filter(|name| of(name) == Some(*record)).count();
@@ -39,17 +39,17 @@ pub fn stored<'a>(view: &View<'a>) -> Option<&'a Record> {
 /// The first record, when the group reads its twin for the first time. If the twin has a record already, this group is
 /// the newer one and follows, whatever its spec says.
 pub fn first(view: &View<'_>) -> Option<Record> {
-    let seen = view.seen;
-    let (spec, row) = (seen.group.twin.as_ref()?, &pair::reading(seen)?.row);
-    if !view.record.is_settled() || seen.upgrade.is_some() || pair::refused(seen).is_some() {
+    let observation = view.observation;
+    let (spec, row) = (observation.group.twin.as_ref()?, &pair::reading(observation)?.row);
+    if !view.record.is_settled() || observation.upgrade.is_some() || pair::refused(observation).is_some() {
         return None;
     }
-    let odd = spec.first_leader == seen.group.name;
+    let odd = spec.first_leader == observation.group.name;
     let blank = Record {
         serial: 0,
         era: 1,
         state: State::Leading,
-        since: seen.at,
+        since: observation.at,
         twin: row.card.name.clone(),
         odd,
         led: 1,
@@ -61,7 +61,7 @@ pub fn first(view: &View<'_>) -> Option<Record> {
     };
     match (view.record.twin.as_deref(), &row.record) {
         (Some(alone), _) => {
-            let record = Record { twin: blank.twin, odd, change: None, ..alone.to(State::Leading, seen.at) };
+            let record = Record { twin: blank.twin, odd, change: None, ..alone.to(State::Leading, observation.at) };
             (alone.state == State::Alone).then(|| record.with_new_link())
         }
         (None, Some(theirs)) => {
@@ -118,14 +118,14 @@ pub fn next(pair: &Pair<'_>) -> Option<Record> {
 
 fn leading(pair: &Pair<'_>) -> Option<Record> {
     let (record, own) = (pair.record, pair.fresh()?);
-    let wanted = pair.seen.group.twin.as_ref().map(|spec| spec.commit);
+    let wanted = pair.observation.group.twin.as_ref().map(|spec| spec.commit);
     if record.required {
         // Only a forced change ends this while the twin is away, because the twin relies on it.
         if wanted != Some(CommitMode::Required) && pair.is_connected() {
             return Some(Record { required: false, ..record.clone() });
         }
     } else if wanted.is_none() {
-        return is_released(pair.seen).then(|| pair.to(State::Alone));
+        return is_released(pair.observation).then(|| pair.to(State::Alone));
     } else if wanted == Some(CommitMode::Required) && pair.is_synchronized() && can_require(pair) {
         return Some(Record { required: true, ..record.clone() });
     }
@@ -137,7 +137,7 @@ fn leading(pair: &Pair<'_>) -> Option<Record> {
     let receives = |name| pair.is_connected() && link.databases.get(name).is_some_and(|copy| !copy.suspended);
     let is_full = own.held.iter().any(|(name, held)| held.percent >= LOG_LIMIT && !receives(name));
     // A link that was made a moment ago has not had the time to connect.
-    let unlinked = pair.seen.twin.unlinked_since.map(|since| pair.seen.since(since));
+    let unlinked = pair.observation.twin.unlinked_since.map(|since| pair.observation.since(since));
     let is_hopeless = unlinked.is_none_or(|time| time >= HAND_OVER) && !record.required && !is_copying(pair);
     (is_full && is_hopeless).then(|| Record { freed_log: true, ..record.with_new_link() })
 }
@@ -151,16 +151,16 @@ pub fn can_require(pair: &Pair<'_>) -> bool {
 }
 
 /// Whether every instance has forgotten the twin.
-fn is_released(seen: &Observation) -> bool {
-    seen.replicas.keys().all(|name| {
-        let instance = seen.twin.instances.get(name).filter(|instance| instance.is_fresh);
+fn is_released(observation: &Observation) -> bool {
+    observation.replicas.keys().all(|name| {
+        let instance = observation.twin.instances.get(name).filter(|instance| instance.is_fresh);
         instance.is_some_and(|instance| !super::steps::knows_twin(instance))
     })
 }
 
 fn handing_over(pair: &Pair<'_>) -> Option<Record> {
     let (record, change) = (pair.record, pair.record.change.clone().unwrap_or_default());
-    let is_wanted = pair.seen.twin.request.as_ref().is_some_and(|request| request.uid == change.request);
+    let is_wanted = pair.observation.twin.request.as_ref().is_some_and(|request| request.uid == change.request);
     let waits = hand_over_waits(pair);
     if !is_wanted || pair.has_lasted(HAND_OVER) {
         let waited = format!("after {} s it still waited {}", HAND_OVER.as_secs(), waits.unwrap_or_default());
@@ -188,7 +188,7 @@ pub fn hand_over_waits(pair: &Pair<'_>) -> Option<String> {
         return (!is_ready).then(|| format!("for the link to {twin} to be synchronous"));
     }
     // A replica without the trigger would take writers after a failover.
-    let mut replicas = pair.seen.replicas.iter().filter(|(_, replica)| replica.mode.holds_data());
+    let mut replicas = pair.observation.replicas.iter().filter(|(_, replica)| replica.mode.holds_data());
     let unfenced = replicas.find(|(_, replica)| replica.facts().is_none_or(|facts| facts.fence.is_none()));
     if let Some((name, _)) = unfenced.filter(|_| pair.databases().next().is_some()) {
         return Some(format!("for the logon trigger on {name}"));
@@ -228,7 +228,9 @@ fn superseded(pair: &Pair<'_>) -> Option<Record> {
 /// Whether the backups of a former leader still lack its last commits. If they fail, it does not wait for ever: a user
 /// has allowed it to discard those.
 pub fn awaits_backup(pair: &Pair<'_>) -> bool {
-    let (Some(backup), facts) = (&pair.seen.group.protection.backup, &pair.seen.protection) else { return false };
+    let (Some(backup), facts) = (&pair.observation.group.protection.backup, &pair.observation.protection) else {
+        return false;
+    };
     let limit = backup.policy.log_interval * 2 + HAND_OVER;
     let last_commit = pair.record.since.saturating_add(SHUTS_OUT.as_millis() as i64);
     let is_saved = |name| {

@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 /// The last commit of a database at the leader and at the follower.
 fn last_commits<'a>(pair: &Pair<'a>, name: &DatabaseName) -> Option<(&'a Commit, &'a Commit)> {
     let own = pair.own()?;
-    let told = pair.seen.twin.reading.as_ref().and_then(|reading| reading.news.as_ref()?.commits.get(name));
+    let told = pair.observation.twin.reading.as_ref().and_then(|reading| reading.news.as_ref()?.commits.get(name));
     let here = own.commits.get(name)?;
     match pair.record.state.leads() {
         true => Some((here, own.arrived.get(name).into_iter().chain(told).max_by_key(|commit| commit.lsn)?)),
@@ -25,16 +25,19 @@ fn last_commits<'a>(pair: &Pair<'a>, name: &DatabaseName) -> Option<(&'a Commit,
 }
 
 /// What `level_at` is after this observation.
-pub fn level_at(seen: &Observation) -> BTreeMap<DatabaseName, i64> {
-    let pair = seen.record.as_ref().and_then(|record| Pair::of(&View { seen, record }));
+pub fn level_at(observation: &Observation) -> BTreeMap<DatabaseName, i64> {
+    let pair = observation.record.as_ref().and_then(|record| Pair::of(&View { observation, record }));
     let Some((pair, own)) = pair.and_then(|pair| Some((pair, pair.fresh()?))) else {
-        return seen.twin.level_at.clone();
+        return observation.twin.level_at.clone();
     };
-    let now =
-        if pair.record.state.leads() { Some(seen.at / 1_000) } else { seen.twin.reading.as_ref().map(|it| it.told) };
+    let now = if pair.record.state.leads() {
+        Some(observation.at / 1_000)
+    } else {
+        observation.twin.reading.as_ref().map(|it| it.told)
+    };
     let at = |name| match last_commits(&pair, name) {
         Some((leader, follower)) if follower.lsn >= leader.lsn => now,
-        _ => seen.twin.level_at.get(name).copied(),
+        _ => observation.twin.level_at.get(name).copied(),
     };
     own.commits.keys().filter_map(|name| Some((name.clone(), at(name)?))).collect()
 }
@@ -42,7 +45,7 @@ pub fn level_at(seen: &Observation) -> BTreeMap<DatabaseName, i64> {
 /// The lag of each database that both groups have: the seconds between their last commits. It is at most the time since
 /// the follower last had everything, so that neither an idle database nor its next commit looks late.
 pub fn seconds<'a>(pair: &Pair<'a>) -> BTreeMap<&'a DatabaseName, i64> {
-    let (facts, since) = (&pair.seen.twin, |at| pair.seen.since(at).as_secs() as i64);
+    let (facts, since) = (&pair.observation.twin, |at| pair.observation.since(at).as_secs() as i64);
     // What the leader has committed since it was last heard of is unknown.
     let is_cut_off = !pair.record.state.leads() && !pair.is_connected() && pair.attended().is_none();
     let heard = facts.reading.as_ref().map(|reading| reading.told).or(facts.unlinked_since);
@@ -61,7 +64,7 @@ pub fn seconds<'a>(pair: &Pair<'a>) -> BTreeMap<&'a DatabaseName, i64> {
 pub fn evidence(pair: &Pair<'_>) -> Vec<String> {
     let is_left = pair.record.state == State::Following && !pair.twin_runs();
     let Some(own) = pair.own().filter(|_| is_left) else { return vec![] };
-    let (twin, facts) = (&pair.record.twin, &pair.seen.twin);
+    let (twin, facts) = (&pair.record.twin, &pair.observation.twin);
     let since = |since: Option<i64>| since.map_or("answers".into(), |since| format!("is silent since {}", utc(since)));
     let (link, sql) = (since(facts.unlinked_since), since(facts.silence.as_ref().map(|silence| silence.since)));
     let mut lines = vec![format!("{twin} in era {}: port 5022 {link}, port 1433 {sql}", pair.record.era)];

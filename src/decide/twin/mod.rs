@@ -42,37 +42,40 @@ use std::time::Duration;
 
 /// `spec.databases`, `spec.logins` and `spec.twin.leaderAnnotations` count only while the group takes writes. Otherwise
 /// it has the databases that are there.
-pub fn adapt_spec(seen: &mut Observation) {
-    if takes_writes(seen) {
+pub fn adapt_spec(observation: &mut Observation) {
+    if takes_writes(observation) {
         // A database that had not arrived before a forced change is missing, and must not begin empty. The status keeps that.
         let is_forced = |it: &Record| it.change.as_ref().is_some_and(|change| change.forced);
-        if record(seen).is_some_and(|it| is_forced(it) && seen.since(it.since / 1_000) < eras::HAND_OVER) {
+        if record(observation).is_some_and(|it| is_forced(it) && observation.since(it.since / 1_000) < eras::HAND_OVER)
+        {
             let names =
-                seen.group.databases.iter().filter(|it| it.management == Management::Managed).map(|it| &it.name);
-            let sources = &seen.group.protection.sources;
-            seen.known_databases.extend(names.filter(|name| !sources.contains_key(*name)).cloned());
+                observation.group.databases.iter().filter(|it| it.management == Management::Managed).map(|it| &it.name);
+            let sources = &observation.group.protection.sources;
+            observation.known_databases.extend(names.filter(|name| !sources.contains_key(*name)).cloned());
         }
-        let annotations = seen.group.twin.iter().flat_map(|twin| twin.leader_annotations.clone());
-        return seen.group.pods.read_write.annotations.extend(annotations);
+        let annotations = observation.group.twin.iter().flat_map(|twin| twin.leader_annotations.clone());
+        return observation.group.pods.read_write.annotations.extend(annotations);
     }
-    let primary = seen.record.as_ref().and_then(|record| seen.member(record.primary()));
+    let primary = observation.record.as_ref().and_then(|record| observation.member(record.primary()));
     let there = primary.into_iter().flat_map(|own| own.databases.keys());
-    seen.group.databases = there.map(|name| Database { name: name.clone(), management: Management::Managed }).collect();
-    seen.group.logins.retain(|login| login.name.as_str() == backup::LOGIN);
+    observation.group.databases =
+        there.map(|name| Database { name: name.clone(), management: Management::Managed }).collect();
+    observation.group.logins.retain(|login| login.name.as_str() == backup::LOGIN);
 }
 
 /// The fence of a group that must not take writes although SQL Server would accept them. It ends only when the operator
 /// drops it.
-pub fn fence(seen: &Observation) -> Option<Fence> {
+pub fn fence(observation: &Observation) -> Option<Fence> {
     let allowed = [LOGIN, backup::LOGIN].into_iter().filter_map(|name| LoginName::new(name).ok());
     // A trigger that names `NEVER` would count as that of an upgrade, which the operator never drops.
     let fence = || Fence { state: FenceState::On, until: NEVER - 1, allowed: allowed.collect() };
-    record(seen).is_some_and(|record| record.state.is_fenced()).then(fence)
+    record(observation).is_some_and(|record| record.state.is_fenced()).then(fence)
 }
 
 /// Why no backups are taken. A former leader goes on with them, so that they hold what only it has.
-pub fn pauses_backups(seen: &Observation) -> Option<String> {
-    let goes_on = takes_writes(seen) || record(seen).is_some_and(|record| record.state == State::Superseded);
+pub fn pauses_backups(observation: &Observation) -> Option<String> {
+    let goes_on =
+        takes_writes(observation) || record(observation).is_some_and(|record| record.state == State::Superseded);
     (!goes_on).then(|| "backups are taken while the group leads its twin".into())
 }
 
@@ -80,51 +83,55 @@ pub fn pauses_backups(seen: &Observation) -> Option<String> {
 pub fn holds_update(view: &View<'_>, version: [u32; 3]) -> Option<String> {
     let pair = Pair::of(view).filter(|pair| pair.record.state == State::Leading)?;
     let is_newer = view.version(view.record.primary()).is_some_and(|own| own < version);
-    (is_newer && reading(view.seen)?.row.version < version).then(|| {
+    (is_newer && reading(view.observation)?.row.version < version).then(|| {
         let twin = &pair.record.twin;
         format!("{twin} follows with an older version, and would get no more log; to go on: update {twin} first")
     })
 }
 
 /// Whether the leader is changing on either side, or an upgrade waits for the twin. The twin is read more often then.
-pub fn is_urgent(seen: &Observation) -> bool {
-    let pair = seen.record.as_ref().and_then(|record| Pair::of(&View { seen, record }));
+pub fn is_urgent(observation: &Observation) -> bool {
+    let pair = observation.record.as_ref().and_then(|record| Pair::of(&View { observation, record }));
     pair.is_some_and(|pair| {
         let is_given = pair.record.state == State::Following && !pair.has_lasted(eras::HAND_OVER);
         let theirs = pair.attended().is_some_and(|(it, _)| it.state.is_changing() || is_given && !it.state.leads());
         let heard = pair.attended().into_iter().flat_map(|(_, news)| news.upgrades.values());
-        pair.record.state.is_changing() || theirs || seen.twin.upgrades.values().chain(heard).any(|it| it.is_urgent())
+        pair.record.state.is_changing()
+            || theirs
+            || observation.twin.upgrades.values().chain(heard).any(|it| it.is_urgent())
     })
 }
 
 /// What the upgrades in the cluster of the twin tell now.
-pub fn upgrades(seen: &Observation) -> Option<&Told> {
-    let pair = Pair::of(&View { seen, record: seen.record.as_ref()? })?;
+pub fn upgrades(observation: &Observation) -> Option<&Told> {
+    let pair = Pair::of(&View { observation, record: observation.record.as_ref()? })?;
     Some(&pair.attended()?.1.upgrades)
 }
 
 /// Whether the link is connected. `None`: there is no primary that could tell.
-pub fn is_linked(seen: &Observation) -> Option<bool> {
-    let pair = Pair::of(&View { seen, record: seen.record.as_ref()? })?;
+pub fn is_linked(observation: &Observation) -> Option<bool> {
+    let pair = Pair::of(&View { observation, record: observation.record.as_ref()? })?;
     pair.own().map(|_| pair.is_connected())
 }
 
 /// Why a leader whose instances have all restarted must not promote one: the twin may have been made the leader meanwhile.
 /// `None`: it may.
 pub fn blocks_promotion(view: &View<'_>) -> Option<String> {
-    let (seen, election) = (view.seen, view.record);
-    let record = record(seen).filter(|it| matches!(it.state, State::Leading | State::Offering | State::Fencing))?;
-    let opened = election.times.opened.filter(|_| !election.is_settled()).map(|opened| seen.at.saturating_sub(opened));
+    let (observation, election) = (view.observation, view.record);
+    let record =
+        record(observation).filter(|it| matches!(it.state, State::Leading | State::Offering | State::Fencing))?;
+    let opened =
+        election.times.opened.filter(|_| !election.is_settled()).map(|opened| observation.at.saturating_sub(opened));
     // An instance has no role after a restart. During an election, it may have none for other reasons. A witness has
     // no say: the twin may have been forced while it ran alone.
-    let mut restarted = seen
+    let mut restarted = observation
         .members()
         .filter(|(name, ..)| view.mode_of(name).holds_data())
         .map(|(_, facts, group)| group.role == Role::Resolving && opened.is_none_or(|ago| facts.server.uptime < ago));
     let are_all = restarted.next()? && restarted.all(|restarted| restarted);
-    (are_all && reading(seen).is_none()).then(|| {
-        let (own, twin) = (&seen.group.name, &record.twin);
-        let why = report::unread(seen).unwrap_or_else(|| format!("{twin} is being asked"));
+    (are_all && reading(observation).is_none()).then(|| {
+        let (own, twin) = (&observation.group.name, &record.twin);
+        let why = report::unread(observation).unwrap_or_else(|| format!("{twin} is being asked"));
         format!(
             "every instance of {own} has restarted, and {twin} may lead by now; {why}; if you know that it does not lead: for {own}, {}",
             report::force(record)
@@ -144,7 +151,7 @@ pub fn tell(view: &View<'_>, plan: Plan) -> Plan {
 
 /// Writes the next record instead of the steps of a plan, if there is one. Otherwise answers the request.
 pub fn go_on(view: &View<'_>, mut plan: Plan) -> Plan {
-    let request = view.seen.twin.request.as_ref().map(|request| (request, requests::judge(view, request)));
+    let request = view.observation.twin.request.as_ref().map(|request| (request, requests::judge(view, request)));
     if let Some(next) = next(view, request.as_ref().map(|(_, verdict)| verdict)) {
         let told =
             event(view, &next).map(|message| decide::Step::Announce { reason: decide::Reason::LeaderChanged, message });
@@ -167,7 +174,7 @@ pub fn go_on(view: &View<'_>, mut plan: Plan) -> Plan {
             None => plan.waves.push(vec![answer]),
         }
     }
-    let recheck = if is_urgent(view.seen) { plan.recheck.min(POLL) } else { plan.recheck };
+    let recheck = if is_urgent(view.observation) { plan.recheck.min(POLL) } else { plan.recheck };
     plan.recheck(recheck)
 }
 
@@ -188,7 +195,7 @@ fn next(view: &View<'_>, verdict: Option<&Verdict>) -> Option<Record> {
 
 /// The event for a record with which the group begins or ends to take writes for good.
 fn event(view: &View<'_>, next: &Record) -> Option<String> {
-    let (own, before) = (&view.seen.group.name, view.record.twin.as_ref()?);
+    let (own, before) = (&view.observation.group.name, view.record.twin.as_ref()?);
     match (before.state, next.state) {
         (State::TakingOver, State::Leading) => {
             let forced = next.change.as_ref().filter(|change| change.forced);

@@ -18,58 +18,59 @@ use std::{collections::BTreeMap, time::Duration};
 /// What the twin has told counts for this long. It is read, and its operator writes, every five seconds.
 const RECENT: Duration = Duration::from_secs(15);
 
-pub fn record(seen: &Observation) -> Option<&Record> {
-    seen.record.as_ref()?.twin.as_deref()
+pub fn record(observation: &Observation) -> Option<&Record> {
+    observation.record.as_ref()?.twin.as_deref()
 }
 
 /// Whether the group has a twin, or still has something of one.
-pub fn is_involved(seen: &Observation) -> bool {
-    seen.group.twin.is_some() || record(seen).is_some_and(|record| record.state != State::Alone)
+pub fn is_involved(observation: &Observation) -> bool {
+    observation.group.twin.is_some() || record(observation).is_some_and(|record| record.state != State::Alone)
 }
 
 /// Whether the group has a database, or ever had one.
-pub fn has_databases(seen: &Observation) -> bool {
-    !seen.known_databases.is_empty() || seen.members().any(|(_, _, group)| !group.databases.is_empty())
+pub fn has_databases(observation: &Observation) -> bool {
+    !observation.known_databases.is_empty() || observation.members().any(|(_, _, group)| !group.databases.is_empty())
 }
 
 /// Whether clients may write, as far as the twin is concerned. A new group may be the successor of a lost one. If it has
 /// a card, it therefore asks the twin before it makes its first database.
-pub fn takes_writes(seen: &Observation) -> bool {
-    match (record(seen), &seen.group.twin) {
+pub fn takes_writes(observation: &Observation) -> bool {
+    match (record(observation), &observation.group.twin) {
         (Some(record), _) => record.state.takes_writes(),
         (None, Some(twin)) => {
-            let is_first = twin.first_leader == seen.group.name && seen.twin.given == Given::Missing;
-            (has_databases(seen) || is_first) && !is_successor(seen)
+            let is_first = twin.first_leader == observation.group.name && observation.twin.given == Given::Missing;
+            (has_databases(observation) || is_first) && !is_successor(observation)
         }
         (None, None) => true,
     }
 }
 
-/// Whether this group was made anew in the place of the first leader, while the twin leads.
-fn is_successor(seen: &Observation) -> bool {
-    let theirs = seen.twin.reading.as_ref().and_then(|reading| reading.row.record.as_ref());
-    seen.group.twin.as_ref().is_some_and(|spec| spec.first_leader == seen.group.name)
-        && theirs.is_some_and(|it| it.twin == seen.group.name && it.state.leads() && it.state != State::Alone)
+/// Whether this group was made again in the place of the first leader, while the twin leads.
+fn is_successor(observation: &Observation) -> bool {
+    let theirs = observation.twin.reading.as_ref().and_then(|reading| reading.row.record.as_ref());
+    observation.group.twin.as_ref().is_some_and(|spec| spec.first_leader == observation.group.name)
+        && theirs.is_some_and(|it| it.twin == observation.group.name && it.state.leads() && it.state != State::Alone)
 }
 
 /// The card that the twin has told last, if it did so since a user gave the present one.
-pub fn learned(seen: &Observation) -> Option<Learned> {
-    let given = match &seen.twin.given {
+pub fn learned(observation: &Observation) -> Option<Learned> {
+    let given = match &observation.twin.given {
         Given::Card(card) => Some(hash(&serde_json::to_string(card).unwrap_or_default())),
         _ => None,
     };
-    let primary = seen.record.as_ref().and_then(|record| seen.twin.instances.get(record.primary()));
-    let rows = primary.into_iter().chain(seen.twin.instances.values()).filter_map(|instance| instance.row.as_ref());
+    let primary = observation.record.as_ref().and_then(|record| observation.twin.instances.get(record.primary()));
+    let rows =
+        primary.into_iter().chain(observation.twin.instances.values()).filter_map(|instance| instance.row.as_ref());
     let mut stored = rows.filter_map(|row| row.learned.as_ref());
     let stored = stored.find(|learned| given.as_ref().is_none_or(|given| *given == learned.after));
-    let Some(reading) = &seen.twin.reading else { return stored.cloned() };
+    let Some(reading) = &observation.twin.reading else { return stored.cloned() };
     let after = given.or_else(|| Some(stored?.after.clone())).unwrap_or_default();
     Some(Learned { after, card: reading.row.card.clone() })
 }
 
 /// The card of the twin that counts.
-pub fn card(seen: &Observation) -> Option<Card> {
-    match (learned(seen), &seen.twin.given) {
+pub fn card(observation: &Observation) -> Option<Card> {
+    match (learned(observation), &observation.twin.given) {
         (Some(learned), _) => Some(learned.card),
         (None, Given::Card(card)) => Some(card.clone()),
         (None, _) => None,
@@ -77,35 +78,35 @@ pub fn card(seen: &Observation) -> Option<Card> {
 }
 
 /// What the twin answers now.
-pub fn reading(seen: &Observation) -> Option<&Reading> {
-    seen.twin.reading.as_ref().filter(|reading| seen.twin.silence.is_none() && reading.age <= RECENT)
+pub fn reading(observation: &Observation) -> Option<&Reading> {
+    observation.twin.reading.as_ref().filter(|reading| observation.twin.silence.is_none() && reading.age <= RECENT)
 }
 
 /// Why the two groups cannot be twins, with the remedy.
-pub fn refused(seen: &Observation) -> Option<String> {
-    let (spec, card, own) = (seen.group.twin.as_ref()?, card(seen)?, &seen.group.name);
+pub fn refused(observation: &Observation) -> Option<String> {
+    let (spec, card, own) = (observation.group.twin.as_ref()?, card(observation)?, &observation.group.name);
     let (name, secret) = (&card.name, &spec.card);
     if name == own {
         return Some(format!(
             "Secret {secret} has the card of a group named {own}, and twins need different names; to go on: put the card of the other group there"
         ));
     }
-    if let Some(record) = record(seen).filter(|record| record.state != State::Alone) {
+    if let Some(record) = record(observation).filter(|record| record.state != State::Alone) {
         return (record.twin != *name).then(|| {
             let known = &record.twin;
             format!("Secret {secret} has the card of {name}, and the twin is {known}; to go on: put the card of {known} there")
         });
     }
     let first = spec.first_leader == *own;
-    let row = reading(seen).map(|reading| &reading.row);
+    let row = reading(observation).map(|reading| &reading.row);
     if !first && spec.first_leader != *name || row.is_some_and(|row| row.first == first) {
         return Some(format!(
             "spec.twin.firstLeader has to name the same group on both sides, {own} or {name}; to go on: take spec.twin out where it is wrong, and add it again"
         ));
     }
     let follows = row.is_some_and(|row| row.record.is_some()) || !first;
-    (record(seen).is_none() && follows && has_databases(seen)).then(|| {
-        let (why, other) = match is_successor(seen) {
+    (record(observation).is_none() && follows && has_databases(observation)).then(|| {
+        let (why, other) = match is_successor(observation) {
             true => (format!("{name} leads, so Service {own}-rw is closed"), "save what was written here, then"),
             false => (format!("{own} would follow {name}"), "take spec.twin out, or"),
         };
@@ -125,19 +126,19 @@ pub fn superseded(own: &Instance) -> impl Iterator<Item = (&DatabaseName, String
 #[derive(Clone, Copy)]
 pub struct Pair<'a> {
     pub view: View<'a>,
-    pub seen: &'a Observation,
+    pub observation: &'a Observation,
     pub record: &'a Record,
 }
 
 impl<'a> Pair<'a> {
     pub fn of(view: &View<'a>) -> Option<Self> {
-        Some(Self { view: *view, seen: view.seen, record: view.record.twin.as_deref()? })
+        Some(Self { view: *view, observation: view.observation, record: view.record.twin.as_deref()? })
     }
 
     /// The primary, if it serves.
     pub fn own(&self) -> Option<&'a Instance> {
         let serves = self.view.record.is_settled() && self.view.primary_serves();
-        self.seen.twin.instances.get(self.view.record.primary()).filter(|own| serves && own.facts.leads())
+        self.observation.twin.instances.get(self.view.record.primary()).filter(|own| serves && own.facts.leads())
     }
 
     /// The same, if steps may rely on its answer.
@@ -186,13 +187,15 @@ impl<'a> Pair<'a> {
 
     /// The record of the twin, as it answers now.
     pub fn theirs(&self) -> Option<&'a Record> {
-        let row = &reading(self.seen)?.row;
-        row.record.as_ref().filter(|theirs| row.card.name == self.record.twin && theirs.twin == self.seen.group.name)
+        let row = &reading(self.observation)?.row;
+        row.record
+            .as_ref()
+            .filter(|theirs| row.card.name == self.record.twin && theirs.twin == self.observation.group.name)
     }
 
     /// The record and the news of the twin, if it has a primary and an operator at work.
     pub fn attended(&self) -> Option<(&'a Record, &'a News)> {
-        let reading = reading(self.seen).filter(|reading| reading.news_age <= RECENT)?;
+        let reading = reading(self.observation).filter(|reading| reading.news_age <= RECENT)?;
         self.theirs().zip(reading.news.as_ref())
     }
 
@@ -228,26 +231,27 @@ impl<'a> Pair<'a> {
 
     /// The upgrade that has led the users of this group to a new version, or is about to.
     pub fn superseded_by(&self) -> Option<String> {
-        let claim = self.seen.upgrade.as_ref().filter(|upgrade| upgrade.slot == Slot::Production && upgrade.switched);
+        let claim =
+            self.observation.upgrade.as_ref().filter(|upgrade| upgrade.slot == Slot::Production && upgrade.switched);
         claim.map(|upgrade| upgrade.name.clone()).or_else(|| Some(superseded(self.own()?).next()?.1))
     }
 
     /// Whether an upgrade drops the databases of this stage for another attempt.
     pub fn is_emptied(&self) -> bool {
-        self.seen.upgrade.as_ref().is_some_and(|upgrade| upgrade.emptying)
+        self.observation.upgrade.as_ref().is_some_and(|upgrade| upgrade.emptying)
     }
 
     /// Whether this group is a stage on which no user has written.
     pub fn is_stage(&self) -> bool {
-        self.seen.upgrade.as_ref().is_some_and(|upgrade| upgrade.slot == Slot::Stage && !upgrade.switched)
+        self.observation.upgrade.as_ref().is_some_and(|upgrade| upgrade.slot == Slot::Stage && !upgrade.switched)
     }
 
     /// Whether the present state has lasted this long.
     pub fn has_lasted(&self, time: Duration) -> bool {
-        self.seen.at.saturating_sub(self.record.since) >= time.as_millis() as i64
+        self.observation.at.saturating_sub(self.record.since) >= time.as_millis() as i64
     }
 
     pub fn to(&self, state: State) -> Record {
-        self.record.to(state, self.seen.at)
+        self.record.to(state, self.observation.at)
     }
 }

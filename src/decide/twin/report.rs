@@ -44,12 +44,12 @@ pub struct Report {
 }
 
 /// `None`: the group has no twin.
-pub fn report(seen: &Observation) -> Option<Report> {
-    if !pair::is_involved(seen) {
+pub fn report(observation: &Observation) -> Option<Report> {
+    if !pair::is_involved(observation) {
         return None;
     }
-    let pair = seen.record.as_ref().and_then(|record| Pair::of(&View { seen, record }));
-    let (reason, message) = follows(seen, pair.as_ref());
+    let pair = observation.record.as_ref().and_then(|record| Pair::of(&View { observation, record }));
+    let (reason, message) = follows(observation, pair.as_ref());
     let pair = pair.filter(|pair| pair.record.state != State::Alone);
     let role = pair.map_or("alone".into(), |Pair { record, .. }| match record.state {
         State::Superseded => format!("superseded by {}", record.twin),
@@ -74,12 +74,12 @@ pub fn report(seen: &Observation) -> Option<Report> {
     })
 }
 
-fn follows(seen: &Observation, pair: Option<&Pair<'_>>) -> (Reason, String) {
-    if let Some(why) = pair::refused(seen) {
+fn follows(observation: &Observation, pair: Option<&Pair<'_>>) -> (Reason, String) {
+    if let Some(why) = pair::refused(observation) {
         return (Reason::Refused, why);
     }
-    let Some(pair) = pair.filter(|pair| pair.record.state != State::Alone) else { return meeting(seen) };
-    let (own, record, twin) = (&seen.group.name, pair.record, &pair.record.twin);
+    let Some(pair) = pair.filter(|pair| pair.record.state != State::Alone) else { return meeting(observation) };
+    let (own, record, twin) = (&observation.group.name, pair.record, &pair.record.twin);
     let theirs = pair.theirs();
     if record.state == State::Superseded {
         return (Reason::Superseded, superseded(pair));
@@ -122,11 +122,11 @@ pub fn force(record: &Record) -> String {
 }
 
 /// The two have not met yet.
-fn meeting(seen: &Observation) -> (Reason, String) {
-    let (facts, own) = (&seen.twin, &seen.group.name);
-    let secret = seen.group.twin.as_ref().map(|spec| spec.card.as_str()).unwrap_or_default();
+fn meeting(observation: &Observation) -> (Reason, String) {
+    let (facts, own) = (&observation.twin, &observation.group.name);
+    let secret = observation.group.twin.as_ref().map(|spec| spec.card.as_str()).unwrap_or_default();
     let remedy = "to go on: apply here what kubectl quorate card prints for the other group";
-    match (&facts.given, pair::card(seen)) {
+    match (&facts.given, pair::card(observation)) {
         (Given::Wrong(why), None) => (Reason::AwaitingCard, format!("{why}; {remedy}")),
         (_, None) => (Reason::AwaitingCard, format!("Secret {secret} does not exist; {remedy}")),
         _ if facts.own.is_none() => (
@@ -135,7 +135,7 @@ fn meeting(seen: &Observation) -> (Reason, String) {
                 "{own} has no card of its own yet; to go on, if this lasts: see why Service {own}-twin has no address, or set spec.twin.address"
             ),
         ),
-        (_, Some(card)) => match (unread(seen), &seen.upgrade) {
+        (_, Some(card)) => match (unread(observation), &observation.upgrade) {
             (Some(why), _) => (Reason::TwinUnread, why),
             (None, Some(upgrade)) => {
                 (Reason::Linking, format!("not while RollingUpgrade {} holds the group", upgrade.name))
@@ -146,17 +146,17 @@ fn meeting(seen: &Observation) -> (Reason, String) {
 }
 
 /// Why the twin cannot be read, with the remedy.
-pub fn unread(seen: &Observation) -> Option<String> {
-    let Some(card) = pair::card(seen) else {
+pub fn unread(observation: &Observation) -> Option<String> {
+    let Some(card) = pair::card(observation) else {
         return Some("the card of the twin is gone; to go on: apply it again".into());
     };
-    let (own, name) = (&seen.group.name, &card.name);
-    if pair::reading(seen).is_some_and(|reading| reading.unreadable) {
+    let (own, name) = (&observation.group.name, &card.name);
+    if pair::reading(observation).is_some_and(|reading| reading.unreadable) {
         return Some(format!(
             "a part of what the operator of {name} tells is too long, or unknown to this version; to go on: run the same version of Quorate in both clusters"
         ));
     }
-    let silence = seen.twin.silence.as_ref()?;
+    let silence = observation.twin.silence.as_ref()?;
     Some(format!(
         "{name} cannot be read at {}, port 1433, since {}: {}; to go on: see that it runs, that the port is open, and that each cluster has the present card of the other group (kubectl quorate card {own})",
         card.address,
@@ -166,13 +166,16 @@ pub fn unread(seen: &Observation) -> Option<String> {
 }
 
 fn unconnected(pair: &Pair<'_>) -> (Reason, String) {
-    let (seen, record, twin) = (pair.seen, pair.record, &pair.record.twin);
+    let (observation, record, twin) = (pair.observation, pair.record, &pair.record.twin);
     if pair.link().is_none() && versions_differ(pair) {
         let message =
             format!("{twin} runs another major version of SQL Server; to go on: give both groups the same image");
         return (Reason::Refused, message);
     }
-    if copies::from_backups(seen) && pair.attended().is_some() && copies::to_restore(seen).flatten().is_some() {
+    if copies::from_backups(observation)
+        && pair.attended().is_some()
+        && copies::to_restore(observation).flatten().is_some()
+    {
         return (Reason::Copying, format!("the copies are restored from the backups of {twin}"));
     }
     let has_not_joined =
@@ -189,12 +192,12 @@ fn unconnected(pair: &Pair<'_>) -> (Reason, String) {
         );
         return (Reason::LogHeldBack, message);
     }
-    let since = seen.twin.unlinked_since.unwrap_or(seen.at / 1_000);
-    let is_meeting = pair.link().is_none() && !pair.has_lasted(CONNECTS) && pair::reading(seen).is_some();
-    if is_meeting || pair.attended().is_some() && (pair.link().is_none() || seen.since(since) < CONNECTS) {
+    let since = observation.twin.unlinked_since.unwrap_or(observation.at / 1_000);
+    let is_meeting = pair.link().is_none() && !pair.has_lasted(CONNECTS) && pair::reading(observation).is_some();
+    if is_meeting || pair.attended().is_some() && (pair.link().is_none() || observation.since(since) < CONNECTS) {
         return (Reason::Linking, format!("waiting for the link to {twin}"));
     }
-    let why = match unread(seen) {
+    let why = match unread(observation) {
         Some(why) => why,
         None if pair.attended().is_some() => "to go on: open port 5022 between the two, in both directions".into(),
         None => format!("{twin} has no primary, or no operator; to go on: see its condition Ready"),
@@ -212,7 +215,7 @@ fn unconnected(pair: &Pair<'_>) -> (Reason, String) {
 }
 
 fn connected(pair: &Pair<'_>) -> (Reason, String) {
-    let (own, twin) = (&pair.seen.group.name, &pair.record.twin);
+    let (own, twin) = (&pair.observation.group.name, &pair.record.twin);
     let (leader, follower) = if pair.record.state.leads() { (own, twin) } else { (twin, own) };
     if let Some(why) = copies::stuck_in_words(pair) {
         return (Reason::Suspended, why);
@@ -234,7 +237,7 @@ fn connected(pair: &Pair<'_>) -> (Reason, String) {
     if let Some((name, _)) = lag::seconds(pair).into_iter().find(|(_, lag)| *lag > LAGS) {
         return (Reason::TwinLags, format!("{name} on {follower} is more than {LAGS} s behind {leader}"));
     }
-    let wants = pair.seen.group.twin.as_ref().is_some_and(|spec| spec.commit == CommitMode::Required);
+    let wants = pair.observation.group.twin.as_ref().is_some_and(|spec| spec.commit == CommitMode::Required);
     if wants && pair.record.state.leads() && !pair.record.required {
         return match eras::can_require(pair) {
             true => (Reason::Linking, format!("commit Required is in force once {follower} is synchronized")),
@@ -244,14 +247,14 @@ fn connected(pair: &Pair<'_>) -> (Reason, String) {
             ),
         };
     }
-    match unread(pair.seen) {
+    match unread(pair.observation) {
         Some(why) => (Reason::TwinUnread, format!("{follower} follows {leader}, but {why}")),
         None => (Reason::Synchronizing, format!("{follower} follows {leader} in era {}", pair.record.era)),
     }
 }
 
 fn superseded(pair: &Pair<'_>) -> String {
-    let (own, Record { twin, era, led, .. }) = (&pair.seen.group.name, pair.record);
+    let (own, Record { twin, era, led, .. }) = (&pair.observation.group.name, pair.record);
     let what = format!("era {era} belongs to {twin}, and {own} takes no writes");
     let Some(names) = lag::only_here(pair).filter(|_| pair.attended().is_some()) else {
         return format!("{what}; it waits until it sees {twin} lead; to lead here instead: {}", force(pair.record));
@@ -279,19 +282,19 @@ fn superseded(pair: &Pair<'_>) -> String {
 
 /// What the twin means for condition `Ready`. `None`: nothing, as for a leader.
 pub fn readiness(view: &View<'_>) -> Option<(decide::Reason, String)> {
-    let (seen, pair) = (view.seen, Pair::of(view));
-    if !pair::is_involved(seen) {
+    let (observation, pair) = (view.observation, Pair::of(view));
+    if !pair::is_involved(observation) {
         return None;
     }
-    let (reason, message) = follows(seen, pair.as_ref());
+    let (reason, message) = follows(observation, pair.as_ref());
     let state = pair.map(|pair| pair.record.state);
-    let pruned = pair.filter(|_| seen.group.twin.is_none()).and_then(|pair| pruned(&pair));
+    let pruned = pair.filter(|_| observation.group.twin.is_none()).and_then(|pair| pruned(&pair));
     let reason = match reason {
         _ if state.is_some_and(State::is_changing) => decide::Reason::ChangingLeader,
         _ if state == Some(State::Superseded) => decide::Reason::Superseded,
         _ if pruned.is_some() => return pruned,
         Reason::Refused => decide::Reason::TwinRefused,
-        _ if pair::takes_writes(seen) => return None,
+        _ if pair::takes_writes(observation) => return None,
         Reason::ChangingLeader => decide::Reason::ChangingLeader,
         Reason::Synchronizing => decide::Reason::Following,
         Reason::TwinUnread if pair.is_some_and(|pair| pair.is_connected()) => decide::Reason::Following,
@@ -302,7 +305,7 @@ pub fn readiness(view: &View<'_>) -> Option<(decide::Reason, String)> {
 
 /// `spec.twin` was taken out, and the group cannot simply do without its twin.
 fn pruned(pair: &Pair<'_>) -> Option<(decide::Reason, String)> {
-    let (own, record, twin) = (&pair.seen.group.name, pair.record, &pair.record.twin);
+    let (own, record, twin) = (&pair.observation.group.name, pair.record, &pair.record.twin);
     let first = if record.state.leads() { String::new() } else { format!("take it out of {twin}, too, and then ") };
     let remedy = format!("to go on: put it back, or, for {own} to take writes alone, {first}{}", force(record));
     match record.state {
@@ -321,8 +324,8 @@ fn pruned(pair: &Pair<'_>) -> Option<(decide::Reason, String)> {
 
 /// Condition `Available` of a group whose primary serves, if the twin decides it: its truth, reason and message.
 pub fn available(view: &View<'_>) -> Option<(bool, decide::Reason, String)> {
-    let (own, pair) = (&view.seen.group.name, Pair::of(view));
-    if pair::takes_writes(view.seen) {
+    let (own, pair) = (&view.observation.group.name, Pair::of(view));
+    if pair::takes_writes(view.observation) {
         let pair = pair.filter(|pair| pair.record.required && pair.own().is_some() && !pair.is_synchronized())?;
         let message = format!(
             "every commit needs {} (spec.twin.commit), which is not synchronized: clients wait, or get error 988; to go on: bring it back, \

@@ -40,7 +40,7 @@ fn not_now(request: &Request, why: String) -> Verdict {
 }
 
 pub fn judge(view: &View<'_>, request: &Request) -> Verdict {
-    let own = &view.seen.group.name;
+    let own = &view.observation.group.name;
     let Some(pair) = Pair::of(view).filter(|pair| pair.record.state != State::Alone) else {
         return illegal(format!("{own} has no twin that it has ever reached; see spec.twin and condition TwinFollows"));
     };
@@ -63,7 +63,7 @@ pub fn judge(view: &View<'_>, request: &Request) -> Verdict {
 
 /// How far the change is that a request has begun.
 fn begun(pair: &Pair<'_>, is_own: bool, change: &Change) -> Verdict {
-    let (own, Record { era, twin, state, .. }) = (&pair.seen.group.name, pair.record);
+    let (own, Record { era, twin, state, .. }) = (&pair.observation.group.name, pair.record);
     let twin_leads = pair.theirs().is_some_and(|theirs| theirs.state.takes_writes() && theirs.era >= *era);
     match state {
         State::Offering | State::Fencing => {
@@ -90,7 +90,7 @@ fn begun(pair: &Pair<'_>, is_own: bool, change: &Change) -> Verdict {
 
 /// Leadership is given, never taken.
 fn planned(pair: &Pair<'_>, request: &Request, is_own: bool) -> Verdict {
-    let (own, record, twin) = (&pair.seen.group.name, pair.record, &pair.record.twin);
+    let (own, record, twin) = (&pair.observation.group.name, pair.record, &pair.record.twin);
     let was_forced = record.change.as_ref().is_some_and(|change| change.forced) && !pair.has_lasted(request.age);
     match record.state {
         _ if was_forced => return illegal("a change of the leader was forced since this was asked for".into()),
@@ -100,7 +100,7 @@ fn planned(pair: &Pair<'_>, request: &Request, is_own: bool) -> Verdict {
         State::Following if !is_own && pair.twin_runs() => return Verdict::Done(format!("{twin} leads already")),
         _ => return illegal(format!("{own} does not lead; apply this Failover to the group that does")),
     }
-    if let Some(upgrade) = &pair.seen.upgrade {
+    if let Some(upgrade) = &pair.observation.upgrade {
         return illegal(format!("{own} takes part in RollingUpgrade {}; finish or delete that first", upgrade.name));
     }
     let Some(primary) = pair.fresh() else { return Verdict::Wait(format!("waiting for the primary of {own}")) };
@@ -112,11 +112,15 @@ fn planned(pair: &Pair<'_>, request: &Request, is_own: bool) -> Verdict {
     if let Some(name) = pair.databases().find(is_late) {
         return Verdict::Wait(format!("waiting until {name} on {twin} is less than {LAG_LIMIT} s behind"));
     }
-    if pair::reading(pair.seen).map(|reading| reading.row.version) != pair.view.version(pair.view.record.primary()) {
+    if pair::reading(pair.observation).map(|reading| reading.row.version)
+        != pair.view.version(pair.view.record.primary())
+    {
         let version = &primary.facts.server.version;
         return illegal(format!("{twin} does not run SQL Server {version}, as {own} does; finish the update first"));
     }
-    if let Some((name, _)) = pair.seen.replicas.iter().find(|(_, it)| it.mode.holds_data() && it.facts().is_none()) {
+    if let Some((name, _)) =
+        pair.observation.replicas.iter().find(|(_, it)| it.mode.holds_data() && it.facts().is_none())
+    {
         return not_now(request, format!("{name} does not answer, so writers cannot be kept out of it; start it"));
     }
     let change = Some(Change { request: request.uid.clone(), ..Change::default() });
@@ -132,12 +136,12 @@ fn other_era(pair: &Pair<'_>, request: &Request) -> Verdict {
 
 /// A user makes this group the leader, whatever it lacks.
 fn take(pair: &Pair<'_>, request: &Request) -> Verdict {
-    let (own, record, twin) = (&pair.seen.group.name, pair.record, &pair.record.twin);
+    let (own, record, twin) = (&pair.observation.group.name, pair.record, &pair.record.twin);
     if request.expected_era != Some(record.era) {
         return other_era(pair, request);
     }
-    let facts = &pair.seen.twin;
-    if facts.reading.is_none() && facts.silence.is_none() && pair::card(pair.seen).is_some() {
+    let facts = &pair.observation.twin;
+    if facts.reading.is_none() && facts.silence.is_none() && pair::card(pair.observation).is_some() {
         return Verdict::Wait(format!("{twin} is being asked first"));
     }
     let runs = if record.state.leads() { pair.is_connected() } else { pair.twin_runs() };
@@ -184,7 +188,7 @@ fn take(pair: &Pair<'_>, request: &Request) -> Verdict {
 
 /// A user tells this group that the twin was made the leader. It may have read that already.
 fn give_up(pair: &Pair<'_>, request: &Request) -> Verdict {
-    let (own, record) = (&pair.seen.group.name, pair.record);
+    let (own, record) = (&pair.observation.group.name, pair.record);
     let is_since_it_led = request.expected_era.is_some_and(|era| (record.led..=record.era).contains(&era));
     let change =
         Some(Change { request: request.uid.clone(), forced: true, discards: request.discards, ..Change::default() });

@@ -62,13 +62,13 @@ pub enum Change {
 
 impl Step {
     /// The name of the step, for metrics and logs.
-    pub fn word(&self) -> &'static str {
+    pub fn name(&self) -> &'static str {
         match self {
             Self::Admit(_) => "AdmitTwin",
             Self::Forget => "ForgetTwin",
             Self::Tell(_) => "TellTwin",
             Self::CarryLogins(_) => "CarryLogins",
-            Self::Shared(step) => step.word(),
+            Self::Shared(step) => step.name(),
             Self::Change { change, .. } => match change {
                 Change::Create { .. } => "CreateLink",
                 Change::Join { .. } => "JoinLink",

@@ -30,19 +30,21 @@ fn on(replica: &ReplicaName, step: Step) -> decide::Step {
     decide::Step::Twin { replica: replica.clone(), step: Box::new(step) }
 }
 
-fn at(seen: &Observation, replica: &ReplicaName) -> upgrade::Instance {
+fn at(observation: &Observation, replica: &ReplicaName) -> upgrade::Instance {
     upgrade::Instance {
-        namespace: seen.group.namespace.clone(),
-        group: seen.group.name.clone(),
+        namespace: observation.group.namespace.clone(),
+        group: observation.group.name.clone(),
         replica: replica.clone(),
     }
 }
 
 /// The steps for a group whose primary serves. `is_stored`: the voters have stored the present record.
 pub fn steps(view: &View<'_>, is_stored: bool) -> Vec<decide::Step> {
-    let (seen, pair) = (view.seen, Pair::of(view));
-    let fresh = || seen.twin.instances.iter().filter(|(_, instance)| instance.is_fresh);
-    if seen.group.twin.is_none() && pair.is_none_or(|pair| pair.record.state.takes_writes() && !pair.record.required) {
+    let (observation, pair) = (view.observation, Pair::of(view));
+    let fresh = || observation.twin.instances.iter().filter(|(_, instance)| instance.is_fresh);
+    if observation.group.twin.is_none()
+        && pair.is_none_or(|pair| pair.record.state.takes_writes() && !pair.record.required)
+    {
         return fresh().flat_map(|(name, instance)| forget(view, name, instance)).collect();
     }
     let row = row(view);
@@ -61,22 +63,22 @@ pub fn steps(view: &View<'_>, is_stored: bool) -> Vec<decide::Step> {
 
 /// What the instances tell the twin. `None`: the own card or a version is not known yet.
 fn row(view: &View<'_>) -> Option<Row> {
-    let (seen, record) = (view.seen, view.record.twin.as_deref());
-    let spec = seen.group.twin.as_ref();
-    let certificates = seen.certificates.iter().filter(|(name, _)| seen.replicas.contains_key(*name));
+    let (observation, record) = (view.observation, view.record.twin.as_deref());
+    let spec = observation.group.twin.as_ref();
+    let certificates = observation.certificates.iter().filter(|(name, _)| observation.replicas.contains_key(*name));
     Some(Row {
-        card: seen.twin.own.clone()?,
-        first: spec.is_some_and(|spec| spec.first_leader == seen.group.name),
+        card: observation.twin.own.clone()?,
+        first: spec.is_some_and(|spec| spec.first_leader == observation.group.name),
         record: record.cloned(),
         certificates: certificates.map(|(name, certificate)| (name.clone(), certificate.clone())).collect(),
-        version: seen.replicas.keys().filter_map(|name| view.version(name)).min()?,
-        synchronous: record.is_some_and(|record| wants_synchronous(seen, record)),
-        learned: pair::learned(seen),
+        version: observation.replicas.keys().filter_map(|name| view.version(name)).min()?,
+        synchronous: record.is_some_and(|record| wants_synchronous(observation, record)),
+        learned: pair::learned(observation),
     })
 }
 
-fn wants_synchronous(seen: &Observation, record: &Record) -> bool {
-    let is_asked_for = seen.group.twin.as_ref().is_some_and(|spec| spec.commit != CommitMode::Asynchronous);
+fn wants_synchronous(observation: &Observation, record: &Record) -> bool {
+    let is_asked_for = observation.group.twin.as_ref().is_some_and(|spec| spec.commit != CommitMode::Asynchronous);
     is_asked_for || record.required || matches!(record.state, State::Offering | State::Fencing)
 }
 
@@ -91,8 +93,10 @@ pub fn news(view: &View<'_>) -> Option<News> {
         link: pair.link().map(|_| pair.record.link),
         diverged: suspended(own, "SUSPEND_FROM_REVALIDATION").next().is_some() || copies::is_stuck(&pair),
         heard: pair.theirs().map_or(0, |theirs| theirs.serial),
-        imported: pair::reading(view.seen).filter(|it| trusts_all(view.seen, &it.row)).map(|it| certificates(&it.row)),
-        upgrades: view.seen.twin.upgrades.clone(),
+        imported: pair::reading(view.observation)
+            .filter(|it| trusts_all(view.observation, &it.row))
+            .map(|it| certificates(&it.row)),
+        upgrades: view.observation.twin.upgrades.clone(),
     })
 }
 
@@ -101,14 +105,15 @@ fn certificates(row: &Row) -> String {
 }
 
 /// Whether the instances that answer trust the replicas of the twin, and no others.
-fn trusts_all(seen: &Observation, twin: &Row) -> bool {
-    seen.twin.instances.iter().all(|(name, instance)| trust(seen, name, instance, Some(twin)).is_empty())
+fn trusts_all(observation: &Observation, twin: &Row) -> bool {
+    observation.twin.instances.iter().all(|(name, instance)| trust(observation, name, instance, Some(twin)).is_empty())
 }
 
 /// Why no instance may replace its endpoint certificate now, as the end of a sentence. One is replaced at a time, and only
 /// while the twin imports them: a link that connects again would be refused otherwise.
 pub fn holds_rotation(view: &View<'_>) -> Option<String> {
-    let pair = Pair::of(view).filter(|pair| pair.record.state != State::Alone && view.seen.group.twin.is_some())?;
+    let pair =
+        Pair::of(view).filter(|pair| pair.record.state != State::Alone && view.observation.group.twin.is_some())?;
     let imported = pair.attended().and_then(|(_, news)| news.imported.clone());
     let has_all = imported.is_some() && imported == row(view).as_ref().map(certificates);
     (!has_all)
@@ -126,22 +131,24 @@ fn has_record(pair: &Pair<'_>, instance: &Instance) -> bool {
 
 /// Lets the twin read this instance, and lets its replicas connect to the mirroring endpoint.
 fn introduce(view: &View<'_>, name: &ReplicaName, instance: &Instance, row: Option<&Row>) -> Vec<Step> {
-    let seen = view.seen;
+    let observation = view.observation;
     // A card that was refused gets no login. The record is told all the same, because steps depend on it.
-    let is_accepted = pair::refused(seen).is_none();
-    let card =
-        pair::card(seen).filter(|card| is_accepted || view.record.twin.is_none() && card.name != seen.group.name);
+    let is_accepted = pair::refused(observation).is_none();
+    let card = pair::card(observation)
+        .filter(|card| is_accepted || view.record.twin.is_none() && card.name != observation.group.name);
     if let Some(card) = card.filter(|card| instance.admits.as_ref() != Some(&card.password_hash)) {
         return vec![Step::Admit(card.password_hash)];
     }
     let is_due = |row: &&Row| instance.admits.is_some() && instance.row.as_ref() != Some(*row);
     let mut steps: Vec<_> = row.filter(is_due).map(|row| Step::Tell(Box::new(row.clone()))).into_iter().collect();
-    let Some(reading) = pair::reading(seen).filter(|_| is_accepted && view.record.twin.is_some()) else { return steps };
-    steps.extend(trust(seen, name, instance, Some(&reading.row)));
+    let Some(reading) = pair::reading(observation).filter(|_| is_accepted && view.record.twin.is_some()) else {
+        return steps;
+    };
+    steps.extend(trust(observation, name, instance, Some(&reading.row)));
     let follows = Pair::of(view).is_some_and(|pair| {
         pair.record.state == State::Following && pair.attended().is_some_and(|(theirs, _)| theirs.state.leads())
     });
-    if let Some(facts) = seen.facts(name).filter(|_| follows && view.mode_of(name).holds_data()) {
+    if let Some(facts) = observation.facts(name).filter(|_| follows && view.mode_of(name).holds_data()) {
         // The Secrets of this group may have replaced a password since.
         let version = format!("{} {}", reading.logins, facts.stored.passwords.as_deref().unwrap_or_default());
         steps.extend((instance.logins.as_ref() != Some(&version)).then_some(Step::CarryLogins(version)));
@@ -156,19 +163,19 @@ fn trusted(instance: &Instance) -> impl Iterator<Item = ReplicaName> {
 }
 
 /// Makes an instance trust the replicas that the twin names, and no others.
-fn trust(seen: &Observation, name: &ReplicaName, instance: &Instance, twin: Option<&Row>) -> Vec<Step> {
-    let partner = |replica: &ReplicaName| upgrade::Instance { namespace: TWIN.into(), ..at(seen, replica) };
+fn trust(observation: &Observation, name: &ReplicaName, instance: &Instance, twin: Option<&Row>) -> Vec<Step> {
+    let partner = |replica: &ReplicaName| upgrade::Instance { namespace: TWIN.into(), ..at(observation, replica) };
     let lacking = twin.iter().flat_map(|row| &row.certificates).filter(|(replica, certificate)| {
         let known = instance.facts.trusted.get(&trust_of(TWIN, replica));
         known.is_none_or(|trust| trust.certificate.as_ref() != Some(*certificate) || !trust.admitted)
     });
     let imports = lacking.map(|(replica, certificate)| SqlStep::TrustPartner {
-        at: at(seen, name),
+        at: at(observation, name),
         partner: partner(replica),
         certificate: certificate.clone(),
     });
     let gone = trusted(instance).filter(|replica| twin.is_none_or(|row| !row.certificates.contains_key(replica)));
-    let gone = gone.map(|replica| SqlStep::ForgetPartner { at: at(seen, name), partner: partner(&replica) });
+    let gone = gone.map(|replica| SqlStep::ForgetPartner { at: at(observation, name), partner: partner(&replica) });
     imports.chain(gone).map(Step::Shared).collect()
 }
 
@@ -184,7 +191,7 @@ fn forget(view: &View<'_>, name: &ReplicaName, instance: &Instance) -> Vec<decid
     let leads = name == view.record.primary();
     let drop = |link: &GroupName| decide::Step::DropLink { replica: name.clone(), link: link.clone(), leads };
     let login = instance.admits.is_some().then_some(Step::Forget);
-    let others = trust(view.seen, name, instance, None).into_iter().chain(login);
+    let others = trust(view.observation, name, instance, None).into_iter().chain(login);
     links.map(drop).chain(others.map(|step| on(name, step))).collect()
 }
 
@@ -192,7 +199,7 @@ fn forget(view: &View<'_>, name: &ReplicaName, instance: &Instance) -> Vec<decid
 fn shut_out(pair: &Pair<'_>) -> Vec<decide::Step> {
     let (record, primary) = (pair.record, pair.view.record.primary());
     let Some(own) = pair.fresh().filter(|_| record.state.is_fenced() && pair.is_fenced()) else { return vec![] };
-    let at = || at(pair.seen, primary);
+    let at = || at(pair.observation, primary);
     if !pair.is_quiet() {
         let sessions = pair.writers().into_iter().filter(|(_, session)| !session.rolling_back);
         let sessions = sessions.map(|(id, session)| (id, session.since.clone())).collect();
@@ -215,7 +222,7 @@ pub fn reopened(view: &View<'_>) -> Vec<decide::Step> {
     };
     let primary = view.record.primary();
     let clear = |(database, _): (&DatabaseName, _)| {
-        let (at, database, value) = (at(view.seen, primary), database.clone(), String::new());
+        let (at, database, value) = (at(view.observation, primary), database.clone(), String::new());
         on(primary, Step::Shared(SqlStep::WriteMark { at, database, mark: Mark::Superseded, value }))
     };
     pair::superseded(own).map(clear).collect()
@@ -242,7 +249,8 @@ fn linking(pair: &Pair<'_>, name: &ReplicaName, instance: &Instance) -> Vec<deci
     // A local failover of the leader may suspend the copies here, and so does its promotion as the stage of an upgrade. They
     // hold nothing of their own.
     let resumed = suspended(instance, "SUSPEND_FROM_PARTNER").filter(|_| record.state == State::Following);
-    let resume = |database: &DatabaseName| SqlStep::Resume { at: at(pair.seen, name), database: database.clone() };
+    let resume =
+        |database: &DatabaseName| SqlStep::Resume { at: at(pair.observation, name), database: database.clone() };
     let link = pair.link().map(|(link, _)| link).filter(|_| name == pair.view.record.primary());
     let join =
         |database: &DatabaseName| Some(change(Change::JoinCopy { link: link?.clone(), database: database.clone() }));
@@ -273,8 +281,8 @@ fn outdated(pair: &Pair<'_>, name: &ReplicaName, instance: &Instance) -> Vec<Cha
 
 /// Both members with their addresses, the leader first.
 fn members(pair: &Pair<'_>) -> Option<Members> {
-    let twin = pair::card(pair.seen).filter(|card| card.name == pair.record.twin)?;
-    let [own, twin] = [pair.seen.twin.own.clone()?, twin].map(|card| {
+    let twin = pair::card(pair.observation).filter(|card| card.name == pair.record.twin)?;
+    let [own, twin] = [pair.observation.twin.own.clone()?, twin].map(|card| {
         let host = if card.address.contains(':') { format!("[{}]", card.address) } else { card.address };
         (card.name, format!("tcp://{host}:{ENDPOINT_PORT}"))
     });
@@ -284,8 +292,8 @@ fn members(pair: &Pair<'_>) -> Option<Members> {
 /// The leader creates the link when the follower waits for it, and the follower joins when nothing is in the way.
 fn define(pair: &Pair<'_>) -> Option<Change> {
     let (link, members) = (GroupName::new(link_name(pair.record.link)).ok()?, members(pair)?);
-    let row = &pair::reading(pair.seen)?.row;
-    if !trusts_all(pair.seen, row) || versions_differ(pair) || pair.is_emptied() {
+    let row = &pair::reading(pair.observation)?.row;
+    if !trusts_all(pair.observation, row) || versions_differ(pair) || pair.is_emptied() {
         return None;
     }
     if pair.record.state == State::Leading {
@@ -297,7 +305,7 @@ fn define(pair: &Pair<'_>) -> Option<Change> {
 
 /// Whether the two run different major versions, between which SQL Server copies no database.
 pub fn versions_differ(pair: &Pair<'_>) -> bool {
-    let twin = pair::reading(pair.seen).map(|reading| reading.row.version);
+    let twin = pair::reading(pair.observation).map(|reading| reading.row.version);
     twin.zip(pair.view.version(pair.view.record.primary())).is_some_and(|([twin, ..], [own, ..])| twin != own)
 }
 
@@ -325,12 +333,12 @@ fn settings(pair: &Pair<'_>, link: &GroupName, own: &Instance) -> Option<Change>
 fn mode(pair: &Pair<'_>) -> Option<Step> {
     let ((link, facts), record) = (pair.link()?, pair.record);
     let synchronous = match record.state {
-        State::Leading | State::Offering => wants_synchronous(pair.seen, record),
-        State::Following => pair.agrees(State::takes_writes).and(pair::reading(pair.seen))?.row.synchronous,
+        State::Leading | State::Offering => wants_synchronous(pair.observation, record),
+        State::Following => pair.agrees(State::takes_writes).and(pair::reading(pair.observation))?.row.synchronous,
         _ => return None,
     };
     let mode = if synchronous { Mode::Synchronous } else { Mode::Asynchronous };
-    let (at, members) = (at(pair.seen, pair.view.record.primary()), facts.members.keys().cloned().collect());
+    let (at, members) = (at(pair.observation, pair.view.record.primary()), facts.members.keys().cloned().collect());
     let differs = facts.members.values().any(|member| member.mode != mode);
     differs.then(|| Step::Shared(SqlStep::SetLinkMode { at, link: link.clone(), members, mode }))
 }

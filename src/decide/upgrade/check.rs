@@ -28,7 +28,7 @@ checks! {
     InstanceSilent: "Every instance with data answers.";
     EndpointMissing: "The Service of every endpoint exists and selects something.";
     EndpointsAlike: "The Services of the two versions select different pods.";
-    FrontTaken: "The front Service is not there yet, or was made by an upgrade.";
+    TrafficServiceTaken: "The traffic Service is not there yet, or was made by an upgrade.";
     ScriptWrong: "The script can be read and cut into batches, or the template of the Job can be run.";
     Edition: "Every instance has an edition with distributed availability groups.";
     VersionDiffers: "The stage runs production's version of SQL Server: automatic seeding needs that.";

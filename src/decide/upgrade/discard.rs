@@ -15,24 +15,26 @@ use crate::model::{FenceState, Slot};
 pub const KEPT: &str = "the stage keeps what was written there since, read-only";
 
 /// Whether an administrator orders it: users were switched, and the spec sets both `abort` and `discardStageWrites`.
-pub fn is_wanted(seen: &Observation, record: &Record) -> bool {
-    let may = seen.production.found.is_some() && is_led_here(seen);
-    record.is_switched() && seen.desired.abort && seen.desired.discards && may
+pub fn is_wanted(observation: &Observation, record: &Record) -> bool {
+    let may = observation.production.found.is_some() && is_led_here(observation);
+    record.is_switched() && observation.desired.abort && observation.desired.discards && may
 }
 
 /// Whether both versions take their writes in this cluster. Writers in another one could not be kept out from here.
-fn is_led_here(seen: &Observation) -> bool {
-    seen.slots().all(|(_, slot)| slot.found.as_ref().is_none_or(Group::leads))
+fn is_led_here(observation: &Observation) -> bool {
+    observation.slots().all(|(_, slot)| slot.found.as_ref().is_none_or(Group::leads))
 }
 
 /// What to tell an administrator who sets `spec.abort` after the switch.
-pub fn hint(seen: &Observation) -> String {
-    match (seen.desired.abort, seen.desired.discards, &seen.production.found) {
+pub fn hint(observation: &Observation) -> String {
+    match (observation.desired.abort, observation.desired.discards, &observation.production.found) {
         (true, false, _) => "; spec.abort comes too late: to go back all the same, and lose what was written on the \
                              stage since, set spec.discardStageWrites, too"
             .into(),
-        (true, true, None) => format!("; AvailabilityGroup {} is gone: there is no way back", seen.production.group),
-        (true, true, _) if !is_led_here(seen) => {
+        (true, true, None) => {
+            format!("; AvailabilityGroup {} is gone: there is no way back", observation.production.group)
+        }
+        (true, true, _) if !is_led_here(observation) => {
             "; to go back, first make both groups of this cluster the leaders".into()
         }
         _ => String::new(),
@@ -41,8 +43,8 @@ pub fn hint(seen: &Observation) -> String {
 
 /// Records the decision as soon as users can be routed back. Until then they stay on the stage.
 pub fn begin(view: &View<'_>) -> Plan {
-    let (production, endpoint) = (view.production, &view.seen.production.endpoint);
-    let ours = &view.seen.desired.uid;
+    let (production, endpoint) = (view.production, &view.observation.production.endpoint);
+    let ours = &view.observation.desired.uid;
     let other = view.stage.upgrade.as_ref().filter(|upgrade| upgrade.uid != *ours);
     let stays = |reason, why: String| view.wait(reason, format!("users stay on the stage: {why}"));
     if let Some(other) = other {
@@ -70,11 +72,11 @@ pub fn begin(view: &View<'_>) -> Plan {
 
 /// What is still to be done before production opens. A stage that does not answer is not waited for.
 pub fn closes(view: &View<'_>) -> Option<Plan> {
-    let (stage, now) = (view.stage, view.seen.at / 1_000);
+    let (stage, now) = (view.stage, view.observation.at / 1_000);
     if !view.record.failed_for(Reason::Discarded) || stage.uid.is_empty() {
         return None;
     }
-    let there = stage.claim(&view.seen.desired.uid).and_then(|claim| claim.fence.as_ref());
+    let there = stage.claim(&view.observation.desired.uid).and_then(|claim| claim.fence.as_ref());
     if there.is_some_and(|fence| fence.state == FenceState::Kept) {
         return None;
     }
@@ -93,7 +95,7 @@ pub fn closes(view: &View<'_>) -> Option<Plan> {
         }
     } else if stage.primary().is_some() {
         // This fence opens by itself if no operator routes users back in time, because they are still on the stage until then.
-        let until = now + view.seen.desired.read_only.as_secs() as i64 + 2 * MARGIN;
+        let until = now + view.observation.desired.read_only.as_secs() as i64 + 2 * MARGIN;
         return waits("the stage is told to keep writers out".into(), Some(claim(fence(FenceState::On, until))));
     }
     // This order keeps both versions from accepting writes at once. If the operator dies in between, users cannot write

@@ -1,5 +1,5 @@
 //! An upgrade over twins, in the cluster whose production follows (docs/design/upgrades.md, "Two regions"). It does none of
-//! the work. It tells what has arrived, keeps its own front Service right, and says what to do if the other region is lost.
+//! the work. It tells what has arrived, keeps its own traffic Service right, and says what to do if the other region is lost.
 
 use super::{
     Failure, Mark, Observation, Plan, Reason, Record, Step, UpgradeStep, links,
@@ -13,16 +13,16 @@ use crate::model::{ActiveUpgrade, DatabaseName, Slot};
 use std::time::Duration;
 
 /// Whether this object follows, or has to take note that it does so no longer.
-pub fn applies(seen: &Observation) -> bool {
-    let follows = seen.production.found.as_ref().filter(|group| !group.leads());
-    match &seen.record {
+pub fn applies(observation: &Observation) -> bool {
+    let follows = observation.production.found.as_ref().filter(|group| !group.leads());
+    match &observation.record {
         None => follows.is_some(),
         Some(record) if record.cutover.leader().is_some() => {
-            !(record.step == UpgradeStep::Preflight && leads(&seen.production.found))
+            !(record.step == UpgradeStep::Preflight && leads(&observation.production.found))
         }
         // A former leader first drops the link of its own attempt.
         Some(record) => {
-            let is_clear = |group| links::drops(group, &link_name(&seen.desired.uid)).is_empty();
+            let is_clear = |group| links::drops(group, &link_name(&observation.desired.uid)).is_empty();
             record.step == UpgradeStep::RolledBack && follows.is_some_and(is_clear)
         }
     }
@@ -32,55 +32,58 @@ fn leads(group: &Option<Group>) -> bool {
     group.as_ref().is_some_and(Group::leads)
 }
 
-pub fn plan(seen: &Observation) -> Plan {
-    let record = next(seen);
-    let (reason, message) = report(seen, &record);
-    let pause = match &seen.heard {
+pub fn plan(observation: &Observation) -> Plan {
+    let record = next(observation);
+    let (reason, message) = report(observation, &record);
+    let pause = match &observation.heard {
         Some(heard) if heard.is_urgent() => SOON,
         _ if record.step.is_last() => Duration::from_secs(10),
         _ => Duration::from_secs(1),
     };
-    let plan = Plan::new(reason, message).wave(front(seen, &record)).wave(claims(seen, &record));
-    match seen.record.as_ref() == Some(&record) {
+    let plan = Plan::new(reason, message).wave(traffic(observation, &record)).wave(claims(observation, &record));
+    match observation.record.as_ref() == Some(&record) {
         true => plan.recheck(pause),
         false => plan.wave([Step::Record(Box::new(record))]).recheck(Duration::ZERO),
     }
 }
 
 /// The record that says where things stand.
-fn next(seen: &Observation) -> Record {
-    let inputs = preflight::inputs(seen);
-    let first = || Record { step: UpgradeStep::Preflight, ..Record::first(1, inputs.clone(), seen.at) };
-    let mut record = seen.record.clone().unwrap_or_else(first);
+fn next(observation: &Observation) -> Record {
+    let inputs = preflight::inputs(observation);
+    let first = || Record { step: UpgradeStep::Preflight, ..Record::first(1, inputs.clone(), observation.at) };
+    let mut record = observation.record.clone().unwrap_or_else(first);
     if !inputs.databases.is_empty() {
         record.inputs.databases = inputs.databases;
     }
     record.inputs.desired = inputs.desired;
     let known = record.cutover.leader().cloned().unwrap_or_default();
     record.cutover = Cutover::Elsewhere { leader: known.clone(), switched: record.cutover.has_switched() };
-    let to = |step| if record.step == step { record.clone() } else { record.to(step, seen.at) };
-    if record.step == UpgradeStep::Succeeded && leads(&seen.stage.found) {
+    let to = |step| if record.step == step { record.clone() } else { record.to(step, observation.at) };
+    if record.step == UpgradeStep::Succeeded && leads(&observation.stage.found) {
         return record;
     }
-    if leads(&seen.production.found) {
-        let message = format!("{} was made the leader, and users are on the old version", seen.production.group);
+    if leads(&observation.production.found) {
+        let message = format!("{} was made the leader, and users are on the old version", observation.production.group);
         let failure =
             record.failure.clone().or(Some(Failure { step: record.step, reason: Reason::RegionLost, message }));
         return Record { cutover: Cutover::Pending, failure, ..to(UpgradeStep::RolledBack) };
     }
-    let is_left = is_superseded(seen, &record) && seen.production.found.is_none();
-    if is_left || leads(&seen.stage.found) && (record.cutover.has_switched() || new_version_is_whole(seen, &record)) {
+    let is_left = is_superseded(observation, &record) && observation.production.found.is_none();
+    if is_left
+        || leads(&observation.stage.found)
+            && (record.cutover.has_switched() || new_version_is_whole(observation, &record))
+    {
         return Record {
             cutover: Cutover::Elsewhere { leader: known, switched: true },
             failure: None,
             ..to(UpgradeStep::Succeeded)
         };
     }
-    let Some(Progress::Leads(leader, _)) = &seen.heard else { return record };
+    let Some(Progress::Leads(leader, _)) = &observation.heard else { return record };
     // An object that was applied again knows nothing of the switch. Production's mark goes when it takes writes again.
     if record.cutover.has_switched()
         && leader.token != record.token()
-        && marks(seen).is_none_or(|marks| !marks.is_empty())
+        && marks(observation).is_none_or(|marks| !marks.is_empty())
     {
         return record;
     }
@@ -89,38 +92,38 @@ fn next(seen: &Observation) -> Record {
 }
 
 /// The marks that say of production's copies that they are superseded. `None`: no copy can be read.
-fn marks(seen: &Observation) -> Option<Vec<&String>> {
-    let (_, facts) = seen.production.found.as_ref()?.primary()?;
+fn marks(observation: &Observation) -> Option<Vec<&String>> {
+    let (_, facts) = observation.production.found.as_ref()?.primary()?;
     let marks: Vec<_> = facts.databases.keys().filter_map(|name| facts.marks(name)).collect();
     (!marks.is_empty()).then(|| marks.iter().filter_map(|marks| marks.of(Mark::Superseded)).collect())
 }
 
 /// Whether this attempt has switched users, or may have. While the marks cannot be read, the stage's status remembers it.
-fn is_superseded(seen: &Observation, record: &Record) -> bool {
-    let own = Mark::Superseded.value(&seen.desired.name, &record.token());
-    let claim = seen.stage.found.as_ref().and_then(|stage| stage.claim(&seen.desired.uid));
-    let is_marked = marks(seen).map_or(claim.is_some_and(|claim| claim.switched), |marks| marks.contains(&&own));
+fn is_superseded(observation: &Observation, record: &Record) -> bool {
+    let own = Mark::Superseded.value(&observation.desired.name, &record.token());
+    let claim = observation.stage.found.as_ref().and_then(|stage| stage.claim(&observation.desired.uid));
+    let is_marked = marks(observation).map_or(claim.is_some_and(|claim| claim.switched), |marks| marks.contains(&&own));
     record.cutover.has_switched() || record.failure.is_none() && is_marked
 }
 
 /// Whether a mark of the leader's attempt has arrived in every database in which it belongs.
-fn has(seen: &Observation, record: &Record, mark: Mark) -> bool {
-    let value = mark.value(&seen.desired.name, &record.token());
+fn has(observation: &Observation, record: &Record, mark: Mark) -> bool {
+    let value = mark.value(&observation.desired.name, &record.token());
     let shows = |group: &Option<Group>| {
         let facts = group.as_ref().and_then(Group::primary).map(|(_, facts)| facts);
         let shows = |name| facts.and_then(|facts| facts.marks(name)?.of(mark)) == Some(&value);
         !record.inputs.databases.is_empty() && record.inputs.databases.iter().all(shows)
     };
     match mark {
-        Mark::Barrier => shows(&seen.production.found) && shows(&seen.stage.found),
-        Mark::Stage | Mark::Completion => shows(&seen.stage.found),
-        Mark::Superseded => shows(&seen.production.found),
+        Mark::Barrier => shows(&observation.production.found) && shows(&observation.stage.found),
+        Mark::Stage | Mark::Completion => shows(&observation.stage.found),
+        Mark::Superseded => shows(&observation.production.found),
     }
 }
 
 /// Whether the last commit of production's copies is the barrier. It is not if the leader went back and took writes.
-fn ends_with_barrier(seen: &Observation, record: &Record) -> bool {
-    let facts = seen.production.found.as_ref().and_then(Group::primary).map(|(_, facts)| facts);
+fn ends_with_barrier(observation: &Observation, record: &Record) -> bool {
+    let facts = observation.production.found.as_ref().and_then(Group::primary).map(|(_, facts)| facts);
     let told = record.cutover.leader().filter(|_| record.failure.is_none()).map(|leader| &leader.last_commits);
     facts.zip(told).is_some_and(|(facts, told)| {
         !told.is_empty() && told.iter().all(|(name, last)| facts.last_commit(name) == Some(*last))
@@ -128,52 +131,56 @@ fn ends_with_barrier(seen: &Observation, record: &Record) -> bool {
 }
 
 /// Whether the stage has what the script did, and every write of a user that production's copies have.
-fn new_version_is_whole(seen: &Observation, record: &Record) -> bool {
-    has(seen, record, Mark::Completion) && (is_superseded(seen, record) || ends_with_barrier(seen, record))
+fn new_version_is_whole(observation: &Observation, record: &Record) -> bool {
+    has(observation, record, Mark::Completion)
+        && (is_superseded(observation, record) || ends_with_barrier(observation, record))
 }
 
 /// Leads the users of this cluster to the version that is online. An upgrade that has not begun, or is over, leaves the
 /// Service to others.
-fn front(seen: &Observation, next: &Record) -> Option<Step> {
+fn traffic(observation: &Observation, next: &Record) -> Option<Step> {
     let goes_on = |record: &Record| record.step != UpgradeStep::Preflight && !record.step.is_last();
-    let was = seen.record.as_ref();
-    let front = seen.front.as_ref().map(|front| &front.selector);
-    let is_ours = front.is_none() || seen.slots().any(|(_, slot)| slot.endpoint.selector.as_ref() == front);
+    let was = observation.record.as_ref();
+    let traffic = observation.traffic.as_ref().map(|traffic| &traffic.selector);
+    let is_ours = traffic.is_none() || observation.slots().any(|(_, slot)| slot.endpoint.selector.as_ref() == traffic);
     let changes = is_ours && was.is_some_and(|was| was.cutover.has_switched()) != next.cutover.has_switched();
     let may = changes || was.is_some_and(goes_on) || goes_on(next);
-    let endpoint = if next.cutover.has_switched() { &seen.stage.endpoint } else { &seen.production.endpoint };
+    let endpoint =
+        if next.cutover.has_switched() { &observation.stage.endpoint } else { &observation.production.endpoint };
     let selector = endpoint.selector.clone().filter(|selector| may && !selector.is_empty())?;
-    let is_due = seen.front.as_ref().is_none_or(|front| front.ours && front.selector != selector);
+    let is_due = observation.traffic.as_ref().is_none_or(|traffic| traffic.ours && traffic.selector != selector);
     is_due.then(|| Step::Lead { endpoint: endpoint.name.clone(), selector })
 }
 
 /// Tells the stage that it is one: until the switch, it gives up its copies when its leader begins another attempt. Tells
 /// production when it is superseded, so that it refuses to be forced even if it has no mark, or cannot read it.
-fn claims(seen: &Observation, next: &Record) -> Vec<Step> {
-    let switched = is_superseded(seen, next);
+fn claims(observation: &Observation, next: &Record) -> Vec<Step> {
+    let switched = is_superseded(observation, next);
     let claim = |(slot, place): (Slot, &observation::Slot)| {
         let group = place.found.as_ref()?;
-        let ours = group.claim(&seen.desired.uid);
+        let ours = group.claim(&observation.desired.uid);
         // A group that takes part in an upgrade would not meet its twin.
         let has_met = group.twin.as_ref().is_some_and(|twin| !twin.leads && !twin.name.is_empty());
         let is_wanted = match slot {
             Slot::Production => switched,
             Slot::Stage => ![UpgradeStep::Preflight, UpgradeStep::Succeeded].contains(&next.step),
         };
-        let wanted = (is_wanted && has_met).then(|| ActiveUpgrade { switched, ..seen.desired.claim(slot, None) });
+        let wanted =
+            (is_wanted && has_met).then(|| ActiveUpgrade { switched, ..observation.desired.claim(slot, None) });
         let is_due = group.upgrade.as_ref() == ours && ours != wanted.as_ref();
         is_due.then(|| Step::Claim(slot, wanted.map(Box::new)))
     };
-    seen.slots().filter_map(claim).collect()
+    observation.slots().filter_map(claim).collect()
 }
 
 /// Why the leader should not begin an attempt, or not make production read-only.
-fn problem(seen: &Observation, record: &Record) -> Option<String> {
-    let problems: Vec<_> = preflight::busy(seen).into_iter().chain(preflight::local_problems(seen)).collect();
+fn problem(observation: &Observation, record: &Record) -> Option<String> {
+    let problems: Vec<_> =
+        preflight::busy(observation).into_iter().chain(preflight::local_problems(observation)).collect();
     if !problems.is_empty() {
         return Some(problems.join("; "));
     }
-    let stage = seen.stage.found.as_ref()?;
+    let stage = observation.stage.found.as_ref()?;
     if stage.leads() {
         return Some(format!("{} does not follow a twin; it has to follow the stage of the other region", stage.name));
     }
@@ -187,47 +194,50 @@ fn problem(seen: &Observation, record: &Record) -> Option<String> {
     };
     let late =
         record.inputs.databases.iter().find(is_late).map(|name| format!("{name} is on its way to {}", stage.name));
-    late.or_else(|| prepare::without_pods(&seen.stage.endpoint))
+    late.or_else(|| prepare::without_pods(&observation.stage.endpoint))
 }
 
 /// What this object tells the one that does the work.
-pub fn tells(seen: &Observation) -> Option<Following> {
-    let record = seen.record.as_ref().filter(|record| record.cutover.leader().is_some())?;
+pub fn tells(observation: &Observation) -> Option<Following> {
+    let record = observation.record.as_ref().filter(|record| record.cutover.leader().is_some())?;
     let marks = [Mark::Barrier, Mark::Completion, Mark::Superseded];
-    let (stage, _) = seen.desired.slot(Slot::Stage);
+    let (stage, _) = observation.desired.slot(Slot::Stage);
     Some(Following {
-        script: preflight::inputs(seen).script,
+        script: preflight::inputs(observation).script,
         stage: stage.clone(),
-        problem: problem(seen, record),
+        problem: problem(observation, record),
         token: record.token(),
-        marks: marks.into_iter().filter(|mark| has(seen, record, *mark)).collect(),
-        urgent: seen.heard.as_ref().is_some_and(|heard| matches!(heard, Progress::Leads(..)) && heard.is_urgent()),
+        marks: marks.into_iter().filter(|mark| has(observation, record, *mark)).collect(),
+        urgent: observation
+            .heard
+            .as_ref()
+            .is_some_and(|heard| matches!(heard, Progress::Leads(..)) && heard.is_urgent()),
         switched: record.cutover.has_switched(),
     })
 }
 
-fn report(seen: &Observation, record: &Record) -> (Reason, String) {
-    let (old, new) = (&seen.production.group, &seen.stage.group);
+fn report(observation: &Observation, record: &Record) -> (Reason, String) {
+    let (old, new) = (&observation.production.group, &observation.stage.group);
     if record.step == UpgradeStep::Succeeded {
-        return (Reason::Retired, format!("users are on {}", seen.stage.endpoint.name));
+        return (Reason::Retired, format!("users are on {}", observation.stage.endpoint.name));
     }
     if let Some(failure) = record.failure.as_ref().filter(|_| record.cutover.leader().is_none()) {
         return (failure.reason, failure.message.clone());
     }
-    if leads(&seen.stage.found) && record.step != UpgradeStep::Preflight {
+    if leads(&observation.stage.found) && record.step != UpgradeStep::Preflight {
         let why = format!("{new} leads, but lacks what the script did or what users wrote; users stay on {old}");
         return (Reason::StageLost, format!("{why}; if the other region is lost: kubectl quorate force {old} --lead"));
     }
-    if let Some(advice) = advice(seen, record) {
+    if let Some(advice) = advice(observation, record) {
         return (Reason::LeaderSilent, advice);
     }
-    let problem = problem(seen, record);
+    let problem = problem(observation, record);
     if let Some(problem) = problem.clone().filter(|_| record.step == UpgradeStep::Preflight) {
-        return (preflight::reason(seen), problem);
+        return (preflight::reason(observation), problem);
     }
     let besides = problem.filter(|_| record.is_preparing()).map(|it| format!("; here: {it}")).unwrap_or_default();
     let failure = record.failure.as_ref().map(|it| format!(" ({}: {})", it.reason, it.message)).unwrap_or_default();
-    match &seen.heard {
+    match &observation.heard {
         Some(Progress::Leads(_, reason)) => {
             let what = format!("the other region does the work, and says {reason} in step {}{failure}", record.step);
             let is_final = matches!(reason, Reason::Rehearsed | Reason::RolledBack | Reason::Switched);
@@ -237,18 +247,19 @@ fn report(seen: &Observation, record: &Record) -> (Reason, String) {
             Reason::Following,
             format!(
                 "nothing is heard of RollingUpgrade {} in the other region{failure}; apply it there, and see condition TwinFollows of {old}",
-                seen.desired.name
+                observation.desired.name
             ),
         ),
     }
 }
 
 /// Says which group to force, while the leader of the version that counts is silent.
-fn advice(seen: &Observation, record: &Record) -> Option<String> {
-    let (is_switched, is_marked) = (is_superseded(seen, record), marks(seen).is_some_and(|marks| !marks.is_empty()));
-    let slot = if is_switched { &seen.stage } else { &seen.production };
+fn advice(observation: &Observation, record: &Record) -> Option<String> {
+    let (is_switched, is_marked) =
+        (is_superseded(observation, record), marks(observation).is_some_and(|marks| !marks.is_empty()));
+    let slot = if is_switched { &observation.stage } else { &observation.production };
     let twin = slot.found.as_ref()?.twin.as_ref().filter(|twin| twin.is_silent)?;
-    let (old, new) = (&seen.production.group, &seen.stage.group);
+    let (old, new) = (&observation.production.group, &observation.stage.group);
     let unless = "unless the other region went back and took writes after it fell silent";
     let what = match () {
         () if is_switched => format!("{old} has the old version's data only"),
@@ -259,11 +270,11 @@ fn advice(seen: &Observation, record: &Record) -> Option<String> {
                 twin.name
             ));
         }
-        () if new_version_is_whole(seen, record) => format!(
+        () if new_version_is_whole(observation, record) => format!(
             "nothing is lost, {unless}. To go on with the new version, force {new} instead: it has all of that and what the script did, \
              which may not have been verified"
         ),
-        () if ends_with_barrier(seen, record) => format!("nothing is lost, {unless}"),
+        () if ends_with_barrier(observation, record) => format!("nothing is lost, {unless}"),
         () => "its status.twin.evidence says what would be missing".into(),
     };
     Some(format!("{} is silent; if its region is lost: kubectl quorate force {} --lead; {what}", twin.name, slot.group))

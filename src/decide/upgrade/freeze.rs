@@ -18,8 +18,8 @@ const LOOKS: u32 = 3;
 
 /// Whether the fence is closed on production's primary and no foreign session is left there. [`Observation::quiet`]
 /// counts the passes in which this is so.
-pub fn is_quiet(seen: &Observation) -> bool {
-    let Some(view) = view(seen) else { return false };
+pub fn is_quiet(observation: &Observation) -> bool {
+    let Some(view) = view(observation) else { return false };
     let primary = view.production.primary().map(|(name, _)| name.as_str());
     let fenced = primary.is_some_and(|name| !view.without_fence(FenceState::On).contains(&name));
     fenced && foreign(&view, view.production).is_empty()
@@ -27,20 +27,20 @@ pub fn is_quiet(seen: &Observation) -> bool {
 
 /// Whether every database is in sync on both sides, with the barrier in it. [`Observation::level`] counts the passes in
 /// which this is so.
-pub fn is_level(seen: &Observation) -> bool {
-    let Some(view) = view(seen) else { return false };
+pub fn is_level(observation: &Observation) -> bool {
+    let Some(view) = view(observation) else { return false };
     let Some((_, own)) = view.production.primary() else { return false };
     let (link, token) = (view.link(), view.token());
     let level = |database: &DatabaseName| {
         own.is_level(&link, database) && own.marks(database).and_then(|marks| marks.barrier.as_ref()) == Some(&token)
     };
-    is_quiet(seen) && !view.record.inputs.databases.is_empty() && view.record.inputs.databases.iter().all(level)
+    is_quiet(observation) && !view.record.inputs.databases.is_empty() && view.record.inputs.databases.iter().all(level)
 }
 
-fn view(seen: &Observation) -> Option<View<'_>> {
+fn view(observation: &Observation) -> Option<View<'_>> {
     let (record, production, stage) =
-        (seen.record.as_ref()?, seen.production.found.as_ref()?, seen.stage.found.as_ref()?);
-    Some(View { seen, record, production, stage })
+        (observation.record.as_ref()?, observation.production.found.as_ref()?, observation.stage.found.as_ref()?);
+    Some(View { observation, record, production, stage })
 }
 
 /// Closes the fence, and ends the sessions that could still write.
@@ -62,13 +62,14 @@ pub fn fence(view: &View<'_>) -> Plan {
     }
     let foreign = foreign(view, view.production);
     if foreign.is_empty() {
-        return if view.seen.quiet >= LOOKS {
+        return if view.observation.quiet >= LOOKS {
             view.next(UpgradeStep::Synchronizing, Reason::Synchronizing, "nobody is left who could write")
         } else {
             view.wait(Reason::Fencing, format!("nobody is left on {primary}; looking again"))
         };
     }
-    let drained = view.seen.at.saturating_sub(view.record.since) >= view.seen.desired.drain.as_millis() as i64;
+    let drained =
+        view.observation.at.saturating_sub(view.record.since) >= view.observation.desired.drain.as_millis() as i64;
     let open = foreign.values().filter(|session| session.transactions > 0).count();
     // An idle session is ended at once, since it could begin to write at any moment. Only open transactions get time to end.
     let goes = |session: &Session| !session.rolling_back && (drained || session.transactions == 0);
@@ -86,7 +87,7 @@ pub fn synchronize(view: &View<'_>, window: Window) -> Plan {
     let (Some((global, own)), Some((forwarder, its))) = (view.production.primary(), view.stage.primary()) else {
         return view.wait(Reason::Unreachable, "a primary of the two groups does not answer");
     };
-    if !is_quiet(view.seen) {
+    if !is_quiet(view.observation) {
         return view.next(
             UpgradeStep::ReadOnly,
             Reason::Fencing,
@@ -117,7 +118,7 @@ pub fn synchronize(view: &View<'_>, window: Window) -> Plan {
     if !steps.is_empty() {
         return view.wait(Reason::Synchronizing, "the link becomes synchronous, the barrier is written").wave(steps);
     }
-    if view.seen.level < LOOKS {
+    if view.observation.level < LOOKS {
         let behind: Vec<_> = view
             .record
             .inputs
@@ -137,7 +138,7 @@ pub fn synchronize(view: &View<'_>, window: Window) -> Plan {
         return view.wait(Reason::Synchronizing, "waiting for production's last commits to be told");
     }
     let cutover = Cutover::Terminated(window, Barrier { last_commits, superseded: false });
-    let record = Record { cutover, ..view.record.to(UpgradeStep::Terminating, view.seen.at) };
+    let record = Record { cutover, ..view.record.to(UpgradeStep::Terminating, view.observation.at) };
     view.write(record, Reason::Terminating, "the stage has everything, and the barrier is in every database")
 }
 

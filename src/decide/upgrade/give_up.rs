@@ -11,12 +11,12 @@ pub fn give_up(view: &View<'_>, reason: Reason, message: String) -> Plan {
 
 pub fn failed(view: &View<'_>, step: UpgradeStep, reason: Reason, message: &str) -> Record {
     let failure = Failure { step: view.record.step, reason, message: message.to_string() };
-    Record { failure: Some(failure), ..view.record.to(step, view.seen.at) }
+    Record { failure: Some(failure), ..view.record.to(step, view.observation.at) }
 }
 
 /// Lifts the fence. A fence that was only prepared kept no client out, so removing it does not make readers reconnect.
 pub fn lift_fence(view: &View<'_>) -> Option<Step> {
-    let ours = view.production.claim(&view.seen.desired.uid)?;
+    let ours = view.production.claim(&view.observation.desired.uid)?;
     let fence = ours.fence.as_ref()?;
     match fence.state {
         FenceState::Lifted => None,

@@ -61,9 +61,9 @@ use view::{View, at};
 const AGAIN: &str = "correct the script or the spec, and another attempt begins on a fresh copy";
 
 /// Decides what one pass does about what it observed.
-pub fn decide(seen: &Observation) -> Plan {
-    let mut plan = plan(seen);
-    let groups = seen.slots().filter_map(|(_, slot)| slot.found.as_ref());
+pub fn decide(observation: &Observation) -> Plan {
+    let mut plan = plan(observation);
+    let groups = observation.slots().filter_map(|(_, slot)| slot.found.as_ref());
     let silent: Vec<_> = groups.filter(|group| !group.silence.is_empty()).flat_map(Group::silent).collect();
     if plan.reason == Reason::Unreachable && !silent.is_empty() {
         plan.message = format!("{}; no answer from {}", plan.message, silent.join(", "));
@@ -72,42 +72,43 @@ pub fn decide(seen: &Observation) -> Plan {
 }
 
 /// What the object in the other cluster is told after a plan. `None`: production has no twin.
-pub fn tells(seen: &Observation, plan: &Plan) -> Option<Progress> {
-    seen.production.found.as_ref()?.twin.as_ref()?;
-    if follower::applies(seen) {
-        return follower::tells(seen).map(Progress::Follows);
+pub fn tells(observation: &Observation, plan: &Plan) -> Option<Progress> {
+    observation.production.found.as_ref()?.twin.as_ref()?;
+    if follower::applies(observation) {
+        return follower::tells(observation).map(Progress::Follows);
     }
-    Some(Progress::Leads(seen.own_record().map(Record::leading).unwrap_or_default(), plan.reason))
+    Some(Progress::Leads(observation.own_record().map(Record::leading).unwrap_or_default(), plan.reason))
 }
 
-fn plan(seen: &Observation) -> Plan {
-    if follower::applies(seen) {
-        return follower::plan(seen);
+fn plan(observation: &Observation) -> Plan {
+    if follower::applies(observation) {
+        return follower::plan(observation);
     }
-    let Some(record) = seen.own_record() else { return preflight::preflight(seen, 1) };
-    if let Some(plan) = twins::switched_by_twin(seen, record) {
+    let Some(record) = observation.own_record() else { return preflight::preflight(observation, 1) };
+    if let Some(plan) = twins::switched_by_twin(observation, record) {
         return plan;
     }
-    if record.step.is_last() && !discard::is_wanted(seen, record) {
-        return over(seen, record);
+    if record.step.is_last() && !discard::is_wanted(observation, record) {
+        return over(observation, record);
     }
     // Rolling back needs production alone, so a missing stage does not stop it.
-    let goes_back = record.step == UpgradeStep::RollingBack || record.step.is_read_only() || seen.desired.abort;
-    let [_, (stage_name, _)] = &seen.desired.slots;
-    let absent = Group::absent(stage_name.clone(), seen.desired.namespace.clone());
-    let stage = seen.stage.found.as_ref().or(goes_back.then_some(&absent));
+    let goes_back = record.step == UpgradeStep::RollingBack || record.step.is_read_only() || observation.desired.abort;
+    let [_, (stage_name, _)] = &observation.desired.slots;
+    let absent = Group::absent(stage_name.clone(), observation.desired.namespace.clone());
+    let stage = observation.stage.found.as_ref().or(goes_back.then_some(&absent));
     // After the switch, users need production no more: its group may be deleted at any time.
-    let [(production_name, _), _] = &seen.desired.slots;
-    let deleted = Group::absent(production_name.clone(), seen.desired.namespace.clone());
+    let [(production_name, _), _] = &observation.desired.slots;
+    let deleted = Group::absent(production_name.clone(), observation.desired.namespace.clone());
     let production =
-        seen.production
+        observation
+            .production
             .found
             .as_ref()
             .or(matches!(record.step, UpgradeStep::Soaking | UpgradeStep::Retiring).then_some(&deleted));
     let (Some(production), Some(stage)) = (production, stage) else {
-        return groups_missing(seen);
+        return groups_missing(observation);
     };
-    let view = View { seen, record, production, stage };
+    let view = View { observation, record, production, stage };
     if let Some(plan) = record_approvals(&view).or_else(|| twins::lost(&view)).or_else(|| rollback::if_required(&view))
     {
         return plan;
@@ -144,7 +145,7 @@ fn step(view: &View<'_>) -> Plan {
         (Soaking, Cutover::Switched(..)) => release::soak(view),
         (Retiring, Cutover::Switched(..)) => release::retire(view),
         (RollingBack, _) => rollback::roll(view),
-        (Succeeded | RolledBack, _) => over(view.seen, view.record),
+        (Succeeded | RolledBack, _) => over(view.observation, view.record),
         // Quorate writes no such record.
         (step, _) => Plan::new(
             Reason::InvalidSpec,
@@ -158,11 +159,11 @@ fn step(view: &View<'_>) -> Plan {
 /// Records what the spec approves or aborts, so that it still counts after it is removed from the spec. Other changes that
 /// count for this attempt are recorded, too.
 fn record_approvals(view: &View<'_>) -> Option<Plan> {
-    let (desired, record) = (&view.seen.desired, view.record);
+    let (desired, record) = (&view.observation.desired, view.record);
     let stale: BTreeSet<_> = record.stale.intersection(&desired.approved).copied().collect();
     let mut approved = record.approved.clone();
     for step in &desired.approved - &stale {
-        let given = || Approved { by: view.seen.approver.clone().unwrap_or_default(), at: view.seen.at };
+        let given = || Approved { by: view.observation.approver.clone().unwrap_or_default(), at: view.observation.at };
         approved.entry(step).or_insert_with(given);
     }
     let aborted = record.aborted || (desired.abort && !record.cutover.has_switched());
@@ -176,8 +177,8 @@ fn record_approvals(view: &View<'_>) -> Option<Plan> {
 }
 
 /// Reports which group does not exist. The upgrade waits until that group is applied again.
-fn groups_missing(seen: &Observation) -> Plan {
-    let missing: Vec<_> = [&seen.production, &seen.stage]
+fn groups_missing(observation: &Observation) -> Plan {
+    let missing: Vec<_> = [&observation.production, &observation.stage]
         .into_iter()
         .filter(|slot| slot.found.is_none())
         .map(|slot| format!("AvailabilityGroup {} does not exist", slot.group))
@@ -187,27 +188,27 @@ fn groups_missing(seen: &Observation) -> Plan {
 }
 
 /// Reports how the upgrade ended, or begins another attempt if something was corrected after a rollback.
-fn over(seen: &Observation, record: &Record) -> Plan {
-    if let Some(plan) = retry::if_corrected(seen, record) {
+fn over(observation: &Observation, record: &Record) -> Plan {
+    if let Some(plan) = retry::if_corrected(observation, record) {
         return plan;
     }
     let message = match &record.failure {
         Some(failure) => {
-            let next = match &seen.script {
+            let next = match &observation.script {
                 _ if failure.reason == Reason::RegionLost => {
                     "delete the stages and this RollingUpgrade in both clusters".into()
                 }
-                _ if seen.stage.found.as_ref().is_some_and(|stage| !stage.leads()) => {
+                _ if observation.stage.found.as_ref().is_some_and(|stage| !stage.leads()) => {
                     "the stage's twin was made the leader; if users write there, keep them away from production".into()
                 }
                 _ if failure.reason == Reason::Discarded => discard::KEPT.into(),
-                _ if seen.desired.abort => "while spec.abort is true no other attempt begins".into(),
+                _ if observation.desired.abort => "while spec.abort is true no other attempt begins".into(),
                 observation::Script::Wrong(why) => format!("no other attempt begins: spec.script: {why}"),
                 _ => AGAIN.to_string(),
             };
             format!("{} in {}: {}; {next}", failure.reason, failure.step, failure.message)
         }
-        None => format!("users are on {}{}", seen.stage.endpoint.name, discard::hint(seen)),
+        None => format!("users are on {}{}", observation.stage.endpoint.name, discard::hint(observation)),
     };
     let reason = match &record.failure {
         Some(failure) if failure.reason == Reason::RegionLost => Reason::RegionLost,
@@ -215,19 +216,22 @@ fn over(seen: &Observation, record: &Record) -> Plan {
         None => Reason::Retired,
     };
     // Replicas that did not answer when the link was dropped still have its definition.
-    let groups = [&seen.production, &seen.stage].into_iter().filter_map(|slot| slot.found.as_ref());
+    let groups = [&observation.production, &observation.stage].into_iter().filter_map(|slot| slot.found.as_ref());
     let groups = groups.take(if record.step == UpgradeStep::Succeeded { 2 } else { 1 });
-    let link = link_name(&seen.desired.uid);
+    let link = link_name(&observation.desired.uid);
     let leftovers: Vec<_> = groups.flat_map(|group| links::drops(group, &link)).collect();
-    let forgets = if leftovers.is_empty() && record.step == UpgradeStep::Succeeded { forgets(seen) } else { vec![] };
+    let forgets =
+        if leftovers.is_empty() && record.step == UpgradeStep::Succeeded { forgets(observation) } else { vec![] };
     Plan::new(reason, message).wave(leftovers).wave(forgets).recheck(Duration::from_secs(10))
 }
 
 /// After a successful upgrade, neither group trusts the replicas of the other one any more. Groups that take part in
 /// another upgrade by now, or that somebody has linked, go on trusting each other.
-fn forgets(seen: &Observation) -> Vec<Step> {
-    let (Some(production), Some(stage)) = (&seen.production.found, &seen.stage.found) else { return vec![] };
-    let is_ours = |group: &Group| group.upgrade.as_ref().is_none_or(|upgrade| upgrade.uid == seen.desired.uid);
+fn forgets(observation: &Observation) -> Vec<Step> {
+    let (Some(production), Some(stage)) = (&observation.production.found, &observation.stage.found) else {
+        return vec![];
+    };
+    let is_ours = |group: &Group| group.upgrade.as_ref().is_none_or(|upgrade| upgrade.uid == observation.desired.uid);
     let is_linked = |here: &Group, there: &Group| {
         let mut links = here.facts.values().flat_map(|facts| facts.links.values());
         links.any(|link| link.members.contains_key(&there.name))

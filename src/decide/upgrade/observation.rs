@@ -22,8 +22,8 @@ pub struct Observation {
     /// What the upgrade of this name in the cluster of production's twin tells. `None`: nothing was heard in the last seconds.
     #[serde(default)]
     pub heard: Option<Progress>,
-    /// The front Service. `None`: it does not exist.
-    pub front: Option<Front>,
+    /// The traffic Service. `None`: it does not exist.
+    pub traffic: Option<Traffic>,
     /// The script as it is now, which may differ from the one that the attempt began with.
     pub script: Script,
     /// The Job that runs the script in this step: that of the rehearsal, or that of the real run.
@@ -107,9 +107,9 @@ pub struct Endpoint {
     pub pods: u32,
 }
 
-/// The front Service.
+/// The traffic Service.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Front {
+pub struct Traffic {
     pub selector: BTreeMap<String, String>,
     /// Quorate created it for an upgrade.
     pub ours: bool,

@@ -27,7 +27,7 @@ pub enum Step {
     Claim(Slot, Option<Box<ActiveUpgrade>>),
     /// Send a statement to an instance.
     Sql(SqlStep),
-    /// Give the front Service the selector of an endpoint. The Service is created if it does not exist.
+    /// Give the traffic Service the selector of an endpoint. The Service is created if it does not exist.
     Lead { endpoint: String, selector: BTreeMap<String, String> },
     /// Create the Job that runs the script.
     RunScript(ScriptOrder),
@@ -41,7 +41,7 @@ pub enum Step {
 
 impl Step {
     /// Its name, for metric labels and logs.
-    pub fn word(&self) -> &'static str {
-        if let Self::Sql(step) = self { step.word() } else { self.into() }
+    pub fn name(&self) -> &'static str {
+        if let Self::Sql(step) = self { step.name() } else { self.into() }
     }
 }

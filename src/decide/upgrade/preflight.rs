@@ -14,34 +14,35 @@ use std::{collections::BTreeSet, time::Duration};
 const ENTERPRISE: i64 = 3;
 
 /// Reports what is missing. If nothing is, records the inputs of the attempt and begins it.
-pub fn preflight(seen: &Observation, attempt: u32) -> Plan {
-    let problems = problems(seen);
-    if let Some(busy) = busy(seen) {
+pub fn preflight(observation: &Observation, attempt: u32) -> Plan {
+    let problems = problems(observation);
+    if let Some(busy) = busy(observation) {
         return Plan::new(Reason::GroupBusy, busy);
     }
     if !problems.is_empty() {
-        return Plan::new(reason(seen), problems.join("; ")).recheck(Duration::from_secs(3));
+        return Plan::new(reason(observation), problems.join("; ")).recheck(Duration::from_secs(3));
     }
-    let stale = if attempt > 1 { seen.desired.approved.clone() } else { BTreeSet::new() };
-    let record = Record { stale, ..Record::first(attempt, inputs(seen), seen.at) };
+    let stale = if attempt > 1 { observation.desired.approved.clone() } else { BTreeSet::new() };
+    let record = Record { stale, ..Record::first(attempt, inputs(observation), observation.at) };
     Plan::new(Reason::Linking, "every check passed").wave([Step::Record(Box::new(record))]).recheck(Duration::ZERO)
 }
 
 /// What an attempt would use that begins now.
-pub fn inputs(seen: &Observation) -> Inputs {
+pub fn inputs(observation: &Observation) -> Inputs {
     let uid = |slot: &Slot| slot.found.as_ref().map(|group| group.uid.clone()).unwrap_or_default();
     Inputs {
-        production: uid(&seen.production),
-        stage: uid(&seen.stage),
-        databases: seen.production.found.as_ref().map(databases).unwrap_or_default(),
-        script: if let Script::Ready(hash) = &seen.script { hash.clone() } else { String::new() },
-        desired: seen.desired.clone(),
+        production: uid(&observation.production),
+        stage: uid(&observation.stage),
+        databases: observation.production.found.as_ref().map(databases).unwrap_or_default(),
+        script: if let Script::Ready(hash) = &observation.script { hash.clone() } else { String::new() },
+        desired: observation.desired.clone(),
     }
 }
 
 /// The reason for problems. While a group, a Service or the other region is being set up, checks may fail because of that.
-pub fn reason(seen: &Observation) -> Reason {
-    let is_heard = seen.heard.as_ref().is_some_and(|it| !matches!(it, Progress::Follows(it) if it.problem.is_some()));
+pub fn reason(observation: &Observation) -> Reason {
+    let is_heard =
+        observation.heard.as_ref().is_some_and(|it| !matches!(it, Progress::Follows(it) if it.problem.is_some()));
     let is_there = |slot: &Slot| {
         let is_ready = |group: &Group| {
             let is_linked = group.twin.as_ref().is_none_or(|twin| twin.problem.is_none() && is_heard);
@@ -49,7 +50,7 @@ pub fn reason(seen: &Observation) -> Reason {
         };
         slot.found.as_ref().is_some_and(is_ready) && slot.endpoint.selector.is_some()
     };
-    if seen.slots().all(|(_, slot)| is_there(slot)) { Reason::PreflightFailed } else { Reason::AwaitingGroups }
+    if observation.slots().all(|(_, slot)| is_there(slot)) { Reason::PreflightFailed } else { Reason::AwaitingGroups }
 }
 
 /// Databases of production's group.
@@ -60,10 +61,10 @@ pub fn databases(production: &Group) -> BTreeSet<DatabaseName> {
 }
 
 /// Says which group takes part in another upgrade, if one does.
-pub fn busy(seen: &Observation) -> Option<String> {
-    let groups = seen.slots().filter_map(|(_, slot)| slot.found.as_ref());
+pub fn busy(observation: &Observation) -> Option<String> {
+    let groups = observation.slots().filter_map(|(_, slot)| slot.found.as_ref());
     let mut others = groups.filter_map(|group| {
-        let upgrade = group.upgrade.as_ref().filter(|upgrade| upgrade.uid != seen.desired.uid)?;
+        let upgrade = group.upgrade.as_ref().filter(|upgrade| upgrade.uid != observation.desired.uid)?;
         Some(format!(
             "AvailabilityGroup {} takes part in RollingUpgrade {} of namespace {}; wait until that is over, or delete it",
             group.name, upgrade.name, upgrade.namespace
@@ -73,15 +74,15 @@ pub fn busy(seen: &Observation) -> Option<String> {
 }
 
 /// Every problem that keeps the upgrade from beginning, each with its remedy.
-fn problems(seen: &Observation) -> Vec<String> {
-    let mut problems = local_problems(seen);
-    if let Some(production) = &seen.production.found {
+fn problems(observation: &Observation) -> Vec<String> {
+    let mut problems = local_problems(observation);
+    if let Some(production) = &observation.production.found {
         problems.extend(edition_problems(production).into_iter().chain(production_problems(production)));
-        let stage = seen.stage.found.iter();
+        let stage = observation.stage.found.iter();
         problems.extend(stage.flat_map(|stage| [edition_problems(stage), stage_problems(production, stage)].concat()));
     }
-    problems.extend(twins::problem(seen));
-    if let (Some(old), Some(new)) = (&seen.production.found, &seen.stage.found)
+    problems.extend(twins::problem(observation));
+    if let (Some(old), Some(new)) = (&observation.production.found, &observation.stage.found)
         && old.recoverable.is_some()
         && new.recoverable.is_none()
     {
@@ -89,24 +90,25 @@ fn problems(seen: &Observation) -> Vec<String> {
             "spec.stage.availabilityGroup: production has backups, and the new version would have none; set spec.backup of {}", new.name
         )));
     }
-    problems.extend(script_problems(seen));
+    problems.extend(script_problems(observation));
     problems
 }
 
 /// The problems that a cluster can have whether its production leads or follows.
-pub fn local_problems(seen: &Observation) -> Vec<String> {
-    let slots = seen.slots().flat_map(|(which, slot)| slot_problems(slot, field(which), &seen.desired.namespace));
+pub fn local_problems(observation: &Observation) -> Vec<String> {
+    let slots =
+        observation.slots().flat_map(|(which, slot)| slot_problems(slot, field(which), &observation.desired.namespace));
     let mut problems: Vec<_> = slots.collect();
-    if let (Some(old), Some(new)) = (&seen.production.endpoint.selector, &seen.stage.endpoint.selector)
+    if let (Some(old), Some(new)) = (&observation.production.endpoint.selector, &observation.stage.endpoint.selector)
         && !old.is_empty()
         && old == new
     {
-        let [old, new] = [&seen.production.endpoint.name, &seen.stage.endpoint.name];
+        let [old, new] = [&observation.production.endpoint.name, &observation.stage.endpoint.name];
         problems.push(Check::EndpointsAlike.says(format_args!(
             "spec.stage.endpoint: Services {old} and {new} select the same pods; give each version a label of its own"
         )));
     }
-    match &seen.script {
+    match &observation.script {
         Script::Wrong(why) => problems.push(Check::ScriptWrong.says(format_args!("spec.script: {why}"))),
         Script::Unknown(why) => {
             problems
@@ -114,9 +116,9 @@ pub fn local_problems(seen: &Observation) -> Vec<String> {
         }
         Script::Ready(_) => {}
     }
-    if seen.front.as_ref().is_some_and(|front| !front.ours) {
+    if observation.traffic.as_ref().is_some_and(|traffic| !traffic.ours) {
         problems.push(
-            Check::FrontTaken
+            Check::TrafficServiceTaken
                 .says("spec.traffic.service exists and is not this upgrade's; choose another name, or delete it"),
         );
     }
@@ -124,32 +126,33 @@ pub fn local_problems(seen: &Observation) -> Vec<String> {
 }
 
 /// The problems that a correction after a rehearsal can bring in, too.
-pub fn script_problems(seen: &Observation) -> Vec<String> {
-    let stage = seen.stage.found.as_ref().filter(|_| seen.desired.rehearsal.is_some());
+pub fn script_problems(observation: &Observation) -> Vec<String> {
+    let stage = observation.stage.found.as_ref().filter(|_| observation.desired.rehearsal.is_some());
     let alone = stage.filter(|stage| stage.with_data().count() < 2).map(|stage| {
         Check::NothingToLend.says(format_args!(
             "spec.rehearsal: {} has no secondary to rehearse on; add one before the upgrade begins, or remove spec.rehearsal",
             stage.name
         ))
     });
-    unknown_databases(seen).into_iter().chain(alone).collect()
+    unknown_databases(observation).into_iter().chain(alone).collect()
 }
 
 /// Databases that `spec.script` or `spec.verify` names but production does not have. Without this check, the upgrade
 /// would only fail once production is read-only.
-fn unknown_databases(seen: &Observation) -> Vec<String> {
-    let Some(production) = &seen.production.found else { return vec![] };
+fn unknown_databases(observation: &Observation) -> Vec<String> {
+    let Some(production) = &observation.production.found else { return vec![] };
     let there = databases(production);
     if there.is_empty() {
         return vec![];
     }
-    let script = match &seen.desired.script {
+    let script = match &observation.desired.script {
         model::upgrade::Script::Files { database, .. } => database.as_ref(),
         model::upgrade::Script::Job(_) => None,
     };
     let named = script.map(|name| ("spec.script.configMap.database".to_string(), name)).into_iter();
-    let checks =
-        (0..).zip(&seen.desired.verify).map(|(at, check)| (format!("spec.verify[{at}].database"), &check.database));
+    let checks = (0..)
+        .zip(&observation.desired.verify)
+        .map(|(at, check)| (format!("spec.verify[{at}].database"), &check.database));
     let named = named.chain(checks);
     let list = there.iter().map(DatabaseName::as_str).collect::<Vec<_>>().join(", ");
     let unknown = named.filter(|(_, name)| !there.contains(*name));

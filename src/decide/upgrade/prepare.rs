@@ -133,7 +133,7 @@ pub fn seed(view: &View<'_>) -> Plan {
 }
 
 fn is_held_by_rehearsal(view: &View<'_>) -> bool {
-    view.record.verdict(view.seen.at) != Verdict::GoOn
+    view.record.verdict(view.observation.at) != Verdict::GoOn
 }
 
 /// Gives the attempt up before the log that is held for the stage fills production's volume.
@@ -183,20 +183,20 @@ fn progress(sender: &Facts, database: &DatabaseName) -> String {
     }
 }
 
-/// Routes the front Service to production, and waits until the new version has pods.
+/// Routes the traffic Service to production, and waits until the new version has pods.
 pub fn endpoints(view: &View<'_>) -> Plan {
-    let (production, stage) = (&view.seen.production.endpoint, &view.seen.stage.endpoint);
+    let (production, stage) = (&view.observation.production.endpoint, &view.observation.stage.endpoint);
     let Some(selector) = production.selector.clone().filter(|selector| !selector.is_empty()) else {
         return view.wait(Reason::EndpointsMissing, format!("Service {} does not exist; apply it", production.name));
     };
-    match &view.seen.front {
-        Some(front) if !front.ours => {
+    match &view.observation.traffic {
+        Some(traffic) if !traffic.ours => {
             return view.wait(Reason::NameTaken, "spec.traffic.service exists and is not this upgrade's; delete it");
         }
         _ if view.led(&selector).is_some() => {}
         _ => {
             let lead = view.lead(Slot::Production, selector);
-            return view.wait(Reason::EndpointsMissing, "the front Service is made").wave([lead]).recheck(SOON);
+            return view.wait(Reason::EndpointsMissing, "the traffic Service is made").wave([lead]).recheck(SOON);
         }
     }
     if let Some(message) = without_pods(stage) {
@@ -231,14 +231,14 @@ pub fn ready(view: &View<'_>) -> Plan {
     if let Some(plan) = twins::start(view) {
         return plan;
     }
-    let cutover = Cutover::ReadOnly(Window { since: view.seen.at, until: None });
-    let record = Record { cutover, ..view.record.to(UpgradeStep::ReadOnly, view.seen.at) };
+    let cutover = Cutover::ReadOnly(Window { since: view.observation.at, until: None });
+    let record = Record { cutover, ..view.record.to(UpgradeStep::ReadOnly, view.observation.at) };
     view.write(record, Reason::Fencing, "production becomes read-only")
 }
 
 /// Follows changes of the script and of production's databases, while the upgrade waits. `None`: there are none.
 pub fn changed(view: &View<'_>) -> Option<Plan> {
-    let script = match &view.seen.script {
+    let script = match &view.observation.script {
         Script::Ready(hash) => hash,
         Script::Wrong(why) => return Some(view.wait(Reason::ScriptWrong, format!("spec.script: {why}"))),
         Script::Unknown(why) => return Some(view.wait(Reason::Unreachable, format!("the script was not read: {why}"))),
@@ -248,14 +248,14 @@ pub fn changed(view: &View<'_>) -> Option<Plan> {
         inputs.databases = databases(view.production);
     }
     if inputs != view.record.inputs {
-        let record = Record { inputs, ..view.record.to(UpgradeStep::Seeding, view.seen.at) };
+        let record = Record { inputs, ..view.record.to(UpgradeStep::Seeding, view.observation.at) };
         return Some(view.write(
             record,
             Reason::Seeding,
             "the script or production's databases changed: checked again",
         ));
     }
-    let problems = script_problems(view.seen);
+    let problems = script_problems(view.observation);
     (!problems.is_empty()).then(|| view.wait(Reason::PreflightFailed, problems.join("; ")))
 }
 

@@ -25,7 +25,7 @@ crate::decide::reason::reasons! {
         "As the message says.";
     OperatorFault: Warning,
         "A fault of Quorate itself has ended its work on this upgrade.",
-        "Nothing for a minute; then it begins anew. A closed fence opens by itself when its time is over.",
+        "Nothing for a minute; then it begins again. A closed fence opens by itself when its time is over.",
         "Report the message with the log of the operator.";
     GroupBusy: Note,
         "One of the groups takes part in another upgrade.",
@@ -64,7 +64,7 @@ crate::decide::reason::reasons! {
         "Waits.",
         "Deploy the application of the new version; its pods need not be ready yet.";
     NameTaken: Warning,
-        "The front Service exists and is not this upgrade's.",
+        "The traffic Service exists and is not this upgrade's.",
         "Leaves it alone.",
         "Choose another `spec.traffic.service`, or delete the Service.";
     AwaitingApproval: Note,
@@ -169,7 +169,7 @@ crate::decide::reason::reasons! {
         "See `status.record.failure` for why; correct the script, or the spec, and another attempt begins.";
     Emptying: Note,
         "Something was corrected after an attempt was given up: its copies are taken away from the stage.",
-        "Drops the databases of that attempt on the stage's instances, then begins anew.",
+        "Drops the databases of that attempt on the stage's instances, then begins again.",
         "Nothing; what the stage still holds is named.";
     Unreachable: Note,
         "An instance or the API server does not answer, and it is needed now.",

@@ -34,7 +34,7 @@ pub enum UpgradeStep {
     Seeding,
     /// The script is tried on one replica of the stage, if `spec.rehearsal` asks for that.
     Rehearsing,
-    /// The front Service exists and selects production. The stage's endpoint has pods.
+    /// The traffic Service exists and selects production. The stage's endpoint has pods.
     EndpointsOffline,
     /// Everything is kept ready until the approval `Start` is given.
     ReadyForUpgrade,

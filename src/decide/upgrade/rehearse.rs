@@ -47,14 +47,15 @@ fn between(view: &View<'_>) -> Plan {
     if let Some(plan) = prepare::changed(view) {
         return plan;
     }
-    match view.record.verdict(view.seen.at) {
+    match view.record.verdict(view.observation.at) {
         Verdict::Rehearse => begin(view),
         Verdict::Wait(reason, message) => view.wait(reason, message),
         Verdict::GoOn => {
-            let last = view.record.rehearsal.as_ref().filter(|last| last.counts(&view.record.inputs, view.seen.at));
+            let last =
+                view.record.rehearsal.as_ref().filter(|last| last.counts(&view.record.inputs, view.observation.at));
             let (reason, message) = match last.map(|last| &last.phase) {
                 Some(Phase::Over(Outcome::Passed(measured))) => {
-                    (Reason::Rehearsed, measured.in_words(&view.seen.desired))
+                    (Reason::Rehearsed, measured.in_words(&view.observation.desired))
                 }
                 _ => (Reason::Seeding, "no rehearsal is asked for any more".into()),
             };
@@ -79,7 +80,8 @@ fn begin(view: &View<'_>) -> Plan {
     };
     let message = format!("the script is rehearsed on {lent}");
     let (script, subject, timeout) = (inputs.script.clone(), subject(inputs), inputs.desired.script_time.as_secs());
-    let rehearsal = Some(Rehearsal { at: view.seen.at, script, subject, timeout, lent, phase: Phase::TakingOut });
+    let rehearsal =
+        Some(Rehearsal { at: view.observation.at, script, subject, timeout, lent, phase: Phase::TakingOut });
     view.write(Record { rehearsal, ..view.record.clone() }, Reason::Rehearsing, message)
 }
 
@@ -112,15 +114,15 @@ impl Run<'_> {
 
     /// Waits no longer than the real run could.
     fn unless_late(&self, since: i64, waits: Plan) -> Plan {
-        let limit = self.view.seen.desired.read_only.as_secs() as i64;
-        let is_late = self.view.seen.at.saturating_sub(since) > limit * 1_000;
+        let limit = self.view.observation.desired.read_only.as_secs() as i64;
+        let is_late = self.view.observation.at.saturating_sub(since) > limit * 1_000;
         if is_late { self.fail(&format!("after {limit} s: {}", waits.message)) } else { waits }
     }
 
     /// Whether its result would not count, or its replica has lost its volume or was made primary.
     fn is_in_vain(&self) -> bool {
         let inputs = &self.view.record.inputs;
-        let is_corrected = matches!(&self.view.seen.script, Script::Ready(hash) if *hash != inputs.script);
+        let is_corrected = matches!(&self.view.observation.script, Script::Ready(hash) if *hash != inputs.script);
         let is_unwanted = inputs.desired.rehearsal.is_none() || self.rehearsal.subject != subject(inputs);
         is_corrected || is_unwanted || self.facts.group.is_none() || self.facts.leads()
     }
@@ -146,18 +148,20 @@ impl Run<'_> {
         };
         let copies = view.record.inputs.databases.iter().filter(|name| !is_out(name)).map(take_out);
         // The Job of the last rehearsal has stayed for its log.
-        let old = (view.seen.job != Job::Absent).then_some(Step::ForgetRehearsal);
+        let old = (view.observation.job != Job::Absent).then_some(Step::ForgetRehearsal);
         let plan = self.wait(format!("the copies on {lent} leave the group and are recovered"));
         let plan = plan.wave(self.claim(true)).wave(old).wave(copies);
         match self.log_bytes().filter(|_| plan.waves.is_empty()) {
-            Some(log_before) => self.to(Phase::Running { since: view.seen.at, log_before }, "the script is started"),
+            Some(log_before) => {
+                self.to(Phase::Running { since: view.observation.at, log_before }, "the script is started")
+            }
             None => plan,
         }
     }
 
     fn script(&self, since: i64, log_before: i64) -> Plan {
         let (view, lent) = (self.view, &self.rehearsal.lent);
-        match &view.seen.job {
+        match &view.observation.job {
             Job::Unknown(why) => {
                 view.wait(Reason::Unreachable, format!("the Job of the rehearsal was not read: {why}"))
             }
@@ -166,7 +170,7 @@ impl Run<'_> {
                     return self.fail("production's group has no databases");
                 };
                 let (barrier, hash) = (self.token(), self.rehearsal.script.clone());
-                let completion = Mark::Completion.value(&view.seen.desired.name, &barrier);
+                let completion = Mark::Completion.value(&view.observation.desired.name, &barrier);
                 let links =
                     view.stage.facts.get(lent).into_iter().flat_map(links::to_twin).chain([view.link()]).collect();
                 let order = ScriptOrder { database, barrier, completion, hash, links, lent: Some(lent.clone()) };
@@ -185,14 +189,15 @@ impl Run<'_> {
                     let waits = self.wait(format!("the script has ended, and a database on {lent} cannot be read"));
                     return self.unless_late(since.saturating_add(script), waits);
                 };
-                let is_ours = matches!(view.seen.desired.script, upgrade::Script::Files { .. }) && !words.is_empty();
+                let is_ours =
+                    matches!(view.observation.desired.script, upgrade::Script::Files { .. }) && !words.is_empty();
                 let measured = Measured {
                     script,
                     log_bytes: log_after.saturating_sub(log_before).max(0),
                     slowest: is_ours.then(|| words.chars().take(LONGEST_NAME).collect()),
                     ..Measured::default()
                 };
-                self.to(Phase::Verifying { since: view.seen.at, measured }, "the script ended well")
+                self.to(Phase::Verifying { since: view.observation.at, measured }, "the script ended well")
             }
         }
     }
@@ -200,7 +205,7 @@ impl Run<'_> {
     fn verify(&self, since: i64, measured: &Measured) -> Plan {
         match release::answered(self.view, Reason::Rehearsing) {
             Ok(()) => {
-                let measured = Measured { verify: self.view.seen.answered_in, ..measured.clone() };
+                let measured = Measured { verify: self.view.observation.answered_in, ..measured.clone() };
                 self.to(Phase::Returning(Outcome::Passed(measured)), "every query gave the expected answer")
             }
             Err(Unverified::Waits(plan)) => self.unless_late(since, plan),
@@ -281,7 +286,7 @@ pub fn stops(view: &View<'_>) -> Vec<Step> {
     };
     // Its users go with the copies.
     let (at, attempt, databases) = (at(view.stage, &rehearsal.lent), release::attempt(view), BTreeSet::new());
-    let has_ended = matches!(view.seen.job, Job::Complete { .. } | Job::Failed(_));
+    let has_ended = matches!(view.observation.job, Job::Complete { .. } | Job::Failed(_));
     let job = (!has_ended).then_some(Step::ForgetRehearsal);
     job.into_iter().chain([Step::Sql(SqlStep::DropRunner { at, attempt, databases })]).collect()
 }

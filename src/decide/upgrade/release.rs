@@ -26,7 +26,7 @@ pub fn run(view: &View<'_>) -> Plan {
     let Some(database) = start(view) else {
         return give_up(view, Reason::StageLost, "production's group has no databases".into());
     };
-    match &view.seen.job {
+    match &view.observation.job {
         Job::Unknown(why) => view.wait(Reason::Unreachable, format!("the Job of the script was not read: {why}")),
         Job::Absent => {
             let order = ScriptOrder {
@@ -49,7 +49,7 @@ pub fn run(view: &View<'_>) -> Plan {
             );
             view.wait(Reason::RunningScript, message)
         }
-        Job::Failed(words) if view.seen.desired.pauses => match &view.record.failure {
+        Job::Failed(words) if view.observation.desired.pauses => match &view.record.failure {
             None => pause(view, words),
             Some(_) if view.record.approved.contains_key(&Approval::Script) => {
                 ended(view, primary, its, database, "a person brought the script to its end")
@@ -71,7 +71,7 @@ pub fn starts(view: &View<'_>, replica: &ReplicaName, order: ScriptOrder) -> Vec
 /// Marks the script as completed, then goes on to the next step.
 fn ended(view: &View<'_>, primary: &ReplicaName, its: &Facts, database: &DatabaseName, how: &str) -> Plan {
     if its.marks(database).is_some_and(|marks| marks.completion.as_ref() == Some(&view.value(Mark::Completion))) {
-        let record = Record { failure: None, ..view.record.to(UpgradeStep::Verifying, view.seen.at) };
+        let record = Record { failure: None, ..view.record.to(UpgradeStep::Verifying, view.observation.at) };
         return view.write(record, Reason::Verifying, how);
     }
     // A Job from the user's own template does not write this mark, nor does an administrator who completes the script by hand.
@@ -85,13 +85,13 @@ fn pause(view: &View<'_>, words: &str) -> Plan {
     let failure = Failure { step: view.record.step, reason: Reason::ScriptFailed, message: words.into() };
     let mut record = Record { failure: Some(failure), ..view.record.clone() };
     record.approved.remove(&Approval::Script);
-    record.stale.extend(view.seen.desired.approved.get(&Approval::Script));
+    record.stale.extend(view.observation.desired.approved.get(&Approval::Script));
     let message = paused(view, words);
     view.write(record, Reason::ScriptFailed, message.clone()).wave([Step::Announce(Reason::ScriptFailed, message)])
 }
 
 fn paused(view: &View<'_>, words: &str) -> String {
-    let limit = utc(view.read_only_since() + view.seen.desired.read_only.as_secs() as i64);
+    let limit = utc(view.read_only_since() + view.observation.desired.read_only.as_secs() as i64);
     format!(
         "{words}; production stays read-only until {limit} at most: do on the stage what is left of the script, then add \
          Script to spec.approved; or set spec.abort"
@@ -100,7 +100,7 @@ fn paused(view: &View<'_>, words: &str) -> String {
 
 /// The database in which the script starts.
 pub fn start<'a>(view: &View<'a>) -> Option<&'a DatabaseName> {
-    let named = match &view.seen.desired.script {
+    let named = match &view.observation.desired.script {
         Script::Files { database, .. } => database.as_ref(),
         Script::Job(_) => None,
     };
@@ -109,7 +109,7 @@ pub fn start<'a>(view: &View<'a>) -> Option<&'a DatabaseName> {
 
 /// The part of the login's name that identifies this attempt.
 pub fn attempt(view: &View<'_>) -> String {
-    sql_step::attempt(&view.seen.desired.name, view.record.attempt)
+    sql_step::attempt(&view.observation.desired.name, view.record.attempt)
 }
 
 /// Why the queries of `spec.verify` have not passed.
@@ -122,11 +122,11 @@ pub enum Unverified {
 
 /// Compares the answers with `spec.verify`. `asking` is the reason while the queries run.
 pub fn answered(view: &View<'_>, asking: Reason) -> Result<(), Unverified> {
-    let queries = &view.seen.desired.verify;
-    if view.seen.answers.len() < queries.len() {
+    let queries = &view.observation.desired.verify;
+    if view.observation.answers.len() < queries.len() {
         return Err(Unverified::Waits(view.wait(asking, "the queries of spec.verify are asked")));
     }
-    for (number, (answer, expected)) in view.seen.answers.iter().zip(queries).enumerate() {
+    for (number, (answer, expected)) in view.observation.answers.iter().zip(queries).enumerate() {
         let field = format!("spec.verify[{number}]");
         return Err(match answer {
             Answer::Value(value) if *value == expected.expect => continue,
@@ -153,7 +153,7 @@ pub fn verify(view: &View<'_>) -> Plan {
     if let Some(waits) = twins::lacks(view, Mark::Completion) {
         return view.wait(Reason::Verifying, waits).wave(twins::marks(view, view.stage, Mark::Completion));
     }
-    let endpoint = &view.seen.stage.endpoint;
+    let endpoint = &view.observation.stage.endpoint;
     if endpoint.ready == 0 {
         let message = format!("{} of {} pods of Service {} are ready", endpoint.ready, endpoint.pods, endpoint.name);
         return view.wait(Reason::Verifying, message);
@@ -196,7 +196,8 @@ pub fn switch(view: &View<'_>, window: Window, barrier: &Barrier) -> Plan {
     if let Some(plan) = unchanged(view, (primary, own), window, barrier) {
         return plan;
     }
-    let Some(selector) = view.seen.stage.endpoint.selector.clone().filter(|selector| !selector.is_empty()) else {
+    let Some(selector) = view.observation.stage.endpoint.selector.clone().filter(|selector| !selector.is_empty())
+    else {
         return view.wait(Reason::Switching, "the stage's Service is gone; apply it again");
     };
     if view.stage.primary().is_none() {
@@ -252,7 +253,7 @@ fn unchanged(
 
 /// The switch is recorded: whatever happens now, production stays fenced and users go to the stage.
 pub fn lead(view: &View<'_>) -> Plan {
-    let endpoint = &view.seen.stage.endpoint;
+    let endpoint = &view.observation.stage.endpoint;
     if !view.asked_for(FenceState::Kept) {
         return view.wait(Reason::Switching, "production stays fenced for good").wave([view.claim(FenceState::Kept)]);
     }
@@ -262,16 +263,16 @@ pub fn lead(view: &View<'_>) -> Plan {
     let Some(selector) = endpoint.selector.clone().filter(|selector| !selector.is_empty()) else {
         return view.wait(Reason::Switching, "the stage's Service is gone; apply it again");
     };
-    let Some(front) = view.led(&selector) else {
+    let Some(traffic) = view.led(&selector) else {
         return view.wait(Reason::Switching, "users are led to the stage").wave([view.lead(Slot::Stage, selector)]);
     };
-    let others: u32 = front.leads_to.iter().filter(|(name, _)| **name != endpoint.name).map(|(_, pods)| pods).sum();
-    let ours = front.leads_to.get(&endpoint.name).copied().unwrap_or_default();
+    let others: u32 = traffic.leads_to.iter().filter(|(name, _)| **name != endpoint.name).map(|(_, pods)| pods).sum();
+    let ours = traffic.leads_to.get(&endpoint.name).copied().unwrap_or_default();
     if others > 0 || ours == 0 {
-        let message = format!("the front Service leads to {ours} pods of {} and {others} others", endpoint.name);
+        let message = format!("the traffic Service leads to {ours} pods of {} and {others} others", endpoint.name);
         return view.wait(Reason::Switching, message);
     }
-    let record = view.record.to(UpgradeStep::Soaking, view.seen.at).writable(view.seen.at);
+    let record = view.record.to(UpgradeStep::Soaking, view.observation.at).writable(view.observation.at);
     let message = format!("users are on {}", endpoint.name);
     view.write(record, Reason::Switched, message.clone()).wave([Step::Announce(Reason::Switched, message)])
 }
@@ -279,31 +280,34 @@ pub fn lead(view: &View<'_>) -> Plan {
 /// Waits for the approval `Retire`, while users are on the new version and production stays fenced. A production that was
 /// deleted needs no approval.
 pub fn soak(view: &View<'_>) -> Plan {
-    let front = &view.seen.stage.endpoint.name;
-    let claim = view.stage.claim(&view.seen.desired.uid).filter(|_| view.stage.recoverable.is_some());
+    let online = &view.observation.stage.endpoint.name;
+    let claim = view.stage.claim(&view.observation.desired.uid).filter(|_| view.stage.recoverable.is_some());
     if let Some(claim) = claim.filter(|claim| !claim.switched) {
         let switched = Step::Claim(Slot::Stage, Some(Box::new(ActiveUpgrade { switched: true, ..claim.clone() })));
-        return view.wait(Reason::Switched, format!("users are on {front}; its backups begin")).wave([switched]);
+        return view.wait(Reason::Switched, format!("users are on {online}; its backups begin")).wave([switched]);
     }
     // The mark is missing if a person has gone on with the new version in the other region.
     let marks = twins::marks(view, view.production, Mark::Superseded);
     if !marks.is_empty() {
-        return view.wait(Reason::Switched, format!("users are on {front}")).wave(marks);
+        return view.wait(Reason::Switched, format!("users are on {online}")).wave(marks);
     }
-    let needed = view.seen.unprotected().or_else(|| twins::lacks_switch(view));
-    if let Some(why) = needed.filter(|_| view.seen.production.found.is_some()) {
-        let hint = discard::hint(view.seen);
-        return view.wait(Reason::Switched, format!("users are on {front}; keep the old version, since {why}{hint}"));
+    let needed = view.observation.unprotected().or_else(|| twins::lacks_switch(view));
+    if let Some(why) = needed.filter(|_| view.observation.production.found.is_some()) {
+        let hint = discard::hint(view.observation);
+        return view.wait(Reason::Switched, format!("users are on {online}; keep the old version, since {why}{hint}"));
     }
-    if !view.record.allows(Approval::Retire) && view.seen.production.found.is_some() {
-        let hint = discard::hint(view.seen);
-        let front = match twins::was_switched_by_twin(view) {
+    if !view.record.allows(Approval::Retire) && view.observation.production.found.is_some() {
+        let hint = discard::hint(view.observation);
+        let online = match twins::was_switched_by_twin(view) {
             true => {
-                format!("{front}; {} may have taken writes that the new version lacks: save them", view.production.name)
+                format!(
+                    "{online}; {} may have taken writes that the new version lacks: save them",
+                    view.production.name
+                )
             }
-            false => front.clone(),
+            false => online.clone(),
         };
-        let message = format!("users are on {front}; when the old version may go, add Retire to spec.approved{hint}");
+        let message = format!("users are on {online}; when the old version may go, add Retire to spec.approved{hint}");
         return view.wait(Reason::Switched, message);
     }
     view.next(UpgradeStep::Retiring, Reason::Switched, "the old version may go")

@@ -13,24 +13,24 @@ use crate::model::{ActiveUpgrade, DatabaseName, GroupName, Role, Slot};
 use std::collections::BTreeSet;
 
 /// Begins another attempt. `None`: nothing was corrected since the last one, or `spec.abort` is true.
-pub fn if_corrected(seen: &Observation, record: &Record) -> Option<Plan> {
-    let other = match &seen.script {
-        Script::Ready(hash) => *hash != record.inputs.script || seen.desired.differs(&record.inputs.desired),
+pub fn if_corrected(observation: &Observation, record: &Record) -> Option<Plan> {
+    let other = match &observation.script {
+        Script::Ready(hash) => *hash != record.inputs.script || observation.desired.differs(&record.inputs.desired),
         Script::Wrong(_) | Script::Unknown(_) => false,
     };
-    if record.step != UpgradeStep::RolledBack || seen.desired.abort || !other {
+    if record.step != UpgradeStep::RolledBack || observation.desired.abort || !other {
         return None;
     }
     if record.failed_for(Reason::RegionLost) || record.failed_for(Reason::Discarded) {
         // The databases of such an attempt are kept, since they may be the only evidence of what was lost.
-        return Some(preflight(seen, record.attempt + 1));
+        return Some(preflight(observation, record.attempt + 1));
     }
-    let (production, stage) = (seen.production.found.as_ref()?, seen.stage.found.as_ref()?);
+    let (production, stage) = (observation.production.found.as_ref()?, observation.stage.found.as_ref()?);
     // The operator may only drop what this upgrade created itself.
-    let Some(claim) = stage.claim(&seen.desired.uid).filter(|_| stage.leads() && production.leads()) else {
-        return Some(preflight(seen, record.attempt + 1));
+    let Some(claim) = stage.claim(&observation.desired.uid).filter(|_| stage.leads() && production.leads()) else {
+        return Some(preflight(observation, record.attempt + 1));
     };
-    let link = link_name(&seen.desired.uid);
+    let link = link_name(&observation.desired.uid);
     let all = [left(production, &link, &BTreeSet::new()), left(stage, &link, &record.inputs.databases)].concat();
     // A stage with a lent replica is not Ready, which Preflight would wait for.
     let lent = claim.lent.clone().filter(|lent| !all.is_empty() || !stage.facts.contains_key(lent));
@@ -40,7 +40,7 @@ pub fn if_corrected(seen: &Observation, record: &Record) -> Option<Plan> {
         return Some(Plan::new(Reason::Emptying, message).wave([Step::Claim(Slot::Stage, Some(Box::new(wanted)))]));
     }
     if all.is_empty() {
-        return Some(preflight(seen, record.attempt + 1));
+        return Some(preflight(observation, record.attempt + 1));
     }
     if stage.facts.values().any(|facts| links::to_twin(facts).next().is_some()) {
         return Some(Plan::new(Reason::Emptying, "waiting for the stage to drop the link to its twin"));
@@ -50,7 +50,7 @@ pub fn if_corrected(seen: &Observation, record: &Record) -> Option<Plan> {
         steps.extend(rehearse::left_over(stage, record));
     }
     if steps.is_empty() {
-        steps.extend(empties(seen, stage, &link, record));
+        steps.extend(empties(observation, stage, &link, record));
     }
     let mut message = format!("attempt {}: still there is {}", record.attempt + 1, all.join(", "));
     if steps.is_empty() {
@@ -73,7 +73,7 @@ fn left(group: &Group, link: &GroupName, databases: &BTreeSet<DatabaseName>) -> 
 
 /// Drops the links first, beginning with the primary's, then the databases. Once the primary has dropped a database,
 /// the copies on its secondaries are RESTORING.
-fn empties(seen: &Observation, stage: &Group, link: &GroupName, record: &Record) -> Vec<Step> {
+fn empties(observation: &Observation, stage: &Group, link: &GroupName, record: &Record) -> Vec<Step> {
     let leading = stage.facts.values().find(|facts| facts.leads());
     let role = leading.and_then(|facts| facts.links.get(link)).map(|link| link.role);
     let promoted = role == Some(Role::Primary);
@@ -83,7 +83,7 @@ fn empties(seen: &Observation, stage: &Group, link: &GroupName, record: &Record)
     }
     for (name, facts) in &stage.facts {
         for database in &record.inputs.databases {
-            let Some(mark) = goes(seen, stage, facts, database) else { continue };
+            let Some(mark) = goes(observation, stage, facts, database) else { continue };
             steps.push(Step::Sql(SqlStep::Discard { at: at(stage, name), database: database.clone(), mark }));
         }
     }
@@ -91,13 +91,13 @@ fn empties(seen: &Observation, stage: &Group, link: &GroupName, record: &Record)
 }
 
 /// Whether a copy can be dropped now. The inner value is the mark that proves whose it is; a RESTORING copy needs none.
-fn goes(seen: &Observation, stage: &Group, facts: &Facts, database: &DatabaseName) -> Option<Option<String>> {
+fn goes(observation: &Observation, stage: &Group, facts: &Facts, database: &DatabaseName) -> Option<Option<String>> {
     let copy = facts.databases.get(database)?;
     if copy.state == RESTORING && copy.group.is_none() {
         return Some(None);
     }
     let mark = facts.marks(database).and_then(|marks| marks.stage.clone())?;
     let whole = copy.group.as_ref().is_none_or(|group| *group == stage.name);
-    let ours = mark.starts_with(&format!("{}/", seen.desired.uid));
+    let ours = mark.starts_with(&format!("{}/", observation.desired.uid));
     (facts.leads() && whole && ours).then_some(Some(mark))
 }

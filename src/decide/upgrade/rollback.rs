@@ -15,13 +15,13 @@ pub fn if_required(view: &View<'_>) -> Option<Plan> {
         return None;
     }
     if record.cutover.has_switched() {
-        return discard::is_wanted(view.seen, record).then(|| discard::begin(view));
+        return discard::is_wanted(view.observation, record).then(|| discard::begin(view));
     }
     if record.aborted {
         return Some(give_up(view, Reason::Aborted, "spec.abort is true".into()));
     }
-    let limit = view.seen.desired.read_only.as_secs() as i64;
-    if let Some(seconds) = record.read_only_seconds(view.seen.at).filter(|seconds| *seconds > limit) {
+    let limit = view.observation.desired.read_only.as_secs() as i64;
+    if let Some(seconds) = record.read_only_seconds(view.observation.at).filter(|seconds| *seconds > limit) {
         let message = format!("production has been read-only for {seconds} s, allowed are {limit} s");
         return Some(give_up(view, Reason::ReadOnlyTooLong, message));
     }
@@ -37,11 +37,12 @@ pub fn roll(view: &View<'_>) -> Plan {
     if let Some(open) = lift_fence(view) {
         return view.wait(Reason::RollingBack, "the fence is lifted").wave([open]).recheck(SOON);
     }
-    let ours = view.production.claim(&view.seen.desired.uid);
+    let ours = view.production.claim(&view.observation.desired.uid);
     let mut steps = Vec::new();
-    let endpoint = &view.seen.production.endpoint;
-    if let (Some(front), Some(selector)) = (view.seen.front.as_ref().filter(|front| front.ours), &endpoint.selector)
-        && front.selector != *selector
+    let endpoint = &view.observation.production.endpoint;
+    if let (Some(traffic), Some(selector)) =
+        (view.observation.traffic.as_ref().filter(|traffic| traffic.ours), &endpoint.selector)
+        && traffic.selector != *selector
     {
         steps.push(view.lead(Slot::Production, selector.clone()));
     }
@@ -51,7 +52,7 @@ pub fn roll(view: &View<'_>) -> Plan {
         return view.wait(Reason::RollingBack, "waiting for production to be writable").wave(steps).recheck(SOON);
     }
     if view.record.cutover.window().is_some_and(|window| window.until.is_none()) {
-        let record = view.record.clone().writable(view.seen.at);
+        let record = view.record.clone().writable(view.observation.at);
         return view.write(record, Reason::RollingBack, "production is writable again").wave(steps);
     }
     if !steps.is_empty() || view.production.facts.is_empty() {

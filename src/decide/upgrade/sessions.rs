@@ -11,8 +11,9 @@ use std::collections::BTreeMap;
 
 /// Sessions on a group's primary that belong neither to the operator nor to a login that the fence admits.
 pub fn foreign<'a>(view: &View<'_>, group: &'a Group) -> BTreeMap<i64, &'a Session> {
-    let allowed =
-        |login: &str| login == LOGIN || view.seen.desired.allowed.iter().any(|name| is_same(name.as_str(), login));
+    let allowed = |login: &str| {
+        login == LOGIN || view.observation.desired.allowed.iter().any(|name| is_same(name.as_str(), login))
+    };
     let sessions = group.primary().into_iter().flat_map(|(_, facts)| &facts.sessions);
     sessions.filter(|(_, session)| !allowed(&session.login)).map(|(id, session)| (*id, session)).collect()
 }

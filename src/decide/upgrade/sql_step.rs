@@ -202,7 +202,7 @@ pub fn runner(attempt: &str) -> String {
 
 impl SqlStep {
     /// The name of the step, for metric labels and logs.
-    pub fn word(&self) -> &'static str {
+    pub fn name(&self) -> &'static str {
         self.into()
     }
 

@@ -15,14 +15,14 @@ use crate::model::{DatabaseName, FenceState, Slot, upgrade::Approval};
 const QUOTED: usize = 1_000;
 
 /// What the object in the other cluster tells, or why nothing is heard. `None`: production has no twin.
-fn heard(seen: &Observation) -> Option<Result<&Following, String>> {
-    let twin = seen.production.found.as_ref()?.twin.as_ref()?;
-    Some(match (&seen.heard, &twin.problem) {
+fn heard(observation: &Observation) -> Option<Result<&Following, String>> {
+    let twin = observation.production.found.as_ref()?.twin.as_ref()?;
+    Some(match (&observation.heard, &twin.problem) {
         (Some(Progress::Follows(following)), _) => Ok(following),
         (_, Some(why)) => Err(why.clone()),
         _ => Err(format!(
             "no RollingUpgrade {} follows in the cluster of {}; apply it there",
-            seen.desired.name, twin.name
+            observation.desired.name, twin.name
         )),
     })
 }
@@ -34,12 +34,12 @@ fn heard_of<'a>(view: &View<'a>) -> Option<Result<&'a Following, String>> {
             .then_some(there)
             .ok_or("the other region has not heard of this attempt yet".into())
     };
-    Some(heard(view.seen)?.and_then(is_present))
+    Some(heard(view.observation)?.and_then(is_present))
 }
 
 /// Why the other region is not ready for this script.
-fn unready(seen: &Observation, heard: Result<&Following, String>, script: &str) -> Option<String> {
-    let groups = || seen.slots().filter_map(|(_, slot)| slot.found.as_ref());
+fn unready(observation: &Observation, heard: Result<&Following, String>, script: &str) -> Option<String> {
+    let groups = || observation.slots().filter_map(|(_, slot)| slot.found.as_ref());
     if let Some(group) = groups().find(|group| !group.leads()) {
         return Some(format!(
             "{} does not lead its twin; production and stage have to lead in one cluster",
@@ -53,7 +53,7 @@ fn unready(seen: &Observation, heard: Result<&Following, String>, script: &str) 
         Ok(there) => there,
         Err(why) => return Some(why),
     };
-    let twin = seen.stage.found.as_ref()?.twin.as_ref()?;
+    let twin = observation.stage.found.as_ref()?.twin.as_ref()?;
     let why = match &there.problem {
         Some(why) => why.chars().take(QUOTED).collect(),
         None if there.stage.as_str() != twin.name => {
@@ -66,20 +66,20 @@ fn unready(seen: &Observation, heard: Result<&Following, String>, script: &str) 
 }
 
 /// The problem of the twins for Preflight, with its remedy.
-pub fn problem(seen: &Observation) -> Option<String> {
-    let (production, stage) = (seen.production.found.as_ref()?, seen.stage.found.as_ref()?);
+pub fn problem(observation: &Observation) -> Option<String> {
+    let (production, stage) = (observation.production.found.as_ref()?, observation.stage.found.as_ref()?);
     if production.twin.is_some() != stage.twin.is_some() {
         let [with, without] = if stage.twin.is_some() { [stage, production] } else { [production, stage] };
         let (with, without) = (&with.name, &without.name);
         return Some(Check::TwinMissing.says(format_args!("{with} has a twin, and {without} has none; give it one")));
     }
-    let Script::Ready(script) = &seen.script else { return None };
-    Some(Check::TwinNotReady.says(unready(seen, heard(seen)?, script)?))
+    let Script::Ready(script) = &observation.script else { return None };
+    Some(Check::TwinNotReady.says(unready(observation, heard(observation)?, script)?))
 }
 
 /// Why production must not become read-only yet.
 pub fn late(view: &View<'_>) -> Option<String> {
-    unready(view.seen, heard_of(view)?, &view.record.inputs.script)
+    unready(view.observation, heard_of(view)?, &view.record.inputs.script)
 }
 
 /// Waits until the other region looks often. Otherwise its pauses would be read-only time.
@@ -135,18 +135,19 @@ pub fn after_marks(view: &View<'_>, own: &Facts, barrier: &Barrier) -> Option<Ba
 
 /// Follows a person who has gone on with the new version in the other region, while this one was away. That counts even if
 /// the attempt was rolled back here meanwhile: two versions must not take writes.
-pub fn switched_by_twin(seen: &Observation, record: &Record) -> Option<Plan> {
-    let there = heard(seen)?.ok().filter(|there| there.switched && there.token == record.token())?;
+pub fn switched_by_twin(observation: &Observation, record: &Record) -> Option<Plan> {
+    let there = heard(observation)?.ok().filter(|there| there.switched && there.token == record.token())?;
     // After a way back, the other region may just not have heard of it yet.
     let is_news = !record.cutover.has_switched()
-        || !record.is_switched() && seen.stage.found.as_ref().is_some_and(|it| !it.leads());
+        || !record.is_switched() && observation.stage.found.as_ref().is_some_and(|it| !it.leads());
     let (window, barrier) = record.cutover.window().zip(record.cutover.barrier()).filter(|_| is_news)?;
     let cutover = Cutover::Switched(window, Barrier { superseded: false, ..barrier.clone() });
-    let mut record = Record { cutover, aborted: false, failure: None, ..record.to(UpgradeStep::Switching, seen.at) };
+    let mut record =
+        Record { cutover, aborted: false, failure: None, ..record.to(UpgradeStep::Switching, observation.at) };
     // Only a person can tell whether the old version has writes that are still needed.
     record.inputs.desired.manual.insert(Approval::Retire);
     record.approved.remove(&Approval::Retire);
-    record.stale.extend(seen.desired.approved.get(&Approval::Retire));
+    record.stale.extend(observation.desired.approved.get(&Approval::Retire));
     let message = format!("{} was made the leader of the new version; the old one takes no more writes", there.stage);
     let announce = Step::Announce(Reason::RegionLost, message.clone());
     Some(Plan::new(Reason::Switching, message).wave([Step::Record(Box::new(record))]).wave([announce]))
@@ -179,7 +180,7 @@ pub fn lost(view: &View<'_>) -> Option<Plan> {
         // The group keeps its writers out by itself now.
         let record = failed(view, UpgradeStep::RolledBack, Reason::RegionLost, &message);
         let until = record.cutover.window().and_then(|window| window.until);
-        let record = record.writable(until.unwrap_or(view.seen.at));
+        let record = record.writable(until.unwrap_or(view.observation.at));
         let plan = Plan::new(Reason::RegionLost, message.clone()).wave(view.release(Slot::Production));
         return Some(plan.wave([Step::Record(Box::new(record))]).wave([Step::Announce(Reason::RegionLost, message)]));
     }

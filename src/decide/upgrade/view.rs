@@ -2,7 +2,7 @@
 
 use super::{
     Facts, Instance, Mark, Observation, Plan, Reason, Record, Side, SqlStep, Step, UpgradeStep,
-    observation::{Front, Group},
+    observation::{Group, Traffic},
 };
 use crate::model::{
     ActiveUpgrade, DatabaseName, Fence, FenceState, GroupName, LoginName, ReplicaName, Slot, backup, twin,
@@ -22,7 +22,7 @@ pub const MARGIN: i64 = 30;
 
 /// An observation with its record and both groups. While rolling back, [`Group::absent`] may stand for the stage.
 pub struct View<'a> {
-    pub seen: &'a Observation,
+    pub observation: &'a Observation,
     pub record: &'a Record,
     pub production: &'a Group,
     pub stage: &'a Group,
@@ -30,7 +30,7 @@ pub struct View<'a> {
 
 impl View<'_> {
     pub fn link(&self) -> GroupName {
-        link_name(&self.seen.desired.uid)
+        link_name(&self.observation.desired.uid)
     }
 
     pub fn token(&self) -> String {
@@ -39,12 +39,12 @@ impl View<'_> {
 
     /// The value of a mark in this attempt.
     pub fn value(&self, mark: Mark) -> String {
-        mark.value(&self.seen.desired.name, &self.token())
+        mark.value(&self.observation.desired.name, &self.token())
     }
 
     /// Goes on to another step by writing it into the record.
     pub fn next(&self, step: UpgradeStep, reason: Reason, message: impl Into<String>) -> Plan {
-        self.write(self.record.to(step, self.seen.at), reason, message)
+        self.write(self.record.to(step, self.observation.at), reason, message)
     }
 
     /// Writes another record. The next pass follows at once.
@@ -65,12 +65,12 @@ impl View<'_> {
     }
 
     pub fn active(&self, slot: Slot, fence: Option<Fence>) -> ActiveUpgrade {
-        self.seen.desired.claim(slot, fence)
+        self.observation.desired.claim(slot, fence)
     }
 
     /// When production became read-only, or else now, in seconds since 1970.
     pub fn read_only_since(&self) -> i64 {
-        self.record.cutover.window().map_or(self.seen.at, |window| window.since) / 1_000
+        self.record.cutover.window().map_or(self.observation.at, |window| window.since) / 1_000
     }
 
     pub fn fence(&self, state: FenceState) -> Fence {
@@ -78,7 +78,7 @@ impl View<'_> {
         let until = match state {
             // Shortly before the switch, the time at which the fence opens by itself is moved to the year 9999.
             FenceState::On if self.record.step == UpgradeStep::Switching => NEVER,
-            FenceState::On => since + self.seen.desired.read_only.as_secs() as i64 + MARGIN,
+            FenceState::On => since + self.observation.desired.read_only.as_secs() as i64 + MARGIN,
             FenceState::Prepared | FenceState::Kept | FenceState::Lifted => 0,
         };
         self.fence_of(self.production, state, until)
@@ -90,13 +90,13 @@ impl View<'_> {
         let backs_up = state == FenceState::Kept && group.recoverable.is_some();
         let own = [twin::LOGIN].into_iter().chain(backs_up.then_some(backup::LOGIN));
         let allowed =
-            own.filter_map(|name| LoginName::new(name).ok()).chain(self.seen.desired.allowed.clone()).collect();
+            own.filter_map(|name| LoginName::new(name).ok()).chain(self.observation.desired.allowed.clone()).collect();
         Fence { state, until, allowed }
     }
 
     /// Whether production's group was already asked for exactly this fence.
     pub fn asked_for(&self, state: FenceState) -> bool {
-        let ours = self.production.claim(&self.seen.desired.uid);
+        let ours = self.production.claim(&self.observation.desired.uid);
         ours.and_then(|upgrade| upgrade.fence.as_ref()) == Some(&self.fence(state))
     }
 
@@ -108,18 +108,18 @@ impl View<'_> {
     /// Releases a group from this upgrade, if it still takes part in it.
     pub fn release(&self, slot: Slot) -> Option<Step> {
         let group = if slot == Slot::Production { self.production } else { self.stage };
-        group.claim(&self.seen.desired.uid).map(|_| Step::Claim(slot, None))
+        group.claim(&self.observation.desired.uid).map(|_| Step::Claim(slot, None))
     }
 
-    /// Routes users to the endpoint of production or of the stage, by giving the front Service this selector.
+    /// Routes users to the endpoint of production or of the stage, by giving the traffic Service this selector.
     pub fn lead(&self, slot: Slot, selector: BTreeMap<String, String>) -> Step {
-        let to = if slot == Slot::Production { &self.seen.production } else { &self.seen.stage };
+        let to = if slot == Slot::Production { &self.observation.production } else { &self.observation.stage };
         Step::Lead { endpoint: to.endpoint.name.clone(), selector }
     }
 
-    /// The front Service, if it already has this selector.
-    pub fn led(&self, selector: &BTreeMap<String, String>) -> Option<&Front> {
-        self.seen.front.as_ref().filter(|front| front.selector == *selector)
+    /// The traffic Service, if it already has this selector.
+    pub fn led(&self, selector: &BTreeMap<String, String>) -> Option<&Traffic> {
+        self.observation.traffic.as_ref().filter(|traffic| traffic.selector == *selector)
     }
 }
 

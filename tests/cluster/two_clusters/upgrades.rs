@@ -14,7 +14,7 @@ impl Region {
         })
     }
 
-    /// Waits until the front Service of this cluster leads to the new version.
+    /// Waits until the traffic Service of this cluster leads to the new version.
     fn is_switched(self) {
         wait_for(60, &format!("{}: users are switched", self.name), &self.with(&["service", "shop"]), |front| {
             (front["spec"]["selector"]["version"] == "v2").then_some(())

@@ -84,17 +84,17 @@ fn a_listing_gives_the_receipts_back_under_names_that_later_versions_have_to_rea
 #[test]
 fn a_backup_exists_only_with_its_receipt_and_every_stripe() {
     let objects = listing(&[Receipt { files: Files::new(at(0), Kind::Full, 1, 2, 0), ..full(0, 5) }]);
-    let seen = |objects: &[Object]| {
+    let observation = |objects: &[Object]| {
         let Catalogue { receipts, void, orphans } = Catalogue::new(objects);
         (receipts.len(), void.len(), orphans.first().map(|orphan| orphan.whole))
     };
     assert_eq!(
-        [&objects[..], &objects[1..], &objects[..2], &objects[..1]].map(seen),
+        [&objects[..], &objects[1..], &objects[..2], &objects[..1]].map(observation),
         [(1, 0, None), (0, 1, None), (0, 0, Some(true)), (0, 0, Some(false))]
     );
     for name in ["README", "my-full-e1-copy", "19700101T000000Z-full-e1-0000.bak", "19700101T000000Z-full-e1-0000.3of2"]
     {
-        assert_eq!(seen(&[Object { name: name.into(), ..objects[0] }]), (0, 0, None), "{name}");
+        assert_eq!(observation(&[Object { name: name.into(), ..objects[0] }]), (0, 0, None), "{name}");
     }
 }
 

@@ -1,6 +1,6 @@
 //! Updates of pods that run different versions of SQL Server.
 
-use super::{for_all, next, seen, with_new_image};
+use super::{for_all, next, observation, with_new_image};
 use crate::world::{World, group, name};
 use quorate::{
     decide::{
@@ -14,17 +14,20 @@ use quorate::{
 
 /// `orders-0` is the only pod with older settings. The others have these versions of SQL Server.
 fn mixed(own: &str, others: &str) -> Observation {
-    let mut seen = seen(&[0]);
-    for_all(&mut seen, |facts| facts.server.version = others.into());
-    for replica in seen.replicas.values_mut() {
-        replica.pod.image = Some(if replica.pod.outdated { "former".into() } else { seen.group.pods.image.clone() });
+    let mut observation = observation(&[0]);
+    for_all(&mut observation, |facts| facts.server.version = others.into());
+    for replica in observation.replicas.values_mut() {
+        replica.pod.image =
+            Some(if replica.pod.outdated { "former".into() } else { observation.group.pods.image.clone() });
     }
-    let Probe::Answered(facts) = &mut seen.replicas.get_mut(&name("orders-0")).unwrap().probe else { unreachable!() };
+    let Probe::Answered(facts) = &mut observation.replicas.get_mut(&name("orders-0")).unwrap().probe else {
+        unreachable!()
+    };
     facts.server.version = own.into();
     if others > own && others[..2] != own[..2] {
-        seen.routed.readable.clear();
+        observation.routed.readable.clear();
     }
-    seen
+    observation
 }
 
 #[test]
@@ -42,56 +45,60 @@ fn the_first_primary_of_a_newer_major_version_is_left_to_a_person() {
 #[test]
 fn a_replica_older_than_its_primary_restarts_unless_the_spec_asks_for_that_version() {
     for (outdated, wanted) in [(true, "Updating: restart orders-1"), (false, "UpdateStopped")] {
-        let mut seen = mixed("16.0.4255.1", "16.0.4225.2");
-        for_all(&mut seen, |facts| {
+        let mut observation = mixed("16.0.4255.1", "16.0.4225.2");
+        for_all(&mut observation, |facts| {
             let own = facts.group.as_mut().unwrap().databases.values_mut();
             own.for_each(|copy| drop(copy.remote.insert(name("orders-1"), "NOT SYNCHRONIZING".into())));
         });
-        let pod = &mut seen.replicas.get_mut(&name("orders-1")).unwrap().pod;
+        let pod = &mut observation.replicas.get_mut(&name("orders-1")).unwrap().pod;
         (pod.outdated, pod.gate) = (outdated, Some(false));
-        seen.replicas.get_mut(&name("orders-0")).unwrap().pod.outdated = !outdated;
-        let Probe::Answered(facts) = &mut seen.replicas.get_mut(&name("orders-1")).unwrap().probe else { return };
+        observation.replicas.get_mut(&name("orders-0")).unwrap().pod.outdated = !outdated;
+        let Probe::Answered(facts) = &mut observation.replicas.get_mut(&name("orders-1")).unwrap().probe else {
+            return;
+        };
         let copies = facts.group.as_mut().unwrap().databases.values_mut();
         copies.for_each(|copy| (copy.suspended, copy.suspended_by_server) = (true, true));
-        assert_eq!(next(&seen), wanted, "{:?}", decide::decide(&seen));
+        assert_eq!(next(&observation), wanted, "{:?}", decide::decide(&observation));
     }
 }
 
 #[test]
 fn the_successor_has_the_oldest_version_and_a_person_decides_if_writes_would_wait() {
-    let mut seen = mixed("16.0.4225.2", "16.0.4255.1");
-    let version = |seen: &mut Observation, number: u32, version: &str| {
-        let replica = seen.replicas.get_mut(&name(&format!("orders-{number}"))).unwrap();
+    let mut observation = mixed("16.0.4225.2", "16.0.4255.1");
+    let version = |observation: &mut Observation, number: u32, version: &str| {
+        let replica = observation.replicas.get_mut(&name(&format!("orders-{number}"))).unwrap();
         let Probe::Answered(facts) = &mut replica.probe else { unreachable!() };
         facts.server.version = version.into();
     };
-    version(&mut seen, 1, "16.0.4255.1");
-    version(&mut seen, 2, "16.0.4225.2");
-    assert_eq!(next(&seen), "Counting: hand over to orders-2", "the older one, which everybody can follow");
+    version(&mut observation, 1, "16.0.4255.1");
+    version(&mut observation, 2, "16.0.4225.2");
+    assert_eq!(next(&observation), "Counting: hand over to orders-2", "the older one, which everybody can follow");
     let mut world = World::new(group(2, true));
     world.healthy();
-    let mut seen = world.observe();
-    seen.update.in_order_for = CALM;
-    seen.replicas.get_mut(&name("orders-0")).unwrap().pod.outdated = true;
-    (seen.group.commit_quorum, seen.record.as_mut().unwrap().commit_quorum) = (Some(1), 1);
-    let record = seen.record.clone();
-    for_all(&mut seen, |facts| {
+    let mut observation = world.observe();
+    observation.update.in_order_for = CALM;
+    observation.replicas.get_mut(&name("orders-0")).unwrap().pod.outdated = true;
+    (observation.group.commit_quorum, observation.record.as_mut().unwrap().commit_quorum) = (Some(1), 1);
+    let record = observation.record.clone();
+    for_all(&mut observation, |facts| {
         facts.stored.settled.clone_from(&record);
         facts.group.as_mut().unwrap().commit_quorum = 1;
     });
-    version(&mut seen, 1, "16.0.4255.1");
-    assert_eq!(next(&seen), "AwaitingFailover", "{}", decide::decide(&seen).message);
-    assert!(decide::decide(&seen).message.contains("writes wait until orders-0 has restarted"));
+    version(&mut observation, 1, "16.0.4255.1");
+    assert_eq!(next(&observation), "AwaitingFailover", "{}", decide::decide(&observation).message);
+    assert!(decide::decide(&observation).message.contains("writes wait until orders-0 has restarted"));
 }
 
 /// The documentation says that nobody can read them before a replica of that version is primary.
 #[test]
 fn nobody_is_sent_to_read_from_a_replica_of_a_newer_major_version() {
     for (version, wanted) in [("16.0.4255.1", None), ("17.0.1000.7", Some(false))] {
-        let mut seen = seen(&[]);
-        let Probe::Answered(facts) = &mut seen.replicas.get_mut(&name("orders-1")).unwrap().probe else { return };
+        let mut observation = observation(&[]);
+        let Probe::Answered(facts) = &mut observation.replicas.get_mut(&name("orders-1")).unwrap().probe else {
+            return;
+        };
         facts.server.version = version.into();
-        let plan = decide::decide(&seen);
+        let plan = decide::decide(&observation);
         let label = plan.steps().find_map(|step| match step {
             Step::Label { replica, readable, .. } if replica.as_str() == "orders-1" => Some(*readable),
             _ => None,
@@ -103,32 +110,32 @@ fn nobody_is_sent_to_read_from_a_replica_of_a_newer_major_version() {
 #[test]
 fn a_pod_never_gets_an_older_major_version_whoever_restarts_it() {
     for mode in [UpdateMode::Automatic, UpdateMode::Manual] {
-        let mut seen = seen(&[0, 1]);
-        for_all(&mut seen, |facts| facts.server.version = "16.0.4225.2".into());
-        for replica in seen.replicas.values_mut() {
+        let mut observation = observation(&[0, 1]);
+        for_all(&mut observation, |facts| facts.server.version = "16.0.4225.2".into());
+        for replica in observation.replicas.values_mut() {
             replica.pod.image = Some("former".into());
         }
-        let replica = seen.replicas.get_mut(&name("orders-1")).unwrap();
+        let replica = observation.replicas.get_mut(&name("orders-1")).unwrap();
         let Probe::Answered(facts) = &mut replica.probe else { unreachable!() };
         facts.server.version = "17.0.1000.7".into();
-        seen.routed.readable.remove(&name("orders-1"));
+        observation.routed.readable.remove(&name("orders-1"));
         let works = ImageCheck::Works("16.0.4255.1".into());
-        seen.replicas.values_mut().for_each(|replica| replica.pod.node = Some("n1".into()));
-        seen.update.image = [("n1".to_owned(), works)].into();
-        seen.group.update.mode = mode;
-        assert_eq!(next(&seen), "UpdateBlocked", "{}", decide::decide(&seen).message);
-        assert!(decide::decide(&seen).message.contains("cannot open its system databases"));
+        observation.replicas.values_mut().for_each(|replica| replica.pod.node = Some("n1".into()));
+        observation.update.image = [("n1".to_owned(), works)].into();
+        observation.group.update.mode = mode;
+        assert_eq!(next(&observation), "UpdateBlocked", "{}", decide::decide(&observation).message);
+        assert!(decide::decide(&observation).message.contains("cannot open its system databases"));
     }
 }
 
 #[test]
 fn versions_that_stay_mixed_for_more_than_a_day_are_a_warning() {
     for (hours, wanted) in [(24, false), (25, true)] {
-        let mut seen = mixed("16.0.4225.2", "16.0.4255.1");
-        seen.at = 1_000_000_000_000;
-        for_all(&mut seen, |facts| facts.server.started = 1_000_000_000_000 - hours * 3_600_000);
-        let plan = decide::decide(&seen);
-        let told = report::report(&seen, &plan).warnings;
+        let mut observation = mixed("16.0.4225.2", "16.0.4255.1");
+        observation.at = 1_000_000_000_000;
+        for_all(&mut observation, |facts| facts.server.started = 1_000_000_000_000 - hours * 3_600_000);
+        let plan = decide::decide(&observation);
+        let told = report::report(&observation, &plan).warnings;
         let told = told.iter().any(|(reason, _)| reason.as_str() == "MixedVersions");
         assert_eq!(told, wanted, "{hours} h");
     }
@@ -146,19 +153,19 @@ fn no_pod_gets_a_newer_version_while_the_volume_of_one_is_nearly_full() {
         (1_024, 256, "16.0.4255.1", restarts),
         (1_024, 255, "16.0.4255.1", "UpdateBlocked"),
     ] {
-        let mut seen = with_new_image(&["n0", "n1", "n2"].map(|node| (node, ImageCheck::Works(version.into()))));
-        seen.update.volumes.insert(name("orders-0"), Volume { size: size << 20, free: free << 20 });
-        assert_eq!(next(&seen), wanted, "{free} of {size} MiB for {version:?}");
-        assert_eq!(decide::replace::keeps_former(&seen), wanted != restarts, "nor does a pod that is lost");
+        let mut observation = with_new_image(&["n0", "n1", "n2"].map(|node| (node, ImageCheck::Works(version.into()))));
+        observation.update.volumes.insert(name("orders-0"), Volume { size: size << 20, free: free << 20 });
+        assert_eq!(next(&observation), wanted, "{free} of {size} MiB for {version:?}");
+        assert_eq!(decide::replace::keeps_former(&observation), wanted != restarts, "nor does a pod that is lost");
     }
 }
 
 #[test]
 fn databases_with_change_data_capture_are_named_after_an_update() {
-    let mut seen = seen(&[]);
-    assert_eq!(afterwards(&seen), None);
-    for_all(&mut seen, |facts| facts.databases.values_mut().for_each(|database| database.replicates = true));
-    assert!(afterwards(&seen).unwrap().contains("sp_vupgrade_replication"));
+    let mut observation = observation(&[]);
+    assert_eq!(afterwards(&observation), None);
+    for_all(&mut observation, |facts| facts.databases.values_mut().for_each(|database| database.replicates = true));
+    assert!(afterwards(&observation).unwrap().contains("sp_vupgrade_replication"));
 }
 
 #[test]
@@ -169,10 +176,10 @@ fn a_certificate_that_expires_within_ten_days_is_a_warning_with_its_remedy() {
         (-1, false, Some("put a new one")),
         (9, true, Some("restart")),
     ] {
-        let mut seen = seen(&[]);
-        let pod = &mut seen.replicas.get_mut(&name("orders-1")).unwrap().pod;
-        (pod.certificate_ends, pod.old_certificate) = (Some(seen.at / 1_000 + days * 86_400), is_renewed);
-        let warnings = report::report(&seen, &decide::decide(&seen)).warnings;
+        let mut observation = observation(&[]);
+        let pod = &mut observation.replicas.get_mut(&name("orders-1")).unwrap().pod;
+        (pod.certificate_ends, pod.old_certificate) = (Some(observation.at / 1_000 + days * 86_400), is_renewed);
+        let warnings = report::report(&observation, &decide::decide(&observation)).warnings;
         let told = warnings.iter().find(|(reason, _)| reason.as_str() == "CertificateEnds");
         assert_eq!(
             told.map(|(_, told)| wanted.is_some_and(|it| told.contains(it))),

@@ -126,26 +126,34 @@ fn users_stay_where_they_are_while_nobody_can_lead_them_back() {
     let mut world = switched(UpgradeStep::Succeeded);
     ask(&mut world);
     let stays = |change: &dyn Fn(&mut quorate::decide::upgrade::Observation), reason, words: &str| {
-        let mut seen = world.observe();
-        change(&mut seen);
-        let plan = decide(&seen);
+        let mut observation = world.observe();
+        change(&mut observation);
+        let plan = decide(&observation);
         assert_eq!(
-            (plan.upgrade_step(seen.record.as_ref()), plan.reason, plan.waves.len()),
+            (plan.upgrade_step(observation.record.as_ref()), plan.reason, plan.waves.len()),
             (UpgradeStep::Succeeded, reason, 0),
             "{}",
             plan.message
         );
         assert!(plan.message.contains(words), "{}", plan.message);
     };
-    let busy = |seen: &mut quorate::decide::upgrade::Observation| {
-        seen.stage.found.as_mut().unwrap().upgrade = Some(another("shop-v3"));
+    let busy = |observation: &mut quorate::decide::upgrade::Observation| {
+        observation.stage.found.as_mut().unwrap().upgrade = Some(another("shop-v3"));
     };
     stays(&busy, Reason::GroupBusy, "orders-v2 takes part in RollingUpgrade shop-v3; go back there first");
-    stays(&|seen| seen.production.found.as_mut().unwrap().upgrade = None, Reason::Retired, "orders was deleted since");
-    stays(&|seen| seen.production.found = None, Reason::Retired, "orders is gone: there is no way back");
-    stays(&|seen| seen.production.endpoint.ready = 0, Reason::EndpointsMissing, "no pod of Service shop-v1 is ready");
-    let silent = |seen: &mut quorate::decide::upgrade::Observation| {
-        let production = seen.production.found.as_mut().unwrap();
+    stays(
+        &|observation| observation.production.found.as_mut().unwrap().upgrade = None,
+        Reason::Retired,
+        "orders was deleted since",
+    );
+    stays(&|observation| observation.production.found = None, Reason::Retired, "orders is gone: there is no way back");
+    stays(
+        &|observation| observation.production.endpoint.ready = 0,
+        Reason::EndpointsMissing,
+        "no pod of Service shop-v1 is ready",
+    );
+    let silent = |observation: &mut quorate::decide::upgrade::Observation| {
+        let production = observation.production.found.as_mut().unwrap();
         production.facts.clear();
         let first = production.replicas.keys().next().unwrap().clone();
         production.silence.insert(first, "error 229: not permitted".into());

@@ -8,7 +8,7 @@ use quorate::{
             CopyFacts, DatabaseFacts, GroupFacts, Inside, LinkFacts, LinkMember, Member, Server, Session, Trust,
             trust_of,
         },
-        observation::{Answer, Endpoint, Front, Group, Job, Slot},
+        observation::{Answer, Endpoint, Group, Job, Slot, Traffic},
     },
     model::{GroupName, Lsn, Mode, Role, SecondaryConnections},
 };
@@ -27,7 +27,7 @@ impl World {
             pods: 2,
         };
         let slot = |side: usize, endpoint| Slot { group: SIDES[side].into(), found: Some(self.group(side)), endpoint };
-        let front = self.front.as_ref().map(|endpoint| Front {
+        let traffic = self.traffic.as_ref().map(|endpoint| Traffic {
             selector: selector(if endpoint == "shop-v1" { "v1" } else { "v2" }),
             ours: true,
             leads_to: BTreeMap::from([(endpoint.clone(), 2)]),
@@ -40,7 +40,7 @@ impl World {
             production: slot(PRODUCTION, endpoint("shop-v1", "v1", 2)),
             stage: slot(STAGE, endpoint("shop-v2", "v2", self.stage_ready)),
             heard: None,
-            front,
+            traffic,
             script: self.script.clone(),
             job: match self.step() {
                 UpgradeStep::Rehearsing => self.lent.job.clone().unwrap_or(Job::Absent),

@@ -107,14 +107,14 @@ fn an_upgrade_goes_through_every_step_and_loses_nothing() {
 
 #[test]
 fn a_login_with_another_sid_on_the_stage_is_told_before_anything_is_touched() {
-    let mut seen = World::new().observe();
-    for (slot, sid) in [(&mut seen.production, "0A"), (&mut seen.stage, "0B")] {
+    let mut observation = World::new().observe();
+    for (slot, sid) in [(&mut observation.production, "0A"), (&mut observation.stage, "0B")] {
         for facts in slot.found.as_mut().unwrap().facts.values_mut() {
             let login = LoginFacts { sid: sid.into(), ..LoginFacts::default() };
             facts.logins.insert(LoginName::new("shop").unwrap(), login);
         }
     }
-    let plan = decide(&seen);
+    let plan = decide(&observation);
     assert_eq!(plan.reason, Reason::PreflightFailed);
     assert!(plan.message.contains("login shop on orders-v2-0 has another SID"), "{}", plan.message);
     assert!(plan.waves.is_empty(), "{:?}", plan.waves);
@@ -203,9 +203,9 @@ fn a_production_that_is_deleted_after_the_switch_ends_the_upgrade_well() {
     let mut world = World::new();
     world.desired.manual = [Approval::Retire].into();
     reaches(&mut world, UpgradeStep::Soaking);
-    let mut seen = world.observe();
-    seen.production.found = None;
-    let plan = decide(&seen);
+    let mut observation = world.observe();
+    observation.production.found = None;
+    let plan = decide(&observation);
     assert_eq!((plan.upgrade_step(None), plan.reason), (UpgradeStep::Retiring, Reason::Switched), "{}", plan.message);
 }
 
@@ -256,12 +256,12 @@ fn the_reported_observation_contains_only_the_beginning_of_an_unexpected_answer(
     reaches(&mut world, UpgradeStep::Verifying);
     let long = "ü".repeat(1_025);
     world.answers = vec![Answer::Value(long.clone())];
-    let mut seen = world.observe();
-    let reported = seen.reportable();
+    let mut observation = world.observe();
+    let reported = observation.reportable();
     assert_eq!(reported.answers, [Answer::Value(format!("{}…", "ü".repeat(100)))]);
-    assert_eq!(decide(&reported), decide(&seen));
-    seen.desired.verify[0].expect = long;
-    assert_eq!(seen.reportable(), seen, "spec.verify contains the whole answer already");
+    assert_eq!(decide(&reported), decide(&observation));
+    observation.desired.verify[0].expect = long;
+    assert_eq!(observation.reportable(), observation, "spec.verify contains the whole answer already");
 }
 
 /// The script ends with an error, and the upgrade waits as it is.
@@ -316,28 +316,28 @@ fn what_is_missing_before_it_begins_is_said_and_nothing_is_touched() {
     assert_eq!((world.step(), plan.reason, plan.waves.len()), (UpgradeStep::Preflight, Reason::PreflightFailed, 0));
     assert!(plan.message.contains("spec.script: shop-v2-sql/001.sql:3"), "{}", plan.message);
     world.script = Script::Ready("hash".into());
-    let mut seen = world.observe();
-    seen.stage.found = None;
-    seen.production.endpoint.selector = None;
-    let plan = quorate::decide::upgrade::decide(&seen);
+    let mut observation = world.observe();
+    observation.stage.found = None;
+    observation.production.endpoint.selector = None;
+    let plan = quorate::decide::upgrade::decide(&observation);
     assert_eq!(plan.reason, Reason::AwaitingGroups, "tools that apply everything at once go on waiting");
     for part in
         ["AvailabilityGroup orders-v2 does not exist in namespace shop", "Service shop-v1 does not exist", "apply it"]
     {
         assert!(plan.message.contains(part), "{}", plan.message);
     }
-    let mut seen = world.observe();
-    seen.desired.verify[0].database = quorate::model::DatabaseName::new("order").unwrap();
-    let plan = quorate::decide::upgrade::decide(&seen);
+    let mut observation = world.observe();
+    observation.desired.verify[0].database = quorate::model::DatabaseName::new("order").unwrap();
+    let plan = quorate::decide::upgrade::decide(&observation);
     assert_eq!((plan.reason, plan.waves.len()), (Reason::PreflightFailed, 0));
     assert!(
         plan.message.contains("spec.verify[0].database: order is no database of orders; write one of orders"),
         "{}",
         plan.message
     );
-    let mut seen = world.observe();
-    seen.production.found.as_mut().unwrap().upgrade = Some(another("other"));
-    let plan = quorate::decide::upgrade::decide(&seen);
+    let mut observation = world.observe();
+    observation.production.found.as_mut().unwrap().upgrade = Some(another("other"));
+    let plan = quorate::decide::upgrade::decide(&observation);
     assert_eq!((plan.reason, plan.waves.len()), (Reason::GroupBusy, 0));
 }
 

@@ -120,7 +120,7 @@ fn a_script_that_its_own_time_limit_would_end_holds_the_upgrade() {
 fn only_waits_until_the_field_is_removed_and_keeps_the_limit() {
     let mut world = asking_for(Only);
     assert!(rests_with(&mut world, Reason::Rehearsed).contains("remove spec.rehearsal"));
-    assert_eq!(world.front, None, "not even the front Service is made");
+    assert_eq!(world.traffic, None, "not even the traffic Service is made");
     (world.desired.rehearsal, world.desired.read_only) = (None, Duration::from_secs(15));
     let message = rests_with(&mut world, Reason::WindowTooLong);
     assert!(message.contains("15 s are allowed") && message.contains("02-backfill.sql"), "{message}");
@@ -177,9 +177,9 @@ fn an_upgrade_that_is_given_up_during_its_rehearsal_ends_that_and_can_be_tried_a
 
 #[test]
 fn a_stage_without_a_secondary_is_told_before_anything_is_touched() {
-    let mut seen = asking_for(First).observe();
-    seen.stage.found.as_mut().unwrap().replicas.retain(|name, _| name.ordinal() == 0);
-    let plan = decide(&seen);
+    let mut observation = asking_for(First).observe();
+    observation.stage.found.as_mut().unwrap().replicas.retain(|name, _| name.ordinal() == 0);
+    let plan = decide(&observation);
     assert_eq!((plan.reason, plan.waves.len()), (Reason::PreflightFailed, 0));
     assert!(plan.message.starts_with("[NothingToLend] spec.rehearsal: orders-v2"), "{}", plan.message);
 }
@@ -204,9 +204,10 @@ fn the_copy_that_is_being_made_again_is_not_dropped() {
     let mut world = asking_for(First);
     script_runs(&mut world);
     until(&mut world, "it is given back", 60, |world| world.sides[STAGE].upgrade.as_ref().unwrap().lent.is_none());
-    let mut seen = world.observe();
+    let mut observation = world.observe();
     let arriving = DatabaseFacts { state: "RESTORING".into(), ..DatabaseFacts::default() };
-    seen.stage
+    observation
+        .stage
         .found
         .as_mut()
         .unwrap()
@@ -215,7 +216,7 @@ fn the_copy_that_is_being_made_again_is_not_dropped() {
         .unwrap()
         .databases
         .insert(database(), arriving);
-    let plan = decide(&seen);
+    let plan = decide(&observation);
     assert!(plan.waves.is_empty() && plan.message.starts_with("the stage becomes whole again"), "{plan:?}");
 }
 

@@ -69,7 +69,7 @@ pub struct World {
     pub seeding: Option<i64>,
     /// Whether the stage leads the link.
     pub promoted: bool,
-    pub front: Option<String>,
+    pub traffic: Option<String>,
     pub sessions: BTreeMap<i64, Session>,
     /// Whether a client that writes is connected to the stage.
     pub stage_session: bool,
@@ -109,7 +109,7 @@ impl World {
             namespace: "shop".into(),
             uid: "u".into(),
             slots: [SIDES[PRODUCTION], SIDES[STAGE]].map(|name| (GroupName::new(name).unwrap(), String::new())),
-            front: "shop".into(),
+            traffic: "shop".into(),
             script: upgrade::Script::Files { config_map: "shop-v2-sql".into(), database: None },
             script_time: Duration::from_secs(600),
             pauses: false,
@@ -135,7 +135,7 @@ impl World {
             sides: [side(true), side(false)],
             seeding: None,
             promoted: false,
-            front: None,
+            traffic: None,
             sessions: BTreeMap::new(),
             stage_session: false,
             readers: false,
@@ -154,7 +154,7 @@ impl World {
 
     /// The name of the endpoint that users reach.
     pub fn online(&self) -> &str {
-        self.front.as_deref().unwrap_or("shop-v1")
+        self.traffic.as_deref().unwrap_or("shop-v1")
     }
 
     /// Whether the primary of a side accepts logins of users at this moment.
@@ -276,20 +276,20 @@ impl World {
 
     /// Runs one pass. With `lost`, the operator process ends before the step with this number.
     pub fn pass(&mut self, lost: Option<usize>) -> Plan {
-        let mut seen = self.observe();
-        self.quiet = if is_quiet(&seen) { self.quiet + 1 } else { 0 };
-        self.level = if is_level(&seen) { self.level + 1 } else { 0 };
-        (seen.quiet, seen.level) = (self.quiet, self.level);
-        let plan = decide(&seen);
+        let mut observation = self.observe();
+        self.quiet = if is_quiet(&observation) { self.quiet + 1 } else { 0 };
+        self.level = if is_level(&observation) { self.level + 1 } else { 0 };
+        (observation.quiet, observation.level) = (self.quiet, self.level);
+        let plan = decide(&observation);
         let steps: Vec<_> = plan.steps().cloned().collect();
         for (number, step) in steps.iter().enumerate() {
             if lost.is_some_and(|lost| number >= lost) {
-                self.journal.push(format!("{}: lost before {}", self.at, step.word()));
+                self.journal.push(format!("{}: lost before {}", self.at, step.name()));
                 (self.quiet, self.level) = (0, 0);
                 break;
             }
             if !self.carry_out(step) {
-                self.journal.push(format!("{}: {} refused", self.at, step.word()));
+                self.journal.push(format!("{}: {} refused", self.at, step.name()));
                 break;
             }
         }
@@ -317,7 +317,7 @@ impl World {
                 let side = usize::from(*slot == Slot::Stage);
                 self.sides[side].upgrade = upgrade.as_deref().cloned();
             }
-            Step::Lead { endpoint, .. } => self.front = Some(endpoint.clone()),
+            Step::Lead { endpoint, .. } => self.traffic = Some(endpoint.clone()),
             Step::RunScript(order) if order.lent.is_some() => self.rehearses(),
             Step::RunScript(_) => self.job = Job::Running,
             Step::ForgetRehearsal => self.lent.job = None,

@@ -44,7 +44,7 @@ impl World {
             };
             (n.clone(), replica)
         });
-        let mut seen = Observation {
+        let mut observation = Observation {
             at: self.clock.as_millis() as i64,
             group: self.group.clone(),
             record: self.record.clone(),
@@ -74,8 +74,8 @@ impl World {
             twin: Box::default(),
             upgrade_gone: false,
         };
-        seen.disbelieve();
-        seen
+        observation.disbelieve();
+        observation
     }
 
     /// For how long the states that the operator watches have lasted, only as precisely as the rules ask for it:
@@ -167,11 +167,11 @@ impl World {
     pub fn wait(&mut self, time: Duration) {
         self.clock += time.max(Duration::from_millis(10));
         self.engine();
-        let seen = self.observe();
+        let observation = self.observe();
         for (who, instance) in &mut self.instances {
-            let view = seen.record.as_ref().map(|record| View { seen: &seen, record });
+            let view = observation.record.as_ref().map(|record| View { observation: &observation, record });
             let on_its_way =
-                view.zip(seen.member(who)).is_some_and(|(view, own)| rejoin::is_on_its_way(&view, who, own));
+                view.zip(observation.member(who)).is_some_and(|(view, own)| rejoin::is_on_its_way(&view, who, own));
             instance.rejoining_for = if on_its_way { instance.rejoining_for + time } else { Duration::ZERO };
             let silent = !instance.up || instance.unreachable;
             instance.silent_for = if silent { instance.silent_for + time } else { Duration::ZERO };

@@ -15,7 +15,7 @@ use std::{fs, path::Path};
 const ABOUT: &str = "# What the stand-in supports
 
 Generated from the code and its tests by `tests/conformance.rs`; `QUORATE_REGENERATE=1 cargo test -p quorate-standin --test
-outside conformance` writes it anew.
+outside conformance` writes it again.
 
 - **supported**: the code has it and the tests named run or expect it.
 - **variant**: the same, and a switch of `src/faults.rs` that speaks of it changes how it behaves.

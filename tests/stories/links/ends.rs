@@ -35,7 +35,7 @@ async fn a_stage_that_is_given_up_leaves_production_alone_and_its_own_databases_
 }
 
 /// Links both sides again, and checks that the stage gets a complete new copy.
-async fn is_seeded_anew(fleet: &Fleet) {
+async fn is_seeded_again(fleet: &Fleet) {
     for pod in STAGE {
         assert!(!fleet.look(pod).await.databases.contains_key(&shop()), "{pod} still has it");
     }
@@ -54,7 +54,7 @@ async fn is_seeded_anew(fleet: &Fleet) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stage_that_was_given_up_before_its_promotion_is_emptied_and_seeded_anew() {
+async fn a_stage_that_was_given_up_before_its_promotion_is_emptied_and_seeded_again() {
     let fleet = Fleet::linked().await;
     fleet.fine(drop_link(PRODUCTION[0], DropAs::Leading)).await;
     fleet.fine(drop_link(PRODUCTION[1], DropAs::Leftover)).await;
@@ -67,11 +67,11 @@ async fn a_stage_that_was_given_up_before_its_promotion_is_emptied_and_seeded_an
         fleet.fine(discard(pod, None)).await;
         fleet.fine(discard(pod, None)).await;
     }
-    is_seeded_anew(&fleet).await;
+    is_seeded_again(&fleet).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stage_that_was_promoted_is_emptied_by_its_mark_whoever_is_connected_and_seeded_anew() {
+async fn a_stage_that_was_promoted_is_emptied_by_its_mark_whoever_is_connected_and_seeded_again() {
     let fleet = Fleet::linked().await;
     fleet.fine(drop_link(PRODUCTION[0], DropAs::Leading)).await;
     fleet.fine(drop_link(PRODUCTION[1], DropAs::Leftover)).await;
@@ -96,7 +96,7 @@ async fn a_stage_that_was_promoted_is_emptied_by_its_mark_whoever_is_connected_a
     fleet.fine(discard(STAGE[0], Some("uid/1"))).await;
     fleet.until(STAGE[1], "restoring", |facts| facts.databases[&shop()].state == "RESTORING").await;
     fleet.fine(discard(STAGE[1], None)).await;
-    is_seeded_anew(&fleet).await;
+    is_seeded_again(&fleet).await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -63,7 +63,7 @@ async fn one_manifest_makes_a_group_on_the_first_day_and_again_from_its_bucket_a
         client.stop().await;
         stage.pass(SAVED).await;
         burn(&stage).await;
-        stage.ledger.begins_anew();
+        stage.ledger.begins_again();
         stage.apply();
         says(&stage, "Ready", "Restoring", 120).await;
         says(&stage, "Available", "Restoring", 0).await;

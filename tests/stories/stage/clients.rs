@@ -143,7 +143,7 @@ impl<T: Send + 'static> Client<T> {
 enum Place {
     /// Always the same address.
     Here(Connection),
-    /// The group of that version of the application to which the front Service leads.
+    /// The group of that version of the application to which the traffic Service leads.
     Behind(Front),
 }
 
@@ -284,7 +284,7 @@ impl Stage {
         self.write(&name, number * 1_000_000, pause, Place::Here(connection))
     }
 
-    /// A user who writes through the front Service of an upgrade. Both groups have to exist.
+    /// A user who writes through the traffic Service of an upgrade. Both groups have to exist.
     pub fn user(&self, number: i64, pause: Duration) -> Writer {
         let name = format!("user-{number}");
         self.write(&name, number * 1_000_000, pause, Place::Behind(Front::new(self, &name)))

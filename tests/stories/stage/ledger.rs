@@ -97,8 +97,8 @@ impl Ledger {
         self.book.lock().unwrap().leaderships.retain(|(pod, _), _| group_of(pod) == group);
     }
 
-    /// The group was made anew, and its primaries have nothing to do with the earlier ones.
-    pub fn begins_anew(&self) {
+    /// The group was made again, and its primaries have nothing to do with the earlier ones.
+    pub fn begins_again(&self) {
         self.book.lock().unwrap().leaderships.clear();
     }
 

@@ -1,5 +1,5 @@
 //! A staged upgrade: a second group `orders-v2`, two versions of an application, the script, and users who come through
-//! the front Service.
+//! the traffic Service.
 
 use super::{
     Setup, Stage,
@@ -57,7 +57,7 @@ impl Front {
 
     /// The connection that belongs to the pods that users reach now. `None`: users reach no pod.
     pub fn now(&self) -> Option<&Connection> {
-        // Before the operator creates the front Service, users reach the old version directly.
+        // Before the operator creates the traffic Service, users reach the old version directly.
         let front = if self.api.find("services", "shop", FRONT).is_some() { FRONT } else { SLOTS[0].1 };
         let pod = crate::world::cluster::resolve::resolve(&self.api, &format!("{front}.shop.svc"))?;
         self.versions.iter().find(|(service, _)| pod.starts_with(service.as_str())).map(|(_, connection)| connection)
@@ -136,7 +136,7 @@ impl Stage {
         self.plane.api.kubectl_apply(&group).unwrap();
     }
 
-    /// A user who reads through the front Service. The result is the longest time in which the user could not read.
+    /// A user who reads through the traffic Service. The result is the longest time in which the user could not read.
     pub fn reader(&self, number: i64) -> Client<Duration> {
         let front = Front::new(self, &format!("reader-{number}"));
         let clock = self.plane.clock;
@@ -236,7 +236,7 @@ impl Stage {
     pub async fn ends_on_one_side(&self, user: Writer) {
         let step = self.is_over_within(seconds(600)).await;
         let (group, service) = SLOTS[usize::from(step == "Succeeded")];
-        // An upgrade that was given up early has not created the front Service.
+        // An upgrade that was given up early has not created the traffic Service.
         let online = |stage: &Self| {
             let fronted = stage.plane.api.find("services", "shop", FRONT).is_some();
             !fronted || stage.rolling_upgrade()["status"]["online"] == service

@@ -142,7 +142,7 @@ async fn a_cut_of_days_costs_no_new_copy() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_copy_that_the_new_link_refuses_is_restored_anew_after_ten_minutes_and_can_be_recovered_in_a_disaster() {
+async fn a_copy_that_the_new_link_refuses_is_restored_again_after_ten_minutes_and_can_be_recovered_in_a_disaster() {
     let (regions, bucket) = restored(setup(1_363)).await;
     let Regions { east, west, .. } = &regions;
     let writers = regions.writers();
@@ -154,8 +154,8 @@ async fn a_copy_that_the_new_link_refuses_is_restored_anew_after_ten_minutes_and
         writer.stop().await;
     }
     let took = regions.until("it follows", 900, || regions.is_following(west)).await;
-    let is_anew = !seeded_over_the_link(east).await && restores(&regions, "full") == 2;
-    regions.check(is_anew && took > seconds(500), &format!("after {took:?}"));
+    let is_again = !seeded_over_the_link(east).await && restores(&regions, "full") == 2;
+    regions.check(is_again && took > seconds(500), &format!("after {took:?}"));
 
     let (writers, cut) = (regions.writers(), east.plane.clock.elapsed());
     cut_for_long(&regions, &bucket).await;

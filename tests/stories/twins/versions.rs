@@ -1,4 +1,4 @@
-//! Two versions of an application in two regions, and users who come through the front Service of each region.
+//! Two versions of an application in two regions, and users who come through the traffic Service of each region.
 
 use super::regions::*;
 use crate::{

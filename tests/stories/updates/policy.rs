@@ -138,7 +138,7 @@ async fn the_primary_hands_over_when_its_full_backup_has_ended() {
         stage.change(|spec| spec["image"] = NEWER.into());
         let waits = |stage: &Stage| stage.message("Ready").contains("full backup that runs there");
         stage.until("it waits", LIMIT, waits).await;
-        stage.check(stage.primary() == "orders-0", "the backup would have to begin anew");
+        stage.check(stage.primary() == "orders-0", "the backup would have to begin again");
     };
     let (backup, ()) = tokio::join!(backup, update);
     stage.check(backup.is_ok(), "the backup was not disturbed");

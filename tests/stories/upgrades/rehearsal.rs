@@ -170,7 +170,7 @@ async fn when_an_upgrade_is_deleted_in_its_rehearsal_the_stage_names_the_copy_th
     stage.until("it is told", seconds(60), |stage| status(stage)["status"].to_string().contains(&remedy)).await;
     stage.pass(seconds(30)).await;
     stage.connection("person", &direct(LENT)).in_master().run("DROP DATABASE [orders]").await.unwrap();
-    stage.until("it is copied anew", seconds(120), |stage| stage.is_whole("orders-v2")).await;
+    stage.until("it is copied again", seconds(120), |stage| stage.is_whole("orders-v2")).await;
     assert_eq!(count(&stage, LENT, INVOICES).await, 0);
     user.stop().await;
     stage.accounts().await;

@@ -266,7 +266,7 @@ fn no_name_escapes_its_quotes() {
             let plain = batches(&plain(&step), &context_of_plain(&context, &hashes_of_plain())).unwrap();
             let built = batches(&step, &context).unwrap();
             let left = |batches: &[Batch]| batches.iter().map(|batch| outside(&batch.text)).collect::<Vec<_>>();
-            assert_eq!(left(&built), left(&plain), "{} of {evil:?}", step.word());
+            assert_eq!(left(&built), left(&plain), "{} of {evil:?}", step.name());
         }
     }
     assert_eq!(outside(&format!("DROP LOGIN {};", bracket(&runner("a]b")))), "DROP LOGIN ;");

@@ -61,7 +61,7 @@ pub struct Key {
 pub struct Chain {
     /// `family_guid`, which a restore keeps. It is also the first recovery fork.
     pub family: Uuid,
-    /// `database_guid`, which a restore makes anew.
+    /// `database_guid`, which a restore makes again.
     pub guid: Uuid,
     /// The name with which the database was created. The logical names of its files come from it.
     pub first_name: String,

@@ -104,7 +104,7 @@ impl<'a> Following<'a> {
                 changed = changes.changed() => {
                     changed.map_err(|_| io::ErrorKind::BrokenPipe)?;
                     if self.group.state().again != again {
-                        return Err(io::Error::other("it opens its session anew"));
+                        return Err(io::Error::other("it opens its session again"));
                     }
                     let news = if self.group.distributed { self.progress() } else { self.suspensions()? };
                     let untold = std::mem::take(&mut self.group.state().untold);

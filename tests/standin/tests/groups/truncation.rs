@@ -54,7 +54,7 @@ async fn a_log_backup_keeps_what_a_replica_that_is_away_has_not_hardened() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn where_the_log_is_not_kept_for_the_absent_they_are_copied_anew() {
+async fn where_the_log_is_not_kept_for_the_absent_they_are_copied_again() {
     let mut cluster = three(1).await;
     cluster.turn(|switches| switches.log_held_for_absent_replicas = false);
     assert_eq!(away_while_the_log_is_backed_up(&mut cluster).await, 1);
@@ -83,7 +83,7 @@ async fn a_log_backup_truncates_the_log_of_the_secondaries_too() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_replica_that_was_removed_holds_no_log_and_is_copied_anew_when_it_is_added_again() {
+async fn a_replica_that_was_removed_holds_no_log_and_is_copied_again_when_it_is_added_again() {
     let cluster = three(1).await;
     write(&cluster, "sql-0", 1, 10).await;
     cluster.statement("sql-0", GroupStatement::RemoveReplica("SQL-2".into())).await.unwrap();

@@ -193,7 +193,7 @@ async fn a_database_that_comes_again_knows_nothing_of_the_one_that_was_removed()
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_copy_that_was_taken_out_and_dropped_is_seeded_anew() {
+async fn a_copy_that_was_taken_out_and_dropped_is_seeded_again() {
     let mut replicas = Replicas::with_shop().await;
     replicas.fine(1, "ALTER DATABASE shop SET HADR OFF").await;
     replicas.until(0, READY, &["sql-0", "sql-2"]).await;
