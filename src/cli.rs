@@ -30,7 +30,7 @@ pub mod why;
 pub use exit::Exit;
 
 use clap::{Parser, Subcommand};
-use exit::said;
+use exit::print_answer;
 
 /// An operator for SQL Server Always On availability groups.
 #[derive(Debug, Parser)]
@@ -76,10 +76,10 @@ impl Cli {
             Command::Plugin(command) => command.run(),
             #[cfg(unix)]
             Command::Run(arguments) => run::run(arguments),
-            Command::Crd => said(crds()),
+            Command::Crd => print_answer(crds()),
             #[cfg(unix)]
             Command::Prepare { to, set, trust } => {
-                said(prepare::trust(&to, &trust).and_then(|()| prepare::prepare(&to, &set)))
+                print_answer(prepare::trust(&to, &trust).and_then(|()| prepare::prepare(&to, &set)))
             }
             #[cfg(unix)]
             Command::Script(arguments) => script::run(&arguments),

@@ -57,7 +57,7 @@ pub fn upgrade_from_status(upgrade: &Upgrade) -> ActiveUpgrade {
     }
 }
 
-/// The field manager that last wrote `spec.approved`. Kubernetes tells a controller no more about the author. `None`:
+/// The field manager that last wrote `spec.approved`. Kubernetes shows a controller no more about the author. `None`:
 /// no manager wrote it.
 pub fn approver(object: &RollingUpgrade) -> Option<&str> {
     let managers = object.metadata.managed_fields.iter().flatten();
@@ -74,7 +74,7 @@ mod tests {
     use crate::model::Slot;
 
     #[test]
-    fn whoever_wrote_the_approvals_last_is_the_one_who_approved() {
+    fn the_manager_that_wrote_the_approvals_last_is_the_one_who_approved() {
         let entry = |manager: &str, minute: u8, field: &str| {
             json!({
                 "manager": manager, "operation": "Update", "time": format!("2026-01-01T10:{minute:02}:00Z"),

@@ -16,7 +16,7 @@ const FIRST_ANSWER: Duration = Duration::from_secs(15);
 pub(super) struct Backups<'a> {
     pod: &'a Pod,
     group: &'a GroupName,
-    /// The full backups, and the first receipt of each folder with its file. They tell which folders there are, and in which
+    /// The full backups, and the first receipt of each folder with its file. They show which folders there are, and in which
     /// order the lives came.
     outline: Vec<Object>,
 }

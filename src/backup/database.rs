@@ -1,5 +1,5 @@
 //! The backups of one database. Its log, its data and its retention each have a loop of their own, so that none
-//! waits for another. Each loop acts once on a look at the primary, and then waits for a look that began later.
+//! waits for another. Each loop acts once on a probe of the primary, and then waits for a probe that began later.
 
 use super::{
     folder::{Folder, new_files},
@@ -18,7 +18,7 @@ use crate::{
         DatabaseName, Lsn,
         backup::{Cause, Instance, Kind, Policy, Problem},
     },
-    sql::backup::look,
+    sql::backup::probe,
 };
 use futures::{StreamExt, stream::FuturesUnordered};
 use std::{
@@ -39,8 +39,8 @@ const NAMED: Duration = Duration::from_secs(3);
 /// A differential backup has no full one to rest on.
 const NO_BASE: i32 = 3035;
 
-/// One look at the primary.
-pub(super) struct Seen {
+/// The result of one probe of the primary.
+pub(super) struct Observed {
     pub began: Instant,
     /// The number of whole intervals since the pod started.
     pub round: u32,
@@ -52,8 +52,8 @@ pub(super) struct Seen {
 /// What all databases share.
 pub(super) struct Shared<'a> {
     pub policy: &'a Policy,
-    pub seen: watch::Sender<Option<Arc<Seen>>>,
-    /// Asks for a look and a report now.
+    pub observed: watch::Sender<Option<Arc<Observed>>>,
+    /// Asks for a probe and a report now.
     pub wake: Notify,
     /// So many backups run at a time.
     pub logs: Semaphore,
@@ -98,7 +98,7 @@ impl<'a> DatabaseLoops<'a> {
     async fn repeat<F: Future<Output = Result<bool, Trouble>>>(
         &self,
         step: impl Fn() -> F,
-        told: fn(&mut Failures) -> &mut Option<Problem>,
+        failure: fn(&mut Failures) -> &mut Option<Problem>,
         is_heavy: bool,
     ) {
         let mut failures = 0_u32;
@@ -107,7 +107,7 @@ impl<'a> DatabaseLoops<'a> {
             match Box::pin(step()).await {
                 Ok(acted) => {
                     failures = 0;
-                    let was_failing = told(&mut locked(&self.known).failures).take().is_some();
+                    let was_failing = failure(&mut locked(&self.known).failures).take().is_some();
                     if !(acted || was_failing) {
                         continue;
                     }
@@ -122,7 +122,7 @@ impl<'a> DatabaseLoops<'a> {
                     locked(&self.known).listed = None;
                     if failures > 1 && !trouble.is(&[BUSY]) {
                         let otherwise = if trouble.passes { Cause::LogBackupLate } else { Cause::BackupFailed };
-                        *told(&mut locked(&self.known).failures) = Some(trouble.problem(otherwise));
+                        *failure(&mut locked(&self.known).failures) = Some(trouble.problem(otherwise));
                         self.shared.wake.notify_one();
                     }
                     sleep(pause).await;
@@ -132,17 +132,17 @@ impl<'a> DatabaseLoops<'a> {
         }
     }
 
-    /// The first look that begins from now on.
-    async fn next_look(&self) -> (Arc<Seen>, Database) {
-        let (now, mut looks) = (Instant::now(), self.shared.seen.subscribe());
+    /// The first probe that begins from now on.
+    async fn next_probe(&self) -> (Arc<Observed>, Database) {
+        let (now, mut probes) = (Instant::now(), self.shared.observed.subscribe());
         loop {
             // It cannot fail: the sender lives longer than this.
-            let _ = looks.changed().await;
-            let seen = looks.borrow().clone().filter(|seen| seen.began >= now);
-            if let Some((database, seen)) =
-                seen.and_then(|seen| Some((seen.databases.get(&self.folder.name)?.clone(), seen)))
+            let _ = probes.changed().await;
+            let observed = probes.borrow().clone().filter(|observed| observed.began >= now);
+            if let Some((database, observed)) =
+                observed.and_then(|observed| Some((observed.databases.get(&self.folder.name)?.clone(), observed)))
             {
-                return (seen, database);
+                return (observed, database);
             }
         }
     }
@@ -152,48 +152,48 @@ impl<'a> DatabaseLoops<'a> {
     }
 
     async fn log(&self) -> Result<bool, Trouble> {
-        let (seen, database) = self.next_look().await;
-        // The instance shows every log backup and every full backup, whoever took it. Only then the store is asked.
-        let state = Some((seen.primary.epoch, database.base.clone()));
+        let (observed, database) = self.next_probe().await;
+        // The instance shows every log backup and every full backup, whichever client took it. Only then the store is asked.
+        let state = Some((observed.primary.epoch, database.base.clone()));
         let is_behind = self.chain().last_log().is_some_and(|log| database.backed_up > Some(log.last));
         let is_stale = locked(&self.known).listed != state;
         if is_stale || is_behind && !database.pressure.waits_for_seeding() {
-            drop(self.refresh(&seen.at).await?);
+            drop(self.refresh(&observed.at).await?);
             locked(&self.known).listed = state;
         }
-        let round = locked(&self.known).round != Some(seen.round);
-        match due::log(&self.chain(), &seen.primary, &database, round) {
+        let round = locked(&self.known).round != Some(observed.round);
+        match due::log(&self.chain(), &observed.primary, &database, round) {
             None => return Ok(is_stale),
             Some(Log::PassOver(last)) => {
-                let now = seen.primary.now;
+                let now = observed.primary.now;
                 let nothing = Header { first: last, last, began: now, ended: now, ..Header::default() };
-                self.add(&seen, Receipt::new(new_files(&seen.primary, Kind::Log, 0), &nothing), None).await?;
+                self.add(&observed, Receipt::new(new_files(&observed.primary, Kind::Log, 0), &nothing), None).await?;
             }
             Some(Log::Take) => {
                 let _turn = self.shared.logs.acquire().await;
-                self.take(&seen, &database, Kind::Log).await?;
+                self.take(&observed, &database, Kind::Log).await?;
             }
         }
-        locked(&self.known).round = Some(seen.round);
+        locked(&self.known).round = Some(observed.round);
         Ok(true)
     }
 
     async fn data(&self) -> Result<bool, Trouble> {
-        let due = |(seen, database): &(Arc<Seen>, Database)| {
+        let due = |(observed, database): &(Arc<Observed>, Database)| {
             let chain = locked(&self.known).chain.clone()?;
-            due::data(&chain, &seen.primary, database, &self.shared.policy.schedule)
+            due::data(&chain, &observed.primary, database, &self.shared.policy.schedule)
         };
-        if due(&self.next_look().await).is_none() {
+        if due(&self.next_probe().await).is_none() {
             return Ok(false);
         }
         let turn = self.shared.data.acquire().await;
         // The turn may have taken hours to come, and another pod may have done the work.
         self.shared.wake.notify_one();
-        let look = self.next_look().await;
-        drop(self.refresh(&look.0.at).await?);
-        if let Some(kind) = due(&look) {
-            match self.take(&look.0, &look.1, kind).await {
-                Err(trouble) if trouble.is(&[NO_BASE]) => self.take(&look.0, &look.1, Kind::Full).await,
+        let probed = self.next_probe().await;
+        drop(self.refresh(&probed.0.at).await?);
+        if let Some(kind) = due(&probed) {
+            match self.take(&probed.0, &probed.1, kind).await {
+                Err(trouble) if trouble.is(&[NO_BASE]) => self.take(&probed.0, &probed.1, Kind::Full).await,
                 taken => taken,
             }?;
         }
@@ -203,17 +203,17 @@ impl<'a> DatabaseLoops<'a> {
         Ok(true)
     }
 
-    async fn take(&self, seen: &Seen, database: &Database, kind: Kind) -> Result<(), Trouble> {
-        let (receipt, header) = self.folder.take(&seen.at, &seen.primary, database, kind).await?;
-        self.add(seen, receipt, Some(&header)).await
+    async fn take(&self, observed: &Observed, database: &Database, kind: Kind) -> Result<(), Trouble> {
+        let (receipt, header) = self.folder.take(&observed.at, &observed.primary, database, kind).await?;
+        self.add(observed, receipt, Some(&header)).await
     }
 
-    async fn add(&self, seen: &Seen, receipt: Receipt, header: Option<&Header>) -> Result<(), Trouble> {
-        let receipt = Receipt { forced: seen.primary.forced == Some(receipt.files.epoch), ..receipt };
+    async fn add(&self, observed: &Observed, receipt: Receipt, header: Option<&Header>) -> Result<(), Trouble> {
+        let receipt = Receipt { forced: observed.primary.forced == Some(receipt.files.epoch), ..receipt };
         self.folder.confirm(&receipt, header).await?;
         if receipt.files.kind == Kind::Log && self.chain().last_log().is_some_and(|log| log.last != receipt.first) {
             // What looks like a gap may be a backup of a second pod.
-            return self.refresh(&seen.at).await.map(drop);
+            return self.refresh(&observed.at).await.map(drop);
         }
         let mut catalogue = self.catalogue.lock().await;
         catalogue.receipts.push(receipt);
@@ -242,9 +242,9 @@ impl<'a> DatabaseLoops<'a> {
 
     /// Each instance knows only the backups that were taken on it.
     async fn stranger(&self, last: Lsn) -> String {
-        let (pod, batch) = (self.folder.pod, look::stranger(&self.folder.name, last));
+        let (pod, batch) = (self.folder.pod, probe::stranger(&self.folder.name, last));
         let mut asked: FuturesUnordered<_> =
-            pod.order.instances.iter().map(|at| pod.ask(at, &batch, look::read_stranger)).collect();
+            pod.order.instances.iter().map(|at| pod.ask(at, &batch, probe::read_stranger)).collect();
         while let Some(answer) = asked.next().await {
             if let Ok(by) = answer {
                 pod.say(format!("a log backup of {} is not in the store: {by}", self.folder.name));
@@ -277,10 +277,10 @@ impl<'a> DatabaseLoops<'a> {
 
     /// Stops at the first error, so that no file goes whose receipt stays.
     async fn retire(&self) -> Result<(), Trouble> {
-        let (Folder { pod, name, path, .. }, (seen, _)) = (&self.folder, self.next_look().await);
+        let (Folder { pod, name, path, .. }, (observed, _)) = (&self.folder, self.next_probe().await);
         // A day more, so that a restore to the oldest moment of the window does not lose its files while it runs.
         let days = self.shared.policy.retention_days.saturating_add(1);
-        let over = match self.refresh(&seen.at).await.map(|catalogue| retire(&catalogue, days)) {
+        let over = match self.refresh(&observed.at).await.map(|catalogue| retire(&catalogue, days)) {
             Ok(over) => over,
             // A full store takes no receipt for a file that lacks one. It has to be emptied all the same.
             Err(first) => retire(&self.folder.list().await.map_err(|_| first)?, days),

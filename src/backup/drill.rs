@@ -25,7 +25,7 @@ const QUOTED: usize = 200;
 pub(super) async fn run(pod: &Pod, databases: &[DatabaseName], verify: &[Verification]) -> Result<Outcome, Trouble> {
     let at =
         pod.order.instances.first().ok_or_else(|| Trouble::new(Cause::RestoreFailed, "the order names no instance"))?;
-    pod.patiently(|| pod.tell(at, restore::SITE)).await?;
+    pod.patiently(|| pod.execute(at, restore::SITE)).await?;
     let (began, backups, mut spans) = (Instant::now(), Backups::open(pod, &pod.order.group).await?, Vec::new());
     for database in databases {
         spans.push(backups.of(database, None).await?.spans(database));

@@ -14,7 +14,7 @@ use std::{
 };
 use tokio::time::Instant;
 
-/// What was true at the last look at the primary.
+/// What was true at the last probe of the primary.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Figures {
     pub unprotected: Duration,
@@ -32,7 +32,7 @@ impl Metrics {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some((group.clone(), Instant::now(), figures));
     }
 
-    /// As OpenMetrics. The unprotected time goes on from the last look, so it grows while nothing answers.
+    /// As OpenMetrics. The unprotected time goes on from the last probe, so it grows while nothing answers.
     pub fn text(&self) -> Result<String, fmt::Error> {
         let mut registry = Registry::with_prefix("quorate_backup");
         if let Some((group, at, figures)) = &*self.0.lock().unwrap_or_else(PoisonError::into_inner) {

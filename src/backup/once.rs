@@ -1,4 +1,4 @@
-//! One full backup of every database, because somebody asked for it.
+//! One full backup of every database, because a user asked for it.
 
 use super::{
     folder::Folder,
@@ -11,15 +11,15 @@ use crate::{
         DatabaseName,
         backup::{Cause, Done, Kind, Outcome},
     },
-    sql::backup::look,
+    sql::backup::probe,
 };
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 pub(super) async fn run(pod: &Pod, keep_days: Option<u32>) -> Result<Outcome, Trouble> {
-    let (began, batch) = (Instant::now(), &look::databases(&pod.order.group));
+    let (began, batch) = (Instant::now(), &probe::databases(&pod.order.group));
     let databases =
-        pod.patiently(|| async { pod.ask(pod.primary().await?.0, batch, look::read_databases).await }).await?;
+        pod.patiently(|| async { pod.ask(pod.primary().await?.0, batch, probe::read_databases).await }).await?;
     let mut taken = Vec::new();
     for name in databases.keys() {
         let (folder, receipt, header) = pod.patiently(|| full(pod, name)).await?;
@@ -35,7 +35,7 @@ pub(super) async fn run(pod: &Pod, keep_days: Option<u32>) -> Result<Outcome, Tr
         pod.patiently(|| folder.confirm(&kept, Some(header))).await?;
     }
     let seconds = began.elapsed().as_secs();
-    // The moment was rounded up. What somebody does after seeing the Job end must lie behind it.
+    // The moment was rounded up. What a user does after seeing the Job end must lie behind it.
     sleep(Duration::from_millis(1100)).await;
     Ok(Outcome::Done(Done { moment, bytes: taken.iter().map(|(_, receipt, _)| receipt.bytes).sum(), seconds }))
 }
@@ -44,7 +44,7 @@ pub(super) async fn run(pod: &Pod, keep_days: Option<u32>) -> Result<Outcome, Tr
 async fn full<'a>(pod: &'a Pod, name: &DatabaseName) -> Result<(Folder<'a>, Receipt, Header), Trouble> {
     loop {
         let (at, primary) = pod.primary().await?;
-        let databases = pod.ask(at, &look::databases(&pod.order.group), look::read_databases).await?;
+        let databases = pod.ask(at, &probe::databases(&pod.order.group), probe::read_databases).await?;
         let database = databases.get(name).ok_or_else(|| Trouble::passing(format!("{name} has left the group")))?;
         let folder = Folder::new(pod, &primary, name, database);
         match folder.take(at, &primary, database, Kind::Full).await {

@@ -6,7 +6,7 @@ use crate::{
     model::backup::{ACCESS_KEY_ID, Cause, Instance, Order, SECRET_ACCESS_KEY, STORE_AUTHORITIES, STORE_FOLDER},
     sql::{
         Answer, Dial, Secret, Servers, Target,
-        backup::{look, url},
+        backup::{probe, url},
     },
     store::{self, Access, Bucket},
 };
@@ -23,10 +23,10 @@ const ROLE: Duration = Duration::from_secs(3);
 const SHORT: Duration = Duration::from_secs(30);
 /// Longer than any statement takes.
 pub(super) const ENDLESS: Duration = Duration::from_hours(30 * 24);
-/// Time between two looks at a long statement.
+/// Time between two probes of a long statement.
 const WATCH: Duration = Duration::from_secs(10);
 /// A long statement is given up when the instance has not shown it for so long.
-const UNSEEN: Duration = Duration::from_mins(2);
+const UNOBSERVED: Duration = Duration::from_mins(2);
 /// How long a Job waits for troubles to pass, and the pause between its tries.
 const PATIENCE: Duration = Duration::from_mins(5);
 const PAUSE: Duration = Duration::from_secs(3);
@@ -124,13 +124,13 @@ impl Pod {
     }
 
     /// Runs a short batch.
-    pub async fn tell(&self, at: &Instance, batch: &str) -> Result<Answer, Trouble> {
+    pub async fn execute(&self, at: &Instance, batch: &str) -> Result<Answer, Trouble> {
         self.send(&self.target(at, "short")?, batch, SHORT).await
     }
 
     /// Runs a short batch on which nothing depends, and does not wait long for an instance that is down.
     pub async fn mention(&self, at: &Instance, batch: &str) {
-        let _ = timeout(ROLE, self.tell(at, batch)).await;
+        let _ = timeout(ROLE, self.execute(at, batch)).await;
     }
 
     pub async fn ask<T>(
@@ -139,22 +139,22 @@ impl Pod {
         batch: &str,
         read: fn(&Answer) -> Result<T, String>,
     ) -> Result<T, Trouble> {
-        read(&self.tell(at, batch).await?).map_err(Trouble::unreadable)
+        read(&self.execute(at, batch).await?).map_err(Trouble::unreadable)
     }
 
     /// Gives an instance the key of the store.
     pub async fn set_credential(&self, at: &Instance, name: &str) -> Result<(), Trouble> {
         let Access { id, key, .. } = self.access()?;
         let secret = Secret::new(format!("{}:{}", id.reveal(), key.reveal()));
-        self.tell(at, &url::set_credential(name, &secret)).await.map(drop)
+        self.execute(at, &url::set_credential(name, &secret)).await.map(drop)
     }
 
     /// Asks every instance, because one that is cut off may still call itself primary. The newest epoch counts.
     pub async fn primary(&self) -> Result<(&Instance, Primary), Trouble> {
-        let batch = &look::primary(&self.order.group);
+        let batch = &probe::primary(&self.order.group);
         let asked = self.order.instances.iter().map(|at| async move {
             let answer = self.send(&self.target(at, "role")?, batch, ROLE).await?;
-            look::read_primary(&answer).map_err(Trouble::unreadable)
+            probe::read_primary(&answer).map_err(Trouble::unreadable)
         });
         let (mut primaries, mut why) =
             (Vec::new(), format!("no instance answers as the primary of {}", self.order.group));
@@ -167,7 +167,7 @@ impl Pod {
         primaries.into_iter().max_by_key(|(_, primary)| primary.epoch).ok_or_else(|| Trouble::passing(why))
     }
 
-    /// Runs a statement for as long as it makes progress within `stall`. `progress` is told the percentage.
+    /// Runs a statement for as long as it makes progress within `stall`. `progress` receives the percentage.
     pub async fn long(
         &self,
         at: &Instance,
@@ -178,15 +178,15 @@ impl Pod {
     ) -> Result<Answer, Trouble> {
         let target = self.target(at, lane)?;
         let session =
-            look::read_session(&self.send(&target, look::SESSION, SHORT).await?).map_err(Trouble::unreadable)?;
+            probe::read_session(&self.send(&target, probe::SESSION, SHORT).await?).map_err(Trouble::unreadable)?;
         let watch = async {
-            let (mut percent, mut moved, mut seen) = (0.0, Instant::now(), Instant::now());
-            while moved.elapsed() < stall && seen.elapsed() < UNSEEN {
+            let (mut percent, mut moved, mut observed) = (0.0, Instant::now(), Instant::now());
+            while moved.elapsed() < stall && observed.elapsed() < UNOBSERVED {
                 sleep(WATCH).await;
-                if let Ok(now) = self.ask(at, &look::progress(session), look::read_progress).await {
-                    seen = Instant::now();
+                if let Ok(now) = self.ask(at, &probe::progress(session), probe::read_progress).await {
+                    observed = Instant::now();
                     if now != Some(percent) {
-                        (percent, moved) = (now.unwrap_or(percent), seen);
+                        (percent, moved) = (now.unwrap_or(percent), observed);
                         progress(percent);
                     }
                 }
@@ -212,14 +212,14 @@ impl Pod {
         patience: Duration,
         attempt: impl Fn() -> F,
     ) -> Result<T, Trouble> {
-        let (mut waited, mut told) = (Duration::ZERO, String::new());
+        let (mut waited, mut reported) = (Duration::ZERO, String::new());
         loop {
             let began = Instant::now();
             match Box::pin(attempt()).await {
                 Err(trouble) if trouble.passes && waited < patience => {
-                    if told != trouble.message {
+                    if reported != trouble.message {
                         self.say(format!("trying again: {}", trouble.message));
-                        told = trouble.message;
+                        reported = trouble.message;
                     }
                     // Hours of work before a failover do not use up the patience.
                     waited += PAUSE + began.elapsed().min(PATIENCE / 5);

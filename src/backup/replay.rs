@@ -127,7 +127,7 @@ impl<'a> Replay<'a> {
             };
             progress(0.0);
             if index <= data {
-                self.pod.tell(at, &self.row()).await?;
+                self.pod.execute(at, &self.row()).await?;
             }
             self.pod.say(format!("restoring {}", self.title(step)));
             match self.apply(at, site, step, &progress).await {

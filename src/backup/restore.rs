@@ -130,7 +130,7 @@ impl<'a> Work<'a> {
     async fn discard(&self, at: &Instance) {
         let batch: Vec<_> =
             [TABLE.into()].into_iter().chain(self.replays.iter().map(|it| restore::discard(&it.name))).collect();
-        if let Err(trouble) = self.pod.tell(at, &batch.join("\n")).await {
+        if let Err(trouble) = self.pod.execute(at, &batch.join("\n")).await {
             self.pod.say(format!("if {} has a half-restored copy, it stays: {}", at.host, trouble.message));
         }
     }
@@ -138,7 +138,7 @@ impl<'a> Work<'a> {
     /// Brings every database online on this instance. `in_group`: only as long as it is the primary.
     pub async fn on(&self, at: &Instance, in_group: bool) -> Result<(), Trouble> {
         let pod = self.pod;
-        pod.tell(at, TABLE).await?;
+        pod.execute(at, TABLE).await?;
         let site = pod.ask(at, restore::SITE, restore::read_site).await?;
         let rows = pod.ask(at, reports::ALL, reports::read).await?;
         let state = |name: &DatabaseName| site.databases.get(name).map(|present| present.state.as_str());
@@ -159,7 +159,7 @@ impl<'a> Work<'a> {
                     if self.link.is_none() && replay.named.is_none_or(|named| named == *moment) => {}
                 // The operator has left this copy of a twin to the Job.
                 (Some("RESTORING"), _) if self.link.is_some() => {
-                    pod.tell(at, &replay.row()).await?;
+                    pod.execute(at, &replay.row()).await?;
                     open.push((replay, replay.done(&site, row)))
                 }
                 (None, _) => open.push((replay, 0)),
@@ -180,13 +180,13 @@ impl<'a> Work<'a> {
             self.restore(at, &site, &open, in_group).await?;
         }
         for replay @ Replay { name, .. } in own.into_iter().filter(|_| self.link.is_none()) {
-            match pod.tell(at, &restore::own(name, &pod.order.login)).await {
+            match pod.execute(at, &restore::own(name, &pod.order.login)).await {
                 // It may be read-only. The instance names the login that restored it as its owner anyway.
                 Err(trouble) if !trouble.passes => pod.say(format!("the owner of {name}: {}", trouble.message)),
                 answer => drop(answer?),
             }
             replay.set_progress(RESTORED);
-            pod.tell(at, &replay.row()).await?;
+            pod.execute(at, &replay.row()).await?;
         }
         Ok(())
     }
@@ -224,7 +224,7 @@ impl<'a> Work<'a> {
             replay.set_progress("waiting");
             // A copy that cannot go on must be gone before its row names this plan.
             if *done == 0 && !replay.goes_on && site.databases.contains_key(&replay.name) {
-                pod.tell(at, &restore::discard(&replay.name)).await?;
+                pod.execute(at, &restore::discard(&replay.name)).await?;
             }
         }
         let work = async {
@@ -237,7 +237,7 @@ impl<'a> Work<'a> {
             for (replay, done) in open {
                 if let Some(link) = self.link {
                     replay.set_progress(format!("{WAITS}{link}"));
-                    pod.tell(at, &replay.row()).await?;
+                    pod.execute(at, &replay.row()).await?;
                     continue;
                 }
                 replay.set_progress("recovering");
@@ -272,7 +272,7 @@ impl<'a> Work<'a> {
     ) -> Result<(), Trouble> {
         match ended {
             Err(trouble) if (done > 0 || replay.goes_on) && !trouble.passes && trouble.cause.is_none() => {
-                self.pod.tell(at, &restore::discard(&replay.name)).await?;
+                self.pod.execute(at, &restore::discard(&replay.name)).await?;
                 // Log backups alone make no database. The next Job has another plan.
                 Err(Trouble { passes: !replay.goes_on, ..trouble })
             }

@@ -1,7 +1,7 @@
-//! The loop of the backup pod: look at the primary, show that to the [`DatabaseLoops`] of each database, and write down how they stand.
+//! The loop of the backup pod: probe the primary, show that to the [`DatabaseLoops`] of each database, and write down how they stand.
 
 use super::{
-    database::{DatabaseLoops, Seen, Shared},
+    database::{DatabaseLoops, Observed, Shared},
     folder::{Folder, in_words},
     metrics::Figures,
     pod::{Pod, locked},
@@ -17,7 +17,7 @@ use crate::{
         DatabaseName,
         backup::{Policy, Protection, Report},
     },
-    sql::backup::{look, reports},
+    sql::backup::{probe, reports},
 };
 use futures::{
     FutureExt, StreamExt,
@@ -30,11 +30,11 @@ use tokio::{
     time::{Instant, sleep, timeout_at},
 };
 
-/// Time from one look to the next. With the wait for an instance that is down, it is that of the heartbeat.
-const LOOK: Duration = Duration::from_secs(12);
+/// Time from one probe to the next. With the wait for an instance that is down, it is that of the heartbeat.
+const PROBE_PERIOD: Duration = Duration::from_secs(12);
 /// The same while there is no primary.
 const SEARCH: Duration = Duration::from_secs(3);
-/// The shortest pause between two looks, in which the wishes of several databases come together.
+/// The shortest pause between two probes, in which the wishes of several databases come together.
 const BREATH: Duration = Duration::from_millis(250);
 
 struct Running<'a> {
@@ -49,16 +49,22 @@ struct Stream<'a> {
     pod: &'a Pod,
     shared: &'a Shared<'a>,
     began: Instant,
-    /// The last look at which everything was asked and every report was written. Those between only follow up on backups.
-    beat: Option<Arc<Seen>>,
+    /// The last probe at which everything was asked and every report was written. Those between only follow up on backups.
+    beat: Option<Arc<Observed>>,
     running: BTreeMap<DatabaseName, Running<'a>>,
     start: mpsc::UnboundedSender<BoxFuture<'a, ()>>,
 }
 
 pub(super) async fn run(pod: &Pod, policy: &Policy) -> Infallible {
     let (logs, data) = (Semaphore::new(4), Semaphore::new(1));
-    let shared =
-        Shared { policy, seen: watch::Sender::new(None), wake: Notify::new(), logs, data, listings: Semaphore::new(4) };
+    let shared = Shared {
+        policy,
+        observed: watch::Sender::new(None),
+        wake: Notify::new(),
+        logs,
+        data,
+        listings: Semaphore::new(4),
+    };
     let (start, started) = mpsc::unbounded();
     let stream = Stream { pod, shared: &shared, beat: None, began: Instant::now(), running: BTreeMap::new(), start };
     pod.world.metrics.set(&pod.order.group, Figures::default());
@@ -68,17 +74,17 @@ pub(super) async fn run(pod: &Pod, policy: &Policy) -> Infallible {
 
 impl Stream<'_> {
     async fn run(mut self) -> Infallible {
-        let (mut told, interval) = (String::new(), self.shared.policy.log_interval.max(Duration::from_secs(1)));
+        let (mut logged, interval) = (String::new(), self.shared.policy.log_interval.max(Duration::from_secs(1)));
         loop {
             let began = Instant::now();
             let round = u32::try_from((began - self.began).as_millis() / interval.as_millis()).unwrap_or_default();
             let (state, next) = match Box::pin(self.pass(began, round)).await {
-                Ok(state) => (state, self.beat.as_ref().map_or(began, |beat| beat.began) + LOOK),
+                Ok(state) => (state, self.beat.as_ref().map_or(began, |beat| beat.began) + PROBE_PERIOD),
                 Err(trouble) => (Some(trouble.message), began + SEARCH),
             };
-            if let Some(state) = state.filter(|state| *state != told) {
+            if let Some(state) = state.filter(|state| *state != logged) {
                 self.pod.say(&state);
-                told = state;
+                logged = state;
             }
             let next = next.min(self.began + interval * round.saturating_add(1));
             sleep(BREATH).await;
@@ -92,9 +98,9 @@ impl Stream<'_> {
         let (at, primary) = pod.primary().await?;
         let mut state =
             format!("the primary of {} is {}, in epoch {}", pod.order.group, at.host, primary.epoch % EPOCHS);
-        let mut databases = pod.ask(at, &look::databases(&pod.order.group), look::read_databases).await?;
+        let mut databases = pod.ask(at, &probe::databases(&pod.order.group), probe::read_databases).await?;
         let beat = beat.filter(|beat| {
-            began < beat.began + LOOK
+            began < beat.began + PROBE_PERIOD
                 && (beat.round, &beat.at) == (round, at)
                 && beat.databases.keys().eq(databases.keys())
         });
@@ -104,30 +110,30 @@ impl Stream<'_> {
                 now.pressure = Pressure { unsaved, ..then.pressure.clone() };
             }
         } else {
-            match pod.ask(at, look::PRESSURE, look::read_pressure).await {
+            match pod.ask(at, probe::PRESSURE, probe::read_pressure).await {
                 Ok(mut all) => {
                     databases.iter_mut().for_each(|(name, it)| it.pressure = all.remove(name).unwrap_or_default())
                 }
                 Err(trouble) => state = format!("{state}; the sizes of its logs are not known: {}", trouble.message),
             }
         }
-        let seen = Arc::new(Seen { began, round, at: at.clone(), primary, databases });
-        self.admit(&seen).await;
-        self.shared.seen.send_replace(Some(seen.clone()));
-        let batch = self.report(&seen, beat.is_none());
-        pod.world.metrics.set(&pod.order.group, self.figures(&seen));
+        let observed = Arc::new(Observed { began, round, at: at.clone(), primary, databases });
+        self.admit(&observed).await;
+        self.shared.observed.send_replace(Some(observed.clone()));
+        let batch = self.report(&observed, beat.is_none());
+        pod.world.metrics.set(&pod.order.group, self.figures(&observed));
         if !batch.is_empty() {
-            pod.tell(at, &batch).await.map_err(|trouble| trouble.during("the report"))?;
+            pod.execute(at, &batch).await.map_err(|trouble| trouble.during("the report"))?;
         }
         let state = beat.is_none().then_some(state);
-        self.beat = beat.or(Some(seen));
+        self.beat = beat.or(Some(observed));
         Ok(state)
     }
 
     /// Starts the loops of each database of the group, and ends all others.
-    async fn admit(&mut self, seen: &Seen) {
+    async fn admit(&mut self, observed: &Observed) {
         let folders =
-            seen.databases.iter().map(|(name, database)| Folder::new(self.pod, &seen.primary, name, database));
+            observed.databases.iter().map(|(name, database)| Folder::new(self.pod, &observed.primary, name, database));
         let mut folders: Vec<_> = folders.collect();
         self.running.retain(|_, running| folders.iter().any(|folder| folder.path == running.loops.folder.path));
         folders.retain(|folder| !self.running.contains_key(&folder.name));
@@ -135,7 +141,7 @@ impl Stream<'_> {
             return;
         }
         // Until the store answers, what the pod before this one wrote is the best that is known.
-        let mut rows = self.pod.ask(&seen.at, reports::ALL, reports::read).await.unwrap_or_default();
+        let mut rows = self.pod.ask(&observed.at, reports::ALL, reports::read).await.unwrap_or_default();
         for folder in folders {
             let name = folder.name.clone();
             let place = self.pod.order.store.place();
@@ -154,11 +160,11 @@ impl Stream<'_> {
     }
 
     /// Renews the reports, and returns the batch that writes `all` of them, or those that have changed.
-    fn report(&mut self, seen: &Seen, all: bool) -> String {
-        let mut batch = Vec::from_iter(all.then(|| reports::keep_only(seen.databases.keys())));
-        for ((name, running), database) in self.running.iter_mut().zip(seen.databases.values()) {
+    fn report(&mut self, observed: &Observed, all: bool) -> String {
+        let mut batch = Vec::from_iter(all.then(|| reports::keep_only(observed.databases.keys())));
+        for ((name, running), database) in self.running.iter_mut().zip(observed.databases.values()) {
             let known = locked(&running.loops.known);
-            if known.chain.is_none() && known.failures.log.is_none() && running.since.elapsed() < LOOK / 2 {
+            if known.chain.is_none() && known.failures.log.is_none() && running.since.elapsed() < PROBE_PERIOD / 2 {
                 continue;
             }
             let situation = Situation {
@@ -169,7 +175,7 @@ impl Stream<'_> {
                 failures: &known.failures,
                 before: &running.report,
                 policy: self.shared.policy,
-                now: seen.primary.now,
+                now: observed.primary.now,
                 own_now: (self.pod.world.now)(),
             };
             let report = situation.protection();
@@ -186,7 +192,7 @@ impl Stream<'_> {
         batch.join("\n")
     }
 
-    fn figures(&self, seen: &Seen) -> Figures {
+    fn figures(&self, observed: &Observed) -> Figures {
         let between = |from, to: jiff::Timestamp| Duration::try_from(to.duration_since(from)).unwrap_or_default();
         let windows = self
             .running
@@ -195,7 +201,7 @@ impl Stream<'_> {
         let mut figures = Figures { window: windows.min().unwrap_or_default(), ..Figures::default() };
         for Running { loops, since, report, .. } in self.running.values() {
             let unprotected =
-                report.to.map_or(since.elapsed(), |to| between(to, seen.primary.now) + seen.began.elapsed());
+                report.to.map_or(since.elapsed(), |to| between(to, observed.primary.now) + observed.began.elapsed());
             figures.unprotected = figures.unprotected.max(unprotected);
             let chain = locked(&loops.known).chain.clone().unwrap_or_default();
             let last: BTreeMap<_, _> =

@@ -17,9 +17,9 @@ use tokio::time::{Instant, sleep};
 
 /// The field manager of these changes.
 const MANAGER: &str = "kubectl-quorate";
-/// How long Quorate may take to notice that an old approval is gone, and how often the command looks.
+/// How long Quorate may take to notice that an old approval is gone, and how often the command checks.
 const NOTICES: Duration = Duration::from_secs(30);
-const LOOKS: Duration = Duration::from_millis(500);
+const POLL: Duration = Duration::from_millis(500);
 
 /// Stops all work on a group, or goes on with it.
 pub async fn pause(client: Client, namespace: String, name: String, paused: bool) -> Result<String, String> {
@@ -79,7 +79,7 @@ pub async fn approve(client: Client, namespace: String, name: String, step: Appr
                     "{step} was approved for an earlier attempt. It was taken out, and Quorate does not notice: see whether it runs, then approve {step} again"
                 ));
             }
-            sleep(LOOKS).await;
+            sleep(POLL).await;
         }
     }
     steps.push(step);

@@ -23,7 +23,7 @@ impl From<Exit> for ExitCode {
 }
 
 /// Prints the answer of a command to standard output, or its error to standard error.
-pub fn said(answer: Result<String, String>) -> Exit {
+pub fn print_answer(answer: Result<String, String>) -> Exit {
     match answer {
         Ok(text) => {
             // A reader that closes the pipe early (`| head`) is not an error.
@@ -38,9 +38,9 @@ pub fn said(answer: Result<String, String>) -> Exit {
 }
 
 /// The same for an answer of a cluster, which may be another one later. The first paragraph of an error is wrapped.
-pub fn asked(answer: Result<String, String>) -> Exit {
+pub fn print_cluster_answer(answer: Result<String, String>) -> Exit {
     match answer {
-        Ok(text) => said(Ok(text)),
+        Ok(text) => print_answer(Ok(text)),
         Err(error) => {
             let (sentence, lines) = error.split_once("\n\n").unwrap_or((error.as_str(), ""));
             eprint!("{}", wrapped("error: ", sentence));

@@ -11,7 +11,7 @@ use crate::{
 };
 use std::{fmt::Write, io::Read, path::Path, time::Duration};
 
-/// Has the leading operator look at a group now, and explains what it has seen.
+/// Has the leading operator observe a group now, and explains the observation.
 pub(super) fn of_group(cluster: &Cluster, name: &str, json: bool) -> Result<String, String> {
     let observation = cluster.with(async |client, namespace| {
         find::<AvailabilityGroup>(client.clone(), &namespace, name).await?;

@@ -20,16 +20,16 @@ const ASKS: Duration = Duration::from_millis(500);
 /// The command gives up after this time. Quorate gives up a request that could not begin a minute earlier.
 const LONGEST: Duration = Duration::from_secs(EXPIRES_AFTER_SECONDS as u64 + 60);
 
-/// Moves the primary role to `target`, or to any synchronized secondary. Returns what has happened. `tell` gets what the
+/// Moves the primary role to `target`, or to any synchronized secondary. Returns what has happened. `notify` gets what the
 /// request waits for.
 pub async fn failover(
     client: Client,
     namespace: String,
     group: String,
     target: Option<String>,
-    tell: impl FnMut(&str),
+    notify: impl FnMut(&str),
 ) -> Result<String, String> {
-    ask(client, namespace, FailoverSpec { target, ..planned(group) }, tell).await
+    ask(client, namespace, FailoverSpec { target, ..planned(group) }, notify).await
 }
 
 /// A planned request without further fields.
@@ -52,11 +52,11 @@ pub async fn ask(
     client: Client,
     namespace: String,
     spec: FailoverSpec,
-    mut tell: impl FnMut(&str),
+    mut notify: impl FnMut(&str),
 ) -> Result<String, String> {
     let silence = silence(client.clone(), &namespace, Timestamp::now()).await;
     if !silence.is_empty() {
-        tell(&silence);
+        notify(&silence);
     }
     let requests: Api<Failover> = Api::namespaced(client.clone(), &namespace);
     let group = spec.availability_group.clone();
@@ -64,7 +64,7 @@ pub async fn ask(
     (request.metadata.name, request.metadata.generate_name) = (None, Some(format!("{group}-")));
     let request = requests.create(&PostParams::default(), &request).await.map_err(|error| in_words(&error))?;
     let (name, began) = (request.name_any(), Instant::now());
-    tell(&format!("Failover {name} asks for it; to take it back: kubectl delete failover {name} -n {namespace}"));
+    notify(&format!("Failover {name} asks for it; to take it back: kubectl delete failover {name} -n {namespace}"));
     let mut last = String::new();
     let ended = loop {
         sleep(ASKS).await;
@@ -78,7 +78,7 @@ pub async fn ask(
             Err(error) => in_words(&error),
         };
         if message != last {
-            tell(&message);
+            notify(&message);
             last = message;
         }
         if began.elapsed() > LONGEST {

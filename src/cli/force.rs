@@ -27,15 +27,15 @@ pub async fn force(
     name: String,
     target: String,
     accept: impl FnOnce(&str, &str) -> Result<String, String>,
-    tell: impl FnMut(&str),
+    notify: impl FnMut(&str),
 ) -> Result<String, String> {
     let group: AvailabilityGroup = find(client.clone(), &namespace, &name).await?;
     let known = known(&group, &target, Timestamp::now())?;
     let expected_epoch = group.status.and_then(|status| status.election).map(|election| election.epoch);
     let spec = FailoverSpec { target: Some(target), expected_epoch, ..forced(name, &known, accept)? };
-    let said = ask(client, namespace, spec, tell).await?;
+    let outcome = ask(client, namespace, spec, notify).await?;
     Ok(format!(
-        "{said}. The copies on the other replicas are suspended and keep what only they have. \"Forced failover\" in docs/failover.md says how to go on with them"
+        "{outcome}. The copies on the other replicas are suspended and keep what only they have. \"Forced failover\" in docs/failover.md says how to go on with them"
     ))
 }
 

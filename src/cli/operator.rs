@@ -64,18 +64,18 @@ impl Leader {
         let forward = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
         let mut forward = forward.map_err(|error| format!("kubectl does not start: {error}"))?;
         // Its first line is `Forwarding from 127.0.0.1:40123 -> 8080`.
-        let line = forward.stdout.as_mut().and_then(|said| BufReader::new(said).lines().next()?.ok());
+        let line = forward.stdout.as_mut().and_then(|stdout| BufReader::new(stdout).lines().next()?.ok());
         let port = line.and_then(|line| line.split_once(':')?.1.split(' ').next()?.parse().ok());
         let answer = port.map(|port| get(port, path));
         let _ = forward.kill();
-        let said = forward.wait_with_output().map(|ended| ended.stderr).unwrap_or_default();
+        let stderr = forward.wait_with_output().map(|ended| ended.stderr).unwrap_or_default();
         let failed = |why: &str| format!("pod {}/{} cannot be asked: {}", self.namespace, self.pod, why.trim());
         let answer = answer.transpose().map_err(|error| failed(&error.to_string()))?.unwrap_or_default();
         match answer.split_once("\r\n\r\n") {
             Some((head, body)) if head.split(' ').nth(1) == Some("200") => Ok(body.into()),
             Some((_, "")) => Err(failed("its version of Quorate is too old")),
             Some((_, why)) => Err(why.trim().into()),
-            None => Err(failed(&String::from_utf8_lossy(&said))),
+            None => Err(failed(&String::from_utf8_lossy(&stderr))),
         }
     }
 }

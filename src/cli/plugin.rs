@@ -4,7 +4,7 @@ use super::{
     change,
     cluster::Cluster,
     connect,
-    exit::{Exit, asked, said},
+    exit::{Exit, print_answer, print_cluster_answer},
     explain, failover, force, recovery, report,
     screen::wrapped,
     sql, status, twin, why,
@@ -170,21 +170,21 @@ pub enum Command {
 impl Command {
     pub fn run(self) -> Exit {
         match self {
-            Self::Explain { file: Some(file), json, .. } => said(explain::of_file(&file, json)),
+            Self::Explain { file: Some(file), json, .. } => print_answer(explain::of_file(&file, json)),
             Self::Explain { group, json, cluster, .. } => {
-                asked(explain::of_group(&cluster, &group.unwrap_or_default(), json))
+                print_cluster_answer(explain::of_group(&cluster, &group.unwrap_or_default(), json))
             }
             Self::Status { group, watch: true, cluster } => {
-                asked(cluster.with(|client, namespace| status::watch(client, namespace, group)))
+                print_cluster_answer(cluster.with(|client, namespace| status::watch(client, namespace, group)))
             }
             Self::Status { group, cluster, .. } => {
-                asked(cluster.with(|client, namespace| status::status(client, namespace, group)))
+                print_cluster_answer(cluster.with(|client, namespace| status::status(client, namespace, group)))
             }
             Self::Why { group, cluster } => why(group, &cluster),
             Self::Failover { group, to, to_twin, cluster } => fail_over(group, to, to_twin, &cluster),
             Self::Force { group, to, accept, cluster, .. } => force(group, to, accept, &cluster),
             Self::Card { group, cluster } => {
-                asked(cluster.with(|client, namespace| twin::card(client, namespace, group)))
+                print_cluster_answer(cluster.with(|client, namespace| twin::card(client, namespace, group)))
             }
             Self::Pause { group, cluster } => {
                 sentence(cluster.with(|client, namespace| change::pause(client, namespace, group, true)))
@@ -195,12 +195,12 @@ impl Command {
             Self::Restart { group, cluster } => {
                 sentence(cluster.with(|client, namespace| change::restart(client, namespace, group)))
             }
-            Self::Backup { group, keep_days, cluster } => {
-                sentence(cluster.with(|client, namespace| recovery::backup(client, namespace, group, keep_days, tell)))
-            }
-            Self::Restore { wanted, cluster } => {
-                asked(cluster.with(|client, namespace| recovery::restore(client, namespace, wanted, tell)))
-            }
+            Self::Backup { group, keep_days, cluster } => sentence(
+                cluster.with(|client, namespace| recovery::backup(client, namespace, group, keep_days, print_progress)),
+            ),
+            Self::Restore { wanted, cluster } => print_cluster_answer(
+                cluster.with(|client, namespace| recovery::restore(client, namespace, wanted, print_progress)),
+            ),
             Self::Approve { upgrade, step, cluster } => {
                 sentence(cluster.with(|client, namespace| change::approve(client, namespace, upgrade, step)))
             }
@@ -208,14 +208,14 @@ impl Command {
                 sentence(cluster.with(|client, namespace| change::abort(client, namespace, upgrade)))
             }
             Self::Connect { group, cluster } => {
-                asked(cluster.with(|client, namespace| connect::connect(client, namespace, group)))
+                print_cluster_answer(cluster.with(|client, namespace| connect::connect(client, namespace, group)))
             }
             Self::Sql { group, read, on, query, cluster } => {
                 let place = cluster.with(|client, namespace| sql::place(client, namespace, group, read, on));
                 match place.and_then(|place| sql::run(&cluster, &place, read, query.as_deref())) {
                     Ok(true) => Exit::Done,
                     Ok(false) => Exit::Failed,
-                    Err(error) => asked(Err(error)),
+                    Err(error) => print_cluster_answer(Err(error)),
                 }
             }
             Self::Report { group, file, cluster } => {
@@ -230,8 +230,8 @@ impl Command {
 
 fn fail_over(group: String, to: Option<String>, to_twin: bool, cluster: &Cluster) -> Exit {
     sentence(match to_twin {
-        true => cluster.with(|client, namespace| twin::hand_over(client, namespace, group, tell)),
-        false => cluster.with(|client, namespace| failover::failover(client, namespace, group, to, tell)),
+        true => cluster.with(|client, namespace| twin::hand_over(client, namespace, group, print_progress)),
+        false => cluster.with(|client, namespace| failover::failover(client, namespace, group, to, print_progress)),
     })
 }
 
@@ -239,15 +239,17 @@ fn fail_over(group: String, to: Option<String>, to_twin: bool, cluster: &Cluster
 fn force(group: String, to: Option<String>, accept: Option<String>, cluster: &Cluster) -> Exit {
     let accept = |known: &str, sentence: &str| typed(known, sentence, accept);
     sentence(match to {
-        Some(to) => cluster.with(|client, namespace| force::force(client, namespace, group, to, accept, tell)),
-        None => cluster.with(|client, namespace| twin::lead(client, namespace, group, accept, tell)),
+        Some(to) => {
+            cluster.with(|client, namespace| force::force(client, namespace, group, to, accept, print_progress))
+        }
+        None => cluster.with(|client, namespace| twin::lead(client, namespace, group, accept, print_progress)),
     })
 }
 
 fn why(group: String, cluster: &Cluster) -> Exit {
     let answer = cluster.with(|client, namespace| why::why(client, namespace, group));
     let is_well = answer.as_ref().is_ok_and(|(_, is_well)| *is_well);
-    match asked(answer.map(|(text, _)| text)) {
+    match print_cluster_answer(answer.map(|(text, _)| text)) {
         Exit::Done if !is_well => Exit::InTheWay,
         exit => exit,
     }
@@ -255,11 +257,11 @@ fn why(group: String, cluster: &Cluster) -> Exit {
 
 /// Prints an answer that is one paragraph.
 fn sentence(answer: Result<String, String>) -> Exit {
-    asked(answer.map(|text| wrapped("", &text)))
+    print_cluster_answer(answer.map(|text| wrapped("", &text)))
 }
 
-/// Tells how a command goes on. Standard output is for its answer.
-fn tell(text: &str) {
+/// Prints the progress of a command. Standard output is for its answer.
+fn print_progress(text: &str) {
     eprint!("{}", wrapped("", text));
 }
 

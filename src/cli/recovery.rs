@@ -45,35 +45,35 @@ fn policy(group: &AvailabilityGroup) -> Result<&BackupPolicy, String> {
     group.spec.backup.as_ref().ok_or_else(none)
 }
 
-/// Tells first what would keep a request waiting for ever.
-async fn warn(client: Client, group: &AvailabilityGroup, tell: &mut impl FnMut(&str)) {
+/// Reports first what would keep a request waiting for ever.
+async fn warn(client: Client, group: &AvailabilityGroup, notify: &mut impl FnMut(&str)) {
     let silence = silence(client, &group.namespace().unwrap_or_default(), Timestamp::now()).await;
     if !silence.is_empty() {
-        tell(&silence);
+        notify(&silence);
     }
     if group.spec.paused == Some(true) {
-        tell("the group is paused: nothing begins until it is resumed");
+        notify("the group is paused: nothing begins until it is resumed");
     }
 }
 
-/// Looks at an object until `look` has an answer, and tells each new message meanwhile.
+/// Polls an object until `check` has an answer, and reports each new message meanwhile.
 async fn follow<K: Resource + Clone + Debug + DeserializeOwned>(
     objects: &Api<K>,
     name: &str,
-    mut tell: impl FnMut(&str),
-    look: impl Fn(K) -> ControlFlow<Result<String, String>, String>,
+    mut notify: impl FnMut(&str),
+    check: impl Fn(K) -> ControlFlow<Result<String, String>, String>,
 ) -> Result<String, String> {
     let mut last = String::new();
     loop {
         sleep(ASKS).await;
-        let message = match objects.get_opt(name).await.map(|found| found.map(&look)) {
+        let message = match objects.get_opt(name).await.map(|found| found.map(&check)) {
             Ok(None) => return Err(format!("{name} was deleted before the end")),
             Ok(Some(ControlFlow::Break(answer))) => return answer,
             Ok(Some(ControlFlow::Continue(message))) => message,
             Err(error) => in_words(&error),
         };
         if message != last && !message.is_empty() {
-            tell(&message);
+            notify(&message);
             last = message;
         }
     }
@@ -85,22 +85,22 @@ pub async fn backup(
     namespace: String,
     group: String,
     keep_days: Option<i32>,
-    mut tell: impl FnMut(&str),
+    mut notify: impl FnMut(&str),
 ) -> Result<String, String> {
     let found = find(client.clone(), &namespace, &group).await?;
     policy(&found)?;
-    warn(client.clone(), &found, &mut tell).await;
+    warn(client.clone(), &found, &mut notify).await;
     let mut request = Backup::new("", BackupSpec { availability_group: group.clone(), keep_days });
     (request.metadata.name, request.metadata.generate_name) = (None, Some(format!("{group}-")));
     let requests: Api<Backup> = Api::namespaced(client, &namespace);
     let name = requests.create(&PostParams::default(), &request).await.map_err(|error| in_words(&error))?.name_any();
-    tell(&format!("Backup {name} asks for it, and goes on if you end this command"));
-    let look = |request: Backup| match request.answer().map(|answer| (holds(answer), answer.message.clone())) {
+    notify(&format!("Backup {name} asks for it, and goes on if you end this command"));
+    let check = |request: Backup| match request.answer().map(|answer| (holds(answer), answer.message.clone())) {
         Some((Some(true), message)) => ControlFlow::Break(Ok(format!("{group} is backed up: {message}"))),
         Some((Some(false), message)) => ControlFlow::Break(Err(message)),
         other => ControlFlow::Continue(other.unwrap_or_default().1),
     };
-    follow(&requests, &name, tell, look).await
+    follow(&requests, &name, notify, check).await
 }
 
 /// Adds a restored database to a group and waits for it. Without a database, returns the manifest of a restored group.
@@ -108,7 +108,7 @@ pub async fn restore(
     client: Client,
     namespace: String,
     wanted: Wanted,
-    mut tell: impl FnMut(&str),
+    mut notify: impl FnMut(&str),
 ) -> Result<String, String> {
     let Wanted { group: name, database, into, at } = wanted;
     let gone = |why| {
@@ -134,8 +134,8 @@ pub async fn restore(
     let from = DatabaseRestore { database, point_in_time: at.map(Time), era: None, store: None };
     databases.push(Database { name: into.clone(), management: None, restore_from: Some(from) });
     change(client.clone(), &group, json!({ "databases": databases })).await?;
-    warn(client.clone(), &group, &mut tell).await;
-    let look = |now: AvailabilityGroup| {
+    warn(client.clone(), &group, &mut notify).await;
+    let check = |now: AvailabilityGroup| {
         let status =
             now.status.filter(|status| status.observed_generation == now.metadata.generation).unwrap_or_default();
         let message = |kind| crate::api::condition::find(&status.conditions, kind).map(|it| it.message.clone());
@@ -153,7 +153,7 @@ pub async fn restore(
             None => ControlFlow::Continue(message(ConditionType::Reconciling).unwrap_or_default()),
         }
     };
-    follow(&Api::namespaced(client, &namespace), &name, tell, look).await
+    follow(&Api::namespaced(client, &namespace), &name, notify, check).await
 }
 
 /// A group like this one that begins from its backups. It has no addresses and certificates of the old one.

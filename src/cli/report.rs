@@ -32,7 +32,7 @@ use std::{
 
 /// The newest lines of each log.
 const LINES: i64 = 10_000;
-/// Holds a whole manifest, with everything that somebody once wrote into it.
+/// Holds a whole manifest, with everything that a user once wrote into it.
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// The files of a report, and what is missing in it.

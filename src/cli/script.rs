@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_run_is_said_in_the_last_words_and_is_no_failure_of_the_run() {
+    fn what_cannot_be_run_is_reported_in_the_last_words_and_is_no_failure_of_the_run() {
         let root = mounted(&[("a.sql", "SELECT 1\n:r x\n"), ("b.sql", "SELECT '")]);
         assert_eq!(run(&arguments(root.path(), "x")), Exit::Usage);
         let words = fs::read_to_string(root.path().join("last-words")).unwrap();

@@ -151,8 +151,8 @@ mod tests {
         };
         let mut giver = shell(GIVE).stdin(Stdio::piped()).spawn().unwrap();
         writeln!(giver.stdin.take().unwrap(), "pa55").unwrap();
-        let said = shell(TAKE).arg("SQLCMDPASSWORD").output().unwrap();
-        assert_eq!(String::from_utf8_lossy(&said.stdout), "pa55\n");
+        let output = shell(TAKE).arg("SQLCMDPASSWORD").output().unwrap();
+        assert_eq!(String::from_utf8_lossy(&output.stdout), "pa55\n");
         giver.wait().unwrap();
         assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1);
     }

@@ -1,4 +1,4 @@
-//! `kubectl quorate status`: one screen about a group, for somebody who was woken up.
+//! `kubectl quorate status`: one screen about a group, for an administrator who was woken up.
 
 use super::{
     cluster::{find, in_words},
@@ -36,7 +36,7 @@ pub async fn status(client: Client, namespace: String, group: Option<String>) ->
     Ok(if all.is_empty() { format!("namespace {namespace} has no AvailabilityGroup") } else { head + &all })
 }
 
-/// How often `--watch` asks. No event tells that the operator has stopped.
+/// How often `--watch` asks. No event shows that the operator has stopped.
 const ASKS: Duration = Duration::from_secs(2);
 
 /// Shows the status again whenever it has changed, until nobody reads it any more. An error is shown in its place.
@@ -54,9 +54,9 @@ pub async fn watch(client: Client, namespace: String, group: Option<String>) -> 
     }
 }
 
-/// What has to be said first if no operator runs, or if nobody knows. Empty if one runs.
+/// What has to be printed first if no operator runs, or if nobody knows. Empty if one runs.
 pub(super) async fn silence(client: Client, namespace: &str, now: Timestamp) -> String {
-    let told = match leader(client, namespace).await {
+    let warning = match leader(client, namespace).await {
         Ok(leader) if leader.runs(now) => return String::new(),
         Ok(Leader { renewed, namespace, .. }) => format!(
             "NO OPERATOR RUNS since {}. Everything below is old. Look at its pods: kubectl get pods -n {namespace}",
@@ -64,7 +64,7 @@ pub(super) async fn silence(client: Client, namespace: &str, now: Timestamp) -> 
         ),
         Err(why) => format!("NOBODY KNOWS WHETHER AN OPERATOR RUNS: {why}. If none does, everything below is old"),
     };
-    wrapped("", &told)
+    wrapped("", &warning)
 }
 
 /// What can be restored.
@@ -144,8 +144,8 @@ pub(super) fn trouble(status: &AvailabilityGroupStatus) -> Option<&Condition> {
 }
 
 /// The cause of a condition's reason, what Quorate does, and what a person does.
-pub(super) fn explained(told: &Condition) -> Option<[&'static str; 3]> {
-    Reason::ALL.iter().find(|known| known.as_str() == told.reason).map(|reason| reason.explained())
+pub(super) fn explained(condition: &Condition) -> Option<[&'static str; 3]> {
+    Reason::ALL.iter().find(|known| known.as_str() == condition.reason).map(|reason| reason.explained())
 }
 
 /// Whether the status speaks of the present spec.
@@ -164,7 +164,7 @@ pub(super) fn summary(group: &AvailabilityGroup) -> String {
         false => " (the spec was changed after that, and Quorate has not carried it out yet)",
     };
     match status.and_then(trouble) {
-        Some(told) => format!("NOT READY, {}: {}{changed}", told.reason, told.message),
+        Some(unready) => format!("NOT READY, {}: {}{changed}", unready.reason, unready.message),
         None => format!("ready, {}: {}{changed}", ready.reason, ready.message),
     }
 }

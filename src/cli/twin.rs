@@ -35,11 +35,11 @@ pub async fn hand_over(
     client: Client,
     namespace: String,
     name: String,
-    tell: impl FnMut(&str),
+    notify: impl FnMut(&str),
 ) -> Result<String, String> {
     let group: AvailabilityGroup = find(client.clone(), &namespace, &name).await?;
     let record = group.status.and_then(|status| status.election?.twin).ok_or_else(|| no_twin(&name))?;
-    ask(client, namespace, FailoverSpec { leader: Some(record.twin.to_string()), ..planned(name) }, tell).await
+    ask(client, namespace, FailoverSpec { leader: Some(record.twin.to_string()), ..planned(name) }, notify).await
 }
 
 /// Makes a group the leader although commits may be lost. `accept` is that of [`super::force::force`].
@@ -48,7 +48,7 @@ pub async fn lead(
     namespace: String,
     name: String,
     accept: impl FnOnce(&str, &str) -> Result<String, String>,
-    tell: impl FnMut(&str),
+    notify: impl FnMut(&str),
 ) -> Result<String, String> {
     let group: AvailabilityGroup = find(client.clone(), &namespace, &name).await?;
     let twin =
@@ -60,7 +60,7 @@ pub async fn lead(
         &format!("If {name} is made the leader, every commit is lost that only its twin has or still takes."),
     );
     let spec = FailoverSpec { leader: Some(name.clone()), expected_era: twin.era, ..forced(name, &known, accept)? };
-    ask(client, namespace, spec, tell).await
+    ask(client, namespace, spec, notify).await
 }
 
 fn no_twin(name: &str) -> String {

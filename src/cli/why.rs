@@ -27,13 +27,13 @@ pub fn paragraph(group: &AvailabilityGroup, now: Timestamp) -> (String, bool) {
     let found = group.status.as_ref().and_then(|status| Some((status, condition(status, ConditionType::Ready)?)));
     let Some((status, ready)) = found else { return (wrapped("", &text), false) };
     let trouble = trouble(status);
-    if let Some(told) = trouble {
-        let what = if told.type_ == ready.type_ { "Not ready" } else { "No primary" };
-        text += &format!(". {what} since {}", ago(told.last_transition_time.0, now));
+    if let Some(shown) = trouble {
+        let what = if shown.type_ == ready.type_ { "Not ready" } else { "No primary" };
+        text += &format!(". {what} since {}", ago(shown.last_transition_time.0, now));
     }
     // A group that is ready may wait for a person, too.
-    let told = trouble.unwrap_or(ready);
-    if let Some([.., person]) = explained(told).filter(|_| told.reason != "Healthy") {
+    let shown = trouble.unwrap_or(ready);
+    if let Some([.., person]) = explained(shown).filter(|_| shown.reason != "Healthy") {
         text += &format!(". What to do: {person}");
     }
     let failover = condition(status, ConditionType::FailoverReady).filter(|failover| is_true(failover));

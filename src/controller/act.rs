@@ -1,7 +1,7 @@
 //! The third stage of a pass: applies the objects of a group, and takes the steps of its plan. `execute.rs` runs the waves.
 
 use super::{
-    execute::{self, Answer, Done, Ended, Executor, PATIENCE, Running, late_answers, words},
+    execute::{self, Answer, Done, Ended, Executor, PATIENCE, Running, describe_step, late_answers},
     in_flight::shows_early,
     instances::Instances,
     shared::Shared,
@@ -238,7 +238,7 @@ impl Actor<'_> {
 pub async fn collect(state: &mut State) {
     for (step, answer) in late_answers(state.in_flight.running()).await {
         let ended = answered(&step, answer, state);
-        tracing::info!(step = words(&step), %ended, "late answer");
+        tracing::info!(step = describe_step(&step), %ended, "late answer");
     }
 }
 

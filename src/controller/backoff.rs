@@ -66,7 +66,7 @@ impl Tries {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Outage {
     tries: Option<Tries>,
-    told: bool,
+    is_reported: bool,
 }
 
 impl Outage {
@@ -78,13 +78,13 @@ impl Outage {
     pub fn failed(&mut self, refused: bool) -> bool {
         let tries = self.tries.filter(|tries| tries.last.elapsed() < Self::LASTS);
         if tries.is_none() {
-            self.told = false;
+            self.is_reported = false;
         }
         let tries = tries.map_or_else(Tries::first, Tries::again);
         self.tries = Some(tries);
-        let tell = !self.told && (refused || tries.lasting() >= Self::LASTS);
-        self.told |= tell;
-        tell
+        let is_due = !self.is_reported && (refused || tries.lasting() >= Self::LASTS);
+        self.is_reported |= is_due;
+        is_due
     }
 }
 
@@ -103,8 +103,8 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_refusal_is_told_at_once_and_another_error_when_it_has_lasted_a_minute_each_once() {
-        for (refused, told_at) in [(true, 0), (false, 60)] {
+    async fn a_refusal_is_reported_at_once_and_another_error_when_it_has_lasted_a_minute_each_once() {
+        for (refused, reported_at) in [(true, 0), (false, 60)] {
             let (began, mut outage, mut at) = (Instant::now(), Outage::default(), Vec::new());
             while began.elapsed() < Duration::from_secs(600) {
                 if outage.failed(refused) {
@@ -112,7 +112,7 @@ mod tests {
                 }
                 tokio::time::sleep(Duration::from_secs(1)).await;
             }
-            assert_eq!(at, [told_at]);
+            assert_eq!(at, [reported_at]);
             tokio::time::sleep(Outage::LASTS).await;
             assert_eq!(outage.failed(refused), refused, "the next outage");
         }

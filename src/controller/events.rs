@@ -67,8 +67,8 @@ fn replicas(before: &AvailabilityGroupStatus, after: &AvailabilityGroupStatus, n
     let mut events = Vec::new();
     for replica in &after.replicas {
         let old = before.replicas.iter().find(|old| old.name == replica.name);
-        let told = |database: &&String| old.is_some_and(|old| old.reseeding.contains(*database));
-        for database in replica.reseeding.iter().filter(|database| !told(database)) {
+        let is_reported = |database: &&String| old.is_some_and(|old| old.reseeding.contains(*database));
+        for database in replica.reseeding.iter().filter(|database| !is_reported(database)) {
             events.push((
                 Reason::Reseeding,
                 format!("{database} is copied whole to {}: its copy there cannot catch up from the log", replica.name),
@@ -134,13 +134,13 @@ mod tests {
     }
 
     #[test]
-    fn a_failover_is_told_once_with_the_time_of_each_part() {
+    fn a_failover_is_reported_once_with_the_time_of_each_part() {
         let step = |name: &str, seconds| FailoverStep { name: name.into(), seconds };
         let steps = vec![step("Suspected", 1.25), step("Promoted", 2.0)];
         let last = LastFailover { epoch: Some(2), to: "orders-1".into(), steps, ..LastFailover::default() };
         let after = AvailabilityGroupStatus { last_failover: Some(last), ..with(vec![]) };
-        let told = "orders-1 took over 3.2 s after the operator noticed: Suspected 1.2 s, Promoted 2.0 s".to_owned();
-        assert_eq!(between(&with(vec![]), &after), [(Reason::FailoverTimed, told)]);
+        let message = "orders-1 took over 3.2 s after the operator noticed: Suspected 1.2 s, Promoted 2.0 s".to_owned();
+        assert_eq!(between(&with(vec![]), &after), [(Reason::FailoverTimed, message)]);
         assert_eq!(between(&after, &after), []);
     }
 
@@ -171,32 +171,35 @@ mod tests {
         ];
         for (old, new, wanted) in table {
             let (before, after) = (with(old.into_iter().collect()), with(new.into_iter().collect()));
-            let told: Vec<_> = between(&before, &after).iter().map(|(why, text)| format!("{why}: {text}")).collect();
-            assert!(told.concat().starts_with(wanted) && told.is_empty() == wanted.is_empty(), "{wanted}: {told:?}");
-            assert!(between(&after, &after).is_empty());
-            let told = super::between(&before, &after, &["orders-1"]);
+            let events: Vec<_> = between(&before, &after).iter().map(|(why, text)| format!("{why}: {text}")).collect();
             assert!(
-                told.iter().all(|(reason, _)| *reason != Reason::Rejoined),
+                events.concat().starts_with(wanted) && events.is_empty() == wanted.is_empty(),
+                "{wanted}: {events:?}"
+            );
+            assert!(between(&after, &after).is_empty());
+            let events = super::between(&before, &after, &["orders-1"]);
+            assert!(
+                events.iter().all(|(reason, _)| *reason != Reason::Rejoined),
                 "who has just joined does not come back"
             );
         }
     }
 
     #[test]
-    fn a_copy_made_again_is_told_once() {
+    fn a_copy_made_again_is_reported_once() {
         let status = |reseeding: &[&str]| {
             let reseeding = reseeding.iter().map(ToString::to_string).collect();
             with(vec![ReplicaStatus { reseeding, ..replica("SECONDARY", true) }])
         };
-        let told = between(&status(&[]), &status(&["shop"]));
+        let events = between(&status(&[]), &status(&["shop"]));
         assert!(
-            matches!(told.as_slice(), [(Reason::Reseeding, text)] if text.starts_with("shop is copied whole to orders-1"))
+            matches!(events.as_slice(), [(Reason::Reseeding, text)] if text.starts_with("shop is copied whole to orders-1"))
         );
         assert!(between(&status(&["shop"]), &status(&["shop"])).is_empty());
     }
 
     #[test]
-    fn commit_quorum_and_databases_are_told_when_they_change() {
+    fn commit_quorum_and_databases_are_reported_when_they_change() {
         let status = |quorum: &str, known: bool| AvailabilityGroupStatus {
             quorum: Some(quorum.into()),
             databases: vec![DatabaseStatus { name: "orders".into(), known, ..DatabaseStatus::default() }],

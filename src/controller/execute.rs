@@ -128,7 +128,7 @@ async fn execute_wave<E: Executor>(wave: &[E::Step], executor: &mut E, done: &mu
             Ok((step, answer)) => answers.push((step, Answer::Instance(answer))),
             Err(running) => {
                 good = false;
-                done.steps.push(format!("{} runs", words(&running.step)));
+                done.steps.push(format!("{} runs", describe_step(&running.step)));
                 executor.running().push(running);
             }
         }
@@ -137,7 +137,7 @@ async fn execute_wave<E: Executor>(wave: &[E::Step], executor: &mut E, done: &mu
         let ended = executor.ended(&step, answer);
         let succeeded = ended.outcome == Outcome::Done;
         executor.health().metrics.step(step.name(), ended.outcome);
-        done.steps.push(format!("{} {ended}", words(&step)));
+        done.steps.push(format!("{} {ended}", describe_step(&step)));
         done.changed |= succeeded;
         done.failed |= !succeeded;
         good &= succeeded;
@@ -158,7 +158,7 @@ pub async fn late_answers<S: Step>(running: &mut Vec<Running<S>>) -> Vec<(S, Res
 }
 
 /// A step and its replica, for the log.
-pub fn words(step: &impl Step) -> String {
+pub fn describe_step(step: &impl Step) -> String {
     match step.instance() {
         Some(replica) => format!("{} {replica}", step.name()),
         None => step.name().to_string(),

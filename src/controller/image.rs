@@ -45,7 +45,7 @@ impl ImageChecks {
     /// The operator has created the Job for a node, or could not do so.
     pub fn began(&mut self, node: &str, refused: Option<String>) {
         let state = refused.map_or_else(|| ImageCheck::Runs(String::new()), ImageCheck::Untried);
-        // The last failure is told until there is another answer.
+        // The last failure is reported until there is another answer.
         if let ImageCheck::Fails { over, .. } = self.known.entry(node.into()).or_insert(state) {
             *over = false;
         }
@@ -73,7 +73,7 @@ impl ImageChecks {
                 }
                 let mut answers = BTreeMap::new();
                 for (job, node) in open {
-                    // The status tells why there is no answer.
+                    // The status shows why there is no answer.
                     let answer = kube.job(&namespace, &job, &uid).await;
                     answers.insert(node, answer.map_or_else(|error| Some(ImageCheck::Runs(error.to_string())), state));
                 }
@@ -107,10 +107,10 @@ fn of(group: &Group) -> (String, Option<String>) {
 fn state(job: JobView) -> Option<ImageCheck> {
     Some(match job {
         JobView::Absent => return None,
-        JobView::Complete(said, _) => ImageCheck::Works(version(&said)),
+        JobView::Complete(output, _) => ImageCheck::Works(version(&output)),
         // A server that ignores the request for its version asks for its licence. That shows as well that it runs.
-        JobView::Failed(said) if said.contains("End-User License Agreement") => ImageCheck::Works(String::new()),
-        JobView::Failed(said) => fails(said),
+        JobView::Failed(output) if output.contains("End-User License Agreement") => ImageCheck::Works(String::new()),
+        JobView::Failed(output) => fails(output),
         JobView::Running(Err(refused)) if refused.is_empty() => ImageCheck::Runs(refused),
         JobView::Running(Err(refused)) => ImageCheck::Untried(refused),
         JobView::Running(Ok(pod)) => of_pod(&pod),
@@ -137,8 +137,8 @@ fn of_pod(pod: &Pod) -> ImageCheck {
 
 /// The version in what `sqlservr` prints about itself. Its first section has a line `Version 16.0.4225.2` (SQL Server
 /// docs, "Deploy and connect to SQL Server Linux containers").
-fn version(said: &str) -> String {
-    let mut versions = said.lines().filter_map(|line| line.trim().strip_prefix("Version "));
+fn version(output: &str) -> String {
+    let mut versions = output.lines().filter_map(|line| line.trim().strip_prefix("Version "));
     versions.next().unwrap_or_default().trim().into()
 }
 
@@ -156,8 +156,8 @@ mod tests {
     #[test]
     fn the_state_of_a_pod_says_how_the_image_did() {
         let waits = |reason: &str| pod(&json!({ "waiting": { "reason": reason, "message": "told" } }));
-        let said = "sqlservr\n  Version 16.0.4225.2\n  Build ID 1\n\nPAL\n  Build ID 2\n";
-        let ended = |code: i32| pod(&json!({ "terminated": { "exitCode": code, "message": said } }));
+        let output = "sqlservr\n  Version 16.0.4225.2\n  Build ID 1\n\nPAL\n  Build ID 2\n";
+        let ended = |code: i32| pod(&json!({ "terminated": { "exitCode": code, "message": output } }));
         assert_eq!(ended(0), ImageCheck::Works("16.0.4225.2".into()));
         assert_eq!(waits("ErrImagePull"), fails("ErrImagePull: told".into()));
         assert_eq!(waits("ContainerCreating"), ImageCheck::Runs("ContainerCreating: told".into()));

@@ -1,8 +1,8 @@
 //! Where an upgrade over twins and the loop of its production leave what they have for each other. That loop carries it to
-//! the other cluster and back. Everything is told again every few seconds, so nothing has to outlive this process.
+//! the other cluster and back. Everything is sent again every few seconds, so nothing has to outlive this process.
 
 use super::wakeups::Key;
-use crate::decide::upgrade::progress::{Progress, Told};
+use crate::decide::upgrade::progress::{Progress, ProgressByName};
 use std::{
     collections::BTreeMap,
     sync::{Mutex, MutexGuard, PoisonError},
@@ -10,13 +10,13 @@ use std::{
 };
 use tokio::time::Instant;
 
-/// What is not told again within this time counts no more. An upgrade that is over has a pass every 10 s.
+/// What is not sent again within this time counts no more. An upgrade that is over has a pass every 10 s.
 const KEPT: Duration = Duration::from_secs(15);
 
 /// By the key of production, and the name of the upgrade.
 type Letters = BTreeMap<Key, BTreeMap<String, (Instant, Progress)>>;
 
-/// What upgrades tell the cluster of their production's twin, and what they hear from there.
+/// What upgrades send to the cluster of their production's twin, and what they hear from there.
 #[derive(Default)]
 pub struct Mail {
     pub outbox: Mailbox,
@@ -31,7 +31,7 @@ impl Mailbox {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Adds what one upgrade tells to what the others of that group have told.
+    /// Adds what one upgrade sends to what the others of that group have sent.
     pub fn add(&self, group: Key, name: String, progress: Progress) {
         let mut letters = self.lock();
         forget_old(&mut letters);
@@ -41,16 +41,17 @@ impl Mailbox {
     }
 
     /// Takes the place of everything about a group, so that a twin cannot fill the memory with ever new names. An operator
-    /// that has just started tells nothing yet, and that changes nothing.
-    pub fn replace(&self, group: &Key, told: Told) {
+    /// that has just started sends nothing yet, and that changes nothing.
+    pub fn replace(&self, group: &Key, received: ProgressByName) {
         let (mut letters, now) = (self.lock(), Instant::now());
         forget_old(&mut letters);
-        if !told.is_empty() {
-            letters.insert(group.clone(), told.into_iter().map(|(name, progress)| (name, (now, progress))).collect());
+        if !received.is_empty() {
+            letters
+                .insert(group.clone(), received.into_iter().map(|(name, progress)| (name, (now, progress))).collect());
         }
     }
 
-    pub fn get(&self, group: &Key) -> Told {
+    pub fn get(&self, group: &Key) -> ProgressByName {
         let letters = self.lock();
         let recent = letters.get(group).into_iter().flatten().filter(|(_, (at, _))| at.elapsed() < KEPT);
         recent.map(|(name, (_, progress))| (name.clone(), progress.clone())).collect()
@@ -67,15 +68,15 @@ mod tests {
     use crate::decide::upgrade::Reason;
 
     #[tokio::test(start_paused = true)]
-    async fn a_twin_that_tells_ever_new_names_takes_no_more_room_and_none_when_it_stops() {
+    async fn a_twin_that_sends_ever_new_names_takes_no_more_room_and_none_when_it_stops() {
         let (inbox, group) = (Mailbox::default(), ("shop".to_owned(), "orders".to_owned()));
         for name in ["one", "two"] {
             inbox.replace(&group, [(name.into(), Progress::Leads(Default::default(), Reason::Starting))].into());
         }
-        inbox.replace(&group, Told::new());
+        inbox.replace(&group, ProgressByName::new());
         assert_eq!(inbox.get(&group).into_keys().collect::<Vec<_>>(), ["two"]);
         tokio::time::advance(KEPT).await;
-        inbox.replace(&("other".into(), "group".into()), Told::new());
+        inbox.replace(&("other".into(), "group".into()), ProgressByName::new());
         assert!(inbox.lock().is_empty());
     }
 }

@@ -108,7 +108,7 @@ pub async fn run(options: Options, stop: impl Future<Output = ()>) -> End {
         Candidate::new(options.client.clone(), &options.lease_namespace, LEASE, &options.identity);
     let health = options.health.clone();
     let ready = health.clone();
-    let candidate = candidate.telling(move |allowed| ready.ready(allowed));
+    let candidate = candidate.on_access(move |allowed| ready.ready(allowed));
     let mut stop = std::pin::pin!(stop);
     tokio::select! {
         biased;
@@ -226,10 +226,10 @@ async fn contained(key: &Key, work: impl Future<Output = ()>, report: impl Async
     // Every line of the log says whose it is, at any level, so that a report can leave out those of others.
     let span = tracing::error_span!("loop", namespace = key.0, object = key.1);
     let Err(panic) = AssertUnwindSafe(work.instrument(span.clone())).catch_unwind().await else { return false };
-    let said = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
-    let said = said.unwrap_or("no words");
-    tracing::error!(namespace = key.0, name = key.1, said, "panic");
-    let short: String = said.chars().take(100).collect();
+    let text = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
+    let text = text.unwrap_or("no words");
+    tracing::error!(namespace = key.0, name = key.1, said = text, "panic");
+    let short: String = text.chars().take(100).collect();
     let why = format!(
         "a fault of Quorate itself has ended its work here: {short}; it begins again in a minute, nothing is done until \
          then; please report it with the log of the operator"

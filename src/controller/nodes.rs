@@ -20,8 +20,8 @@ pub fn is_heard_of(node: &Node) -> bool {
 /// Whether the kubelet is ending all pods in order before the machine stops. These pods are not deleted, and the
 /// kubelet says so only in the message of this condition (Kubernetes v1.34, `nodeshutdown`).
 pub fn shuts_down(node: &Node) -> bool {
-    let said = ready(node).filter(|ready| ready.status == "False").and_then(|ready| ready.message.as_ref());
-    said.is_some_and(|said| said.contains("node is shutting down"))
+    let message = ready(node).filter(|ready| ready.status == "False").and_then(|ready| ready.message.as_ref());
+    message.is_some_and(|message| message.contains("node is shutting down"))
 }
 
 /// Since when the node has not reported, in seconds since 1970.

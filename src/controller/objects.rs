@@ -88,12 +88,12 @@ pub async fn apply(
 ) -> Result<Volumes, Error> {
     let (group, members) = (&observation.group, &observation.replicas.keys().cloned().collect());
     if group.pods.admin_generated {
-        kube.keep(&resources::admin_secret(group, &random())).await?;
+        kube.create_if_absent(&resources::admin_secret(group, &random())).await?;
     } else {
         // The pods get this Secret. Reading it first refuses one that no spec may name.
         kube.secret(&group.namespace, &group.pods.admin_secret.0).await?;
     }
-    kube.keep(&resources::operator_secret(group, [random(), random(), random()])).await?;
+    kube.create_if_absent(&resources::operator_secret(group, [random(), random(), random()])).await?;
     if group.pods.tls_secret.is_none() {
         certificates(kube, group, keys).await?;
     }
@@ -141,7 +141,7 @@ async fn backup_pod(kube: &Kube, observation: &Observation, random: &Random) -> 
     let Some(backup) = &group.protection.backup else {
         return kube.remove(&resources::backup::unwanted_deployment(group)).await.map(drop);
     };
-    kube.keep(&resources::backup::passwords(group, [random(), random()])).await?;
+    kube.create_if_absent(&resources::backup::passwords(group, [random(), random()])).await?;
     kube.apply(&resources::backup::deployment(group, backup, paused(observation).is_none())).await.map(drop)
 }
 
@@ -178,7 +178,7 @@ async fn certificates(kube: &Kube, group: &Group, keys: &Keys) -> Result<(), Err
             if kept.is_some() {
                 kube.apply(&secret).await?;
             } else {
-                kube.keep(&secret).await?;
+                kube.create_if_absent(&secret).await?;
             }
             made
         }
@@ -195,7 +195,7 @@ async fn certificates(kube: &Kube, group: &Group, keys: &Keys) -> Result<(), Err
     if outdated {
         kube.apply(&server).await?;
     } else {
-        kube.keep(&server).await?;
+        kube.create_if_absent(&server).await?;
     }
     Ok(())
 }

@@ -261,6 +261,6 @@ fn request_of(request: &Failover, wall: Timestamp) -> Request {
         resume: spec.resume_databases.unwrap_or_default(),
         expired: wall.as_second().saturating_sub(created) > request.expires_after_seconds(),
         epoch: request.status.as_ref().and_then(|status| status.epoch).and_then(|epoch| u64::try_from(epoch).ok()),
-        told: request.status.as_ref().and_then(|status| Some(status.conditions.first()?.message.clone())),
+        message: request.status.as_ref().and_then(|status| Some(status.conditions.first()?.message.clone())),
     }
 }

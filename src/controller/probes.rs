@@ -70,7 +70,7 @@ impl PendingProbe {
     /// `None` means that the probe is still running.
     async fn within(&mut self, patience: Duration, hurry: bool) -> Option<Result<Probed, JoinError>> {
         let Self { task, first, .. } = self;
-        let told = async {
+        let first_answered = async {
             while first.changed().await.is_ok() {
                 if first.borrow().is_some() {
                     return sleep(REST).await;
@@ -82,7 +82,7 @@ impl PendingProbe {
         tokio::select! {
             biased;
             answer = task.within(patience) => answer,
-            () = told, if hurry => None,
+            () = first_answered, if hurry => None,
         }
     }
 }
@@ -278,13 +278,13 @@ impl Instances {
     fn begin(&self, replica: &ReplicaName, probes: &Probes) -> PendingProbe {
         let (all, whose, major) = (self.clone(), replica.clone(), probes.majors.get(replica).copied());
         let (known, steady) = (probes.facts(replica).cloned(), probes.steady);
-        let (tell, first) = watch::channel(None);
+        let (sender, first) = watch::channel(None);
         let task = Task::spawn(async move {
             let Some(known) = known else { return all.probed(&whose, major, WHOLE).await };
             let ask = async |database: Option<&DatabaseName>| {
                 let answer = all.first(&whose, major, &known, database).await;
                 let answered = answer.is_ok();
-                tell.send_replace(answer.ok().flatten());
+                sender.send_replace(answer.ok().flatten());
                 answered
             };
             if !steady && !ask(None).await {
@@ -304,7 +304,7 @@ impl Instances {
                 () = until_silent => silent("it stopped answering during a probe".into()),
             };
             if let (Probe::Answered(facts), Some(Probed { probe: Probe::Answered(newer), .. })) =
-                (&mut probed.probe, tell.borrow().as_ref())
+                (&mut probed.probe, sender.borrow().as_ref())
                 && newer.server.uptime > facts.server.uptime
             {
                 **facts = probe::renewed((**facts).clone(), (**newer).clone());

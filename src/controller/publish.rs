@@ -66,7 +66,7 @@ pub async fn report(
         if blocked {
             writes.announce(Reason::FailoverBlocked, &plan.message);
         }
-        keep(shared, observation, blocked);
+        store_observation(shared, observation, blocked);
     }
     if done.changed || done.failed || is_new {
         tracing::info!(
@@ -147,14 +147,15 @@ fn announce_others(status: &AvailabilityGroupStatus, before: Option<&Availabilit
             &message,
         );
     }
-    let told = |status: &AvailabilityGroupStatus, reason: Reason| {
+    let message_of = |status: &AvailabilityGroupStatus, reason: Reason| {
         let ready = find(&status.conditions, ConditionType::Ready).filter(|it| it.reason == reason.as_str());
         ready.map(|ready| ready.message.clone())
     };
     for reason in
         [Reason::Restoring, Reason::BackupMissing, Reason::VersionTooOld, Reason::VolumeTooSmall, Reason::RestoreFailed]
     {
-        if let Some(message) = told(status, reason).filter(|_| before.and_then(|before| told(before, reason)).is_none())
+        if let Some(message) =
+            message_of(status, reason).filter(|_| before.and_then(|before| message_of(before, reason)).is_none())
         {
             writes.announce(reason, &message);
         }
@@ -173,14 +174,14 @@ fn announce_warnings(status: &AvailabilityGroupStatus, before: Option<&Availabil
 
 /// A saved observation replays the decision. The debug log has all of them, and the health port
 /// serves those of blocked failovers.
-fn keep(shared: &Shared, observation: &Observation, blocked: bool) {
+fn store_observation(shared: &Shared, observation: &Observation, blocked: bool) {
     if !blocked && !tracing::enabled!(tracing::Level::DEBUG) {
         return;
     }
     let Ok(json) = serde_json::to_string(observation) else { return };
     tracing::debug!(group = %observation.group.name, namespace = observation.group.namespace, observation = json);
     if blocked {
-        shared.health.keep(&observation.group.namespace, observation.group.name.as_str(), json);
+        shared.health.store_observation(&observation.group.namespace, observation.group.name.as_str(), json);
     }
 }
 
@@ -195,12 +196,12 @@ fn changed_primary(
 ) -> Option<LastFailover> {
     let record = stored::record_of(object)
         .filter(|record| record.is_settled() && record.cause.from.is_some() && record.times.elected.is_some())?;
-    let told = before.and_then(|status| status.last_failover.as_ref()?.epoch);
+    let reported = before.and_then(|status| status.last_failover.as_ref()?.epoch);
     let routed = routed.or(observation.routed.read_write.as_ref()) == Some(record.primary());
     // A record that was restored from the instances stems from an earlier object, for
     // which writers were routed already.
     let restored = observation.record.is_none();
-    if told == i64::try_from(record.epoch).ok() || !(routed || restored) {
+    if reported == i64::try_from(record.epoch).ok() || !(routed || restored) {
         return None;
     }
     let parts = record.times.parts((!restored).then(|| shared.wall().as_millisecond()));

@@ -101,29 +101,29 @@ impl<K: Resource, V: Clone> Writer<K, V> {
         self.store.clone()
     }
 
-    /// Takes an event in. `tell` hears of each change, once the store shows it.
-    pub fn take(&mut self, event: Event<K>, tell: &mut impl FnMut(Change<'_, V>)) {
+    /// Takes an event in. `on_change` hears of each change, once the store shows it.
+    pub fn take(&mut self, event: Event<K>, on_change: &mut impl FnMut(Change<'_, V>)) {
         match event {
-            Event::Apply(object) | Event::InitApply(object) => self.put(object, tell),
+            Event::Apply(object) | Event::InitApply(object) => self.put(object, on_change),
             Event::Delete(object) => {
                 // The store may not have it, if the event about its creation was lost.
                 let key = key(&object);
                 self.store.write().remove(&key);
-                tell(Change { key: &key, before: Some(&(self.keep)(object)), now: None });
+                on_change(Change { key: &key, before: Some(&(self.keep)(object)), now: None });
             }
             Event::Init => self.unlisted = self.store.read().keys().cloned().collect(),
             Event::InitDone => {
                 // A list does not name the objects that were deleted.
                 for key in std::mem::take(&mut self.unlisted) {
                     let Some((_, before)) = self.store.write().remove(&key) else { continue };
-                    tell(Change { key: &key, before: Some(&before), now: None });
+                    on_change(Change { key: &key, before: Some(&before), now: None });
                 }
                 self.listed.send_replace(true);
             }
         }
     }
 
-    fn put(&mut self, object: K, tell: &mut impl FnMut(Change<'_, V>)) {
+    fn put(&mut self, object: K, on_change: &mut impl FnMut(Change<'_, V>)) {
         let (key, version) = (key(&object), object.resource_version());
         self.unlisted.remove(&key);
         // Without this comparison, each list would wake up all groups.
@@ -133,7 +133,7 @@ impl<K: Resource, V: Clone> Writer<K, V> {
         // A clone takes less memory: its lists and texts have no room to grow.
         let now = Arc::new((self.keep)(object).clone());
         let before = self.store.write().insert(key.clone(), (version, now.clone()));
-        tell(Change { key: &key, before: before.as_ref().map(|(_, before)| &**before), now: Some(&now) });
+        on_change(Change { key: &key, before: before.as_ref().map(|(_, before)| &**before), now: Some(&now) });
     }
 }
 
@@ -157,18 +157,18 @@ mod tests {
 
     /// Returns the changes: `+` for a new pod, `~` for a changed one, `-` for a deleted one.
     fn list(writer: &mut Writer<Pod, String>, pods: &[&str], ends: bool) -> Vec<String> {
-        let (mut told, pods) = (Vec::new(), pods.iter().map(|words| Event::InitApply(pod(words))));
+        let (mut changes, pods) = (Vec::new(), pods.iter().map(|words| Event::InitApply(pod(words))));
         for event in [Event::Init].into_iter().chain(pods).chain(ends.then_some(Event::InitDone)) {
             writer.take(event, &mut |change| {
                 let sign = change.before.map_or('+', |_| change.now.map_or('-', |_| '~'));
-                told.push(format!("{sign}{}", change.key.1));
+                changes.push(format!("{sign}{}", change.key.1));
             });
         }
-        told
+        changes
     }
 
     #[test]
-    fn another_list_tells_only_what_has_changed_and_keeps_no_second_copy() {
+    fn another_list_reports_only_what_has_changed_and_keeps_no_second_copy() {
         let mut writer = writer();
         assert_eq!(list(&mut writer, &["shop/a/1", "shop/b/2", "shop/c/3"], true), ["+a", "+b", "+c"]);
         let before = writer.store().get("shop", "a").unwrap();

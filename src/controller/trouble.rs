@@ -22,7 +22,7 @@ pub fn trouble(pod: &Pod, status: Option<&ContainerStatus>) -> String {
     if let Some(state) = status.and_then(|status| status.state.as_ref()) {
         if let Some(waiting) = &state.waiting {
             let ended = status.and_then(|status| status.last_state.as_ref()?.terminated.as_ref()?.message.as_ref());
-            let last = ended.and_then(|said| cause(said));
+            let last = ended.and_then(|output| cause(output));
             let last = last.map_or_else(String::new, |cause| format!("; it ended with: {cause}"));
             return words(&waiting.reason, &waiting.message) + &last;
         }
@@ -98,8 +98,8 @@ mod tests {
             "state": { "waiting": { "reason": "CrashLoopBackOff", "message": "back-off 40s" } },
             "lastState": { "terminated": { "exitCode": 1, "message": "one\nError: 912, master is not upgraded\n\n" } } });
         let pod = serde_json::from_value(json!({ "status": { "containerStatuses": [status] } })).unwrap();
-        let told = "CrashLoopBackOff: back-off 40s; it ended with: Error: 912, master is not upgraded";
-        assert_eq!(why_it_waits(&pod), told);
+        let expected = "CrashLoopBackOff: back-off 40s; it ended with: Error: 912, master is not upgraded";
+        assert_eq!(why_it_waits(&pod), expected);
     }
 
     #[test]

@@ -34,8 +34,9 @@ impl Unwatched {
     /// The failures that the user should know.
     pub fn all(&self) -> BTreeMap<String, String> {
         let failures = self.lock();
-        let told = failures.iter().filter(|(_, failure)| failure.certain || failure.since.elapsed() >= Outage::LASTS);
-        told.map(|(kind, failure)| (kind.clone(), failure.why.clone())).collect()
+        let lasting =
+            failures.iter().filter(|(_, failure)| failure.certain || failure.since.elapsed() >= Outage::LASTS);
+        lasting.map(|(kind, failure)| (kind.clone(), failure.why.clone())).collect()
     }
 
     /// A watch begins with a list, which the API server has to answer.
@@ -104,22 +105,22 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_missing_right_is_told_at_once_and_any_other_error_when_it_has_lasted_until_a_list_goes_through() {
+    async fn a_missing_right_is_reported_at_once_and_any_other_error_when_it_has_lasted_until_a_list_goes_through() {
         let unwatched = Unwatched::default();
         let failed = |code, reason| {
             let status = Status::failure("pods are not listed", reason).with_code(code);
             unwatched.failed("Pod", &watcher::Error::InitialListFailed(kube::Error::Api(Box::new(status))));
         };
-        let told = BTreeMap::from([("Pod".to_string(), "pods are not listed".to_string())]);
+        let expected = BTreeMap::from([("Pod".to_string(), "pods are not listed".to_string())]);
         failed(403, "Forbidden");
-        assert_eq!(unwatched.all(), told);
+        assert_eq!(unwatched.all(), expected);
         unwatched.listed("Pod");
         assert!(unwatched.all().is_empty());
         failed(503, "ServiceUnavailable");
         assert!(unwatched.all().is_empty(), "an API server that is away for a moment");
         sleep(Outage::LASTS).await;
         failed(503, "ServiceUnavailable");
-        assert_eq!(unwatched.all(), told);
+        assert_eq!(unwatched.all(), expected);
         unwatched.listed("Pod");
         unwatched.begins("Pod");
         assert!(unwatched.all().is_empty());

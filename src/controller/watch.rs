@@ -147,23 +147,23 @@ impl Watches<'_> {
         &mut self,
         config: &watcher::Config,
         keep: fn(K) -> V,
-        tell: impl FnMut(Change<'_, V>) + Send + 'static,
+        on_change: impl FnMut(Change<'_, V>) + Send + 'static,
     ) -> Store<V>
     where
         K: Resource<Scope = k8s_openapi::NamespaceResourceScope, DynamicType = ()>,
         K: Clone + DeserializeOwned + Debug + Send + 'static,
     {
-        self.follow(K::kind(&()).into(), api(self.client, self.namespace), config, keep, tell)
+        self.follow(K::kind(&()).into(), api(self.client, self.namespace), config, keep, on_change)
     }
 
-    /// Returns a store with what `keep` takes from each object. `tell` hears of its changes.
+    /// Returns a store with what `keep` takes from each object. `on_change` hears of its changes.
     fn follow<K: Resource + Clone + DeserializeOwned + Debug + Send + 'static, V: Clone + Send + Sync + 'static>(
         &mut self,
         kind: String,
         api: Api<K>,
         config: &watcher::Config,
         keep: fn(K) -> V,
-        mut tell: impl FnMut(Change<'_, V>) + Send + 'static,
+        mut on_change: impl FnMut(Change<'_, V>) + Send + 'static,
     ) -> Store<V> {
         let mut writer = Writer::new(keep);
         let (store, config) = (writer.store(), config.clone().timeout(WATCH_SECONDS).page_size(PAGE));
@@ -189,7 +189,7 @@ impl Watches<'_> {
                             failed = None;
                             unwatched.listed(&kind);
                         }
-                        writer.take(event, &mut tell);
+                        writer.take(event, &mut on_change);
                     }
                     // The same error is logged once until the watch succeeds again, because a
                     // missing right fails at each attempt.

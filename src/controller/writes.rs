@@ -112,7 +112,7 @@ impl Writes {
                 let Some((node, mode)) = found.and_then(|found| Some((found.pod.node.as_ref()?, found.mode))) else {
                     return Ok(());
                 };
-                self.kube.keep(&resources::image_check(group, mode, node)).await.map(drop)
+                self.kube.create_if_absent(&resources::image_check(group, mode, node)).await.map(drop)
             }
             Step::StartJob(job) => self.kube.create(&resources::backup::job(group, job)).await,
             Step::DeleteJob(kind) => self.kube.remove(&resources::backup::unwanted_job(group, *kind)).await.map(drop),

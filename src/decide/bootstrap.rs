@@ -6,7 +6,7 @@ use super::{
     Observation,
     diagnose::View,
     election::{Election, Leadership},
-    housekeeping::tend,
+    housekeeping,
     observation::{FAR, Probe},
     plan::{Plan, Reason, Step},
     requirements, setup,
@@ -27,12 +27,12 @@ pub fn without_record(observation: &Observation) -> Plan {
     }
     let silent = observation.replicas.iter().filter(|(_, replica)| replica.wanted && replica.facts().is_none());
     // One trouble is enough for a sentence, because the others are usually alike. The status names that of each replica.
-    let mut told = false;
+    let mut is_reported = false;
     let waiting = silent.map(|(name, replica)| match (replica.pod.trouble.as_str(), &replica.probe) {
         ("", Probe::Silent { why, .. }) if replica.pod.running && observation.silence(replica) >= FIRST_START => {
             format!("{name} (runs, and port 1433 does not answer: {why}; see its log, and whether a NetworkPolicy lets the operator in)")
         }
-        (trouble, _) if trouble.is_empty() || std::mem::replace(&mut told, true) => name.to_string(),
+        (trouble, _) if trouble.is_empty() || std::mem::replace(&mut is_reported, true) => name.to_string(),
         (trouble, _) => format!("{name} ({trouble})"),
     });
     let waiting: Vec<_> = waiting.collect();
@@ -141,5 +141,5 @@ pub fn first_steps(view: &View<'_>) -> Plan {
          and its volumes, which hold nothing, and apply it again",
         view.count_in_words()
     );
-    tend(view, Plan::new(Reason::TooFewAnswers, message).recheck(WATCH))
+    housekeeping::add_steps(view, Plan::new(Reason::TooFewAnswers, message).recheck(WATCH))
 }

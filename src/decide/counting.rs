@@ -91,9 +91,9 @@ fn close(view: &View<'_>, old_primary: OldPrimary) -> Option<Plan> {
         (false, _) => return None,
     };
     let message = format!("election {} closed: {why}", record.epoch);
-    let told = Step::Announce { reason: Reason::ElectionClosed, message: message.clone() };
+    let announcement = Step::Announce { reason: Reason::ElectionClosed, message: message.clone() };
     let closed = record.close(view.next_epoch());
-    Some(Plan::new(Reason::ElectionClosed, message).record(closed).wave(vec![told]).recheck(Duration::ZERO))
+    Some(Plan::new(Reason::ElectionClosed, message).record(closed).wave(vec![announcement]).recheck(Duration::ZERO))
 }
 
 /// Asks the gate for a verdict. Returns it with the record to which it applies.

@@ -3,7 +3,7 @@
 use super::{
     diagnose::{View, utc},
     election::{Cause, Election, Leadership, OldPrimary, Phase},
-    housekeeping::tend,
+    housekeeping,
     opening::{blocked, open_election, waiting_for_answers},
     plan::{Plan, Reason, Step},
     serving,
@@ -22,10 +22,10 @@ pub fn raise_epoch(view: &View<'_>) -> Plan {
     let newest = view.newest_epoch();
     let stored = |name: &ReplicaName| view.observation.facts(name)?.stored.settled.as_ref();
     let voters = &view.record.voters;
-    let told =
+    let has_majority =
         |settled: &&Election| voters.iter().filter(|name| stored(name) == Some(*settled)).count() * 2 > voters.len();
     let newer = voters.iter().filter_map(stored).filter(|settled| settled.epoch > view.record.epoch);
-    let base = newer.filter(told).max_by_key(|settled| settled.epoch).unwrap_or(view.record);
+    let base = newer.filter(has_majority).max_by_key(|settled| settled.epoch).unwrap_or(view.record);
     let record = if base.epoch == newest && base.is_settled() { base.clone() } else { base.raised(newest) };
     let message = format!("the instances know epoch {newest}, the object only {}", view.record.epoch);
     Plan::new(Reason::RecordRestored, message).record(record).recheck(POLL)
@@ -41,7 +41,7 @@ pub fn settled(view: &View<'_>, leadership: &Leadership) -> Plan {
             Some(why) => {
                 policy(view).unwrap_or_else(|| open_election(view, OldPrimary::HandsOver, Cause::default(), &why))
             }
-            None => serving::keep(view),
+            None => serving::maintain(view),
         },
         Some(own) if own.pending_failover => {
             let message = format!("{} is becoming primary, though nobody elected it here", leadership.primary);
@@ -76,8 +76,8 @@ fn adopt(view: &View<'_>) -> Option<Plan> {
     let record = view.record.adopt(view.next_epoch(), leadership);
     let message =
         format!("{name} is primary and a majority follows it, though nobody elected it here: taken over from {before}");
-    let told = Step::Announce { reason: Reason::PrimaryAdopted, message: message.clone() };
-    Some(Plan::new(Reason::PrimaryAdopted, message).record(record).wave(vec![told]).recheck(POLL))
+    let announcement = Step::Announce { reason: Reason::PrimaryAdopted, message: message.clone() };
+    Some(Plan::new(Reason::PrimaryAdopted, message).record(record).wave(vec![announcement]).recheck(POLL))
 }
 
 /// Why a primary that answers cannot accept writes any more. `None`: it can, or too few voters answer to judge it.
@@ -123,7 +123,7 @@ fn silent(view: &View<'_>, leadership: &Leadership) -> Plan {
         let message = format!(
             "{primary} does not answer Quorate{since}, but {witness} is connected to it: the group works, and Quorate changes nothing; check the network between the operator and {primary}"
         );
-        return tend(view, Plan::new(Reason::PrimaryUnreachable, message).recheck(again));
+        return housekeeping::add_steps(view, Plan::new(Reason::PrimaryUnreachable, message).recheck(again));
     }
     if let Some(plan) = waiting_for_answers(view) {
         return plan;
@@ -145,7 +145,7 @@ fn silent(view: &View<'_>, leadership: &Leadership) -> Plan {
             patience.as_secs()
         );
         let left = patience.saturating_sub(view.observation.suspected_for).max(Duration::from_millis(50)).min(WATCH);
-        return tend(view, Plan::new(Reason::PrimarySuspected, message).recheck(left));
+        return housekeeping::add_steps(view, Plan::new(Reason::PrimarySuspected, message).recheck(left));
     }
     let why = format!("{primary} does not answer{since} and no voter is connected to it");
     policy(view).unwrap_or_else(|| open_election(view, OldPrimary::CutOff, Cause::default(), &why))

@@ -21,7 +21,7 @@ const HALF: [&str; 2] = ["REVERTING", "INITIALIZING"];
 
 /// Returns the plan that a `Failover` object leads to, or the given plan if there is none to handle. While a primary
 /// serves, `switchover` handles the requests.
-pub fn instead(view: &View<'_>, plan: Plan) -> Plan {
+pub fn override_plan(view: &View<'_>, plan: Plan) -> Plan {
     let record = view.record;
     let served = view.primary_serves() && record.is_settled();
     let Some(request) = view.observation.request.as_ref().filter(|_| !served) else { return plan };

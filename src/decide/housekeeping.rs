@@ -19,7 +19,7 @@ const UNKNOWN: &str = "unknown";
 
 /// Adds steps for labels and for endpoints to a plan that otherwise waits. It leaves the readiness gates as they are:
 /// while no primary serves, a node drain must not remove the voters that an election needs.
-pub fn tend(view: &View<'_>, plan: Plan) -> Plan {
+pub fn add_steps(view: &View<'_>, plan: Plan) -> Plan {
     let mut steps = labels(view);
     steps.extend(rejoin::open_endpoints(view));
     plan.wave(steps)
@@ -65,8 +65,8 @@ fn readable(view: &View<'_>, name: &ReplicaName) -> bool {
     let Some(group) = view.observation.member(name) else { return false };
     let allowed = view.primary().and_then(|own| own.members.get(name)?.connections);
     let follows = twin::record(view.observation).is_some_and(|record| record.state == State::Following);
-    let is_level = |state: &str| state == SYNCHRONIZED || follows && state == SYNCHRONIZING;
-    let synchronized = group.databases.values().all(|database| database.local.as_deref().is_some_and(is_level));
+    let is_in_sync = |state: &str| state == SYNCHRONIZED || follows && state == SYNCHRONIZING;
+    let synchronized = group.databases.values().all(|database| database.local.as_deref().is_some_and(is_in_sync));
     view.record.is_settled()
         && name != view.record.primary()
         && allowed.unwrap_or(view.observation.group.secondary_connections) != SecondaryConnections::No

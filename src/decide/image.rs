@@ -34,11 +34,11 @@ pub fn unproven(view: &View<'_>, old: &[ReplicaName]) -> Option<(Reason, String,
     if open.is_empty() {
         return None;
     }
-    let mut told = answers.iter().filter_map(|(_, answer)| match answer {
+    let mut delays = answers.iter().filter_map(|(_, answer)| match answer {
         Some(ImageCheck::Runs(why)) if !why.is_empty() => Some(format!(" ({why})")),
         _ => None,
     });
-    let message = format!("{image} is tried on {} first{}", open.join(", "), told.next().unwrap_or_default());
+    let message = format!("{image} is tried on {} first{}", open.join(", "), delays.next().unwrap_or_default());
     Some((Reason::Updating, message, checks(view, &nodes)))
 }
 

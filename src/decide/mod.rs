@@ -48,7 +48,7 @@ pub use reason::Reason;
 
 /// The whole policy: from what one pass observed to what the operator does about it.
 pub fn decide(observation: &Observation) -> Plan {
-    switchover::tell_to_wait(observation, plan(observation)).wave(replace::replace_broken(observation))
+    switchover::report_waiting(observation, plan(observation)).wave(replace::replace_broken(observation))
 }
 
 fn plan(observation: &Observation) -> Plan {
@@ -67,15 +67,15 @@ fn plan(observation: &Observation) -> Plan {
             Phase::Elected { candidate, number, .. } => promote::elected(&view, candidate, *number),
             Phase::Settled(leadership) => failover::settled(&view, leadership),
         };
-        forced::instead(&view, plan)
+        forced::override_plan(&view, plan)
     });
-    twin::go_on(&view, setup::let_in(observation, plan))
+    twin::advance(&view, setup::restore_access(observation, plan))
 }
 
 /// What a group with a twin has to know or do before any of its replicas is promoted.
 fn before_promotion(view: &diagnose::View<'_>) -> Option<Plan> {
     if let Some(why) = twin::blocks_promotion(view) {
-        return Some(housekeeping::tend(view, Plan::new(Reason::TwinSilent, why)));
+        return Some(housekeeping::add_steps(view, Plan::new(Reason::TwinSilent, why)));
     }
     let steps = fence::before_promotion(view);
     let message = "the twin leads, so writers are shut out before a replica is promoted";

@@ -145,7 +145,7 @@ pub struct Failing {
 }
 
 /// How many characters of an error get into messages. An instance may return text of any length.
-const TOLD: usize = 300;
+const LONGEST_ERROR: usize = 300;
 
 impl Failing {
     /// Names the work of applying the Kubernetes objects of the group, in words that may stand before "fails".
@@ -158,8 +158,8 @@ impl Failing {
 
     /// The last error, cut to the length for messages.
     pub fn short(&self) -> String {
-        let cut = if self.why.chars().nth(TOLD).is_some() { " .." } else { "" };
-        self.why.chars().take(TOLD).chain(cut.chars()).collect()
+        let cut = if self.why.chars().nth(LONGEST_ERROR).is_some() { " .." } else { "" };
+        self.why.chars().take(LONGEST_ERROR).chain(cut.chars()).collect()
     }
 }
 
@@ -226,8 +226,8 @@ pub struct Request {
     /// The epoch of the election that the operator opened for the request. `None`: none yet.
     pub epoch: Option<u64>,
     /// The message in the status of the request, which says why it waits.
-    #[serde(default)]
-    pub told: Option<String>,
+    #[serde(default, rename = "told")]
+    pub message: Option<String>,
 }
 
 impl Observation {

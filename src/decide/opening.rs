@@ -3,7 +3,7 @@
 use super::{
     diagnose::View,
     election::{Cause, Election, OldPrimary},
-    housekeeping::tend,
+    housekeeping,
     plan::{Plan, Reason, Step},
     timing::WATCH,
 };
@@ -25,7 +25,7 @@ pub fn blocked(view: &View<'_>, reason: Reason, numbers: String) -> Plan {
         Reason::ManualFailoverOnly => "bring the old primary back, or apply a Failover object of mode Planned",
         _ => "bring the old primary back, or accept data loss with a Failover object of mode Forced",
     };
-    tend(view, Plan::new(reason, format!("{numbers}; to go on: {remedy}")).recheck(WATCH))
+    housekeeping::add_steps(view, Plan::new(reason, format!("{numbers}; to go on: {remedy}")).recheck(WATCH))
 }
 
 /// Writes the next election into the record.

@@ -32,7 +32,7 @@ const LAST: u32 = 3;
 /// this many seconds have passed.
 const STUCK: u64 = 15;
 /// For how many seconds such a repetition is due, so that at least one pass notices it.
-const SAID: u64 = 3;
+const DUE_FOR: u64 = 3;
 
 /// How many recovery steps have become due for a replica that has not followed the primary for this long.
 fn steps_due(rejoining: Duration) -> u32 {
@@ -112,17 +112,17 @@ fn step(
     if is_resting(replica.rejoining_for) {
         return vec![];
     }
-    let told = match group.role {
+    let is_needless = match group.role {
         Role::Secondary if group.connected && is_stuck(group) => {
             let since = replica.rejoining_for.as_secs();
-            since < STUCK || since % STUCK >= SAID
+            since < STUCK || since % STUCK >= DUE_FOR
         }
         // A secondary connects to its own primary by itself. It connects to another one only after SET (ROLE =
         // SECONDARY).
         Role::Secondary => facts.stored.follows == epoch || remembers(view, name, group) == Some(primary),
         Role::Resolving | Role::Primary => !may_call(view, name, facts),
     };
-    if told {
+    if is_needless {
         return vec![];
     }
     // Clients may still be connected to a former primary that was frozen or cut off.
@@ -143,7 +143,7 @@ fn is_restarted(election: &Election, facts: &Facts) -> bool {
     election.last().process.as_ref().is_some_and(|process| process.is_over(facts.server.started))
 }
 
-/// The primary to which a secondary connects. If a secondary without a connection does not report it, the record tells
+/// The primary to which a secondary connects. If a secondary without a connection does not report it, the record shows
 /// whom it followed.
 fn remembers<'a>(view: &'a View<'_>, name: &ReplicaName, group: &'a GroupFacts) -> Option<&'a ReplicaName> {
     let followed = view.record.is_settled() && view.record.last().followers.contains(name);

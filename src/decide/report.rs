@@ -90,7 +90,7 @@ pub fn report(observation: &Observation, plan: &Plan) -> Report {
     report
 }
 
-/// A group is Ready while its update waits for a person or a window. This condition tells when the update is over.
+/// A group is Ready while its update waits for a person or a window. This condition shows when the update is over.
 fn updated(update: Option<&Progress>, plan: &Plan) -> Condition {
     let (reason, message) = match update {
         Some(update) => (plan.reason, format!("{} pods have the settings of the spec", update.updated)),
@@ -116,21 +116,21 @@ fn conditions(view: &View<'_>, plan: &Plan, routed: bool, synchronized: u32, wan
         .clone()
         .filter(|_| matches!(plan.reason, Reason::Healthy | Reason::Following))
         .map(|fails| (Reason::StepFails, fails));
-    let not_routed = routing::not_routed(view).map(|told| (Reason::NotRouted, told));
-    let (reason, told) = match not_routed.or(fails) {
+    let not_routed = routing::not_routed(view).map(|why| (Reason::NotRouted, why));
+    let (reason, why) = match not_routed.or(fails) {
         Some(fails) => fails,
         None => (plan.reason, plan.message.clone()),
     };
     let complete = reason.is_rest() || reason == Reason::Paused && !view.observation.postponed;
     let all = available.status == Some(true) && in_sync.status == Some(true) && quorum.status == Some(true);
     let healthy = || format!("{}; {}", available.message, in_sync.message);
-    let message = match (told.is_empty(), failing) {
+    let message = match (why.is_empty(), failing) {
         (true, _) => healthy(),
-        (false, Some(failing)) if reason == plan.reason => format!("{told}; {failing}"),
-        (false, _) => told.clone(),
+        (false, Some(failing)) if reason == plan.reason => format!("{why}; {failing}"),
+        (false, _) => why.clone(),
     };
     let ready = Condition { kind: ConditionType::Ready, status: (all && complete).into(), reason, message };
-    let because = |kind| Condition { kind, status: Some(true), reason, message: told.clone() };
+    let because = |kind| Condition { kind, status: Some(true), reason, message: why.clone() };
     let mut conditions = vec![ready, available, in_sync, ready_to_fail_over, quorum];
     conditions.extend(spread::of(view.observation).map(|(reason, message)| Condition {
         kind: ConditionType::Spread,
@@ -159,7 +159,7 @@ fn available(view: &View<'_>, plan: &Plan, routed: bool) -> Condition {
     let own = view.primary().filter(|own| own.role == Role::Primary);
     let Some(own) = own.filter(|_| routed) else {
         let (reason, message) = routing::not_routed(view)
-            .map_or_else(|| (Reason::NoPrimary, plan.message.clone()), |told| (Reason::NotRouted, told));
+            .map_or_else(|| (Reason::NoPrimary, plan.message.clone()), |why| (Reason::NotRouted, why));
         return condition(Some(false), reason, message);
     };
     if let Some((holds, reason, message)) = twin::available(view) {

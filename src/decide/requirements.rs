@@ -180,9 +180,9 @@ mod tests {
             (server("16.0.4225.2", "Express Edition (64-bit)", false), Mode::ConfigurationOnly, None),
         ];
         for (server, mode, wanted) in table {
-            let told = alone(&name, mode, &server);
-            assert_eq!(told.is_some(), wanted.is_some(), "{server:?}");
-            assert!(wanted.is_none_or(|wanted| told.unwrap().contains(wanted)), "{server:?}");
+            let refusal = alone(&name, mode, &server);
+            assert_eq!(refusal.is_some(), wanted.is_some(), "{server:?}");
+            assert!(wanted.is_none_or(|wanted| refusal.unwrap().contains(wanted)), "{server:?}");
         }
     }
 
@@ -192,8 +192,8 @@ mod tests {
         let table =
             [("14.0.3456.2", 3, false), ("14.0.3456.2", 4, true), ("15.0.4385.2", 5, false), ("17.0.1000.7", 6, true)];
         for (version, wanted, refused) in table {
-            let told = too_many_synchronous(wanted, &name, &server(version, "", true));
-            assert_eq!(told.is_some(), refused, "{version} {wanted}: {told:?}");
+            let refusal = too_many_synchronous(wanted, &name, &server(version, "", true));
+            assert_eq!(refusal.is_some(), refused, "{version} {wanted}: {refusal:?}");
         }
     }
 }

@@ -29,8 +29,8 @@ pub fn store_settled(view: &View<'_>, record: &Election) -> Vec<Step> {
 }
 
 /// The plan for a group whose primary serves.
-pub fn keep(view: &View<'_>) -> Plan {
-    let (refusal, plan) = switchover::asked(view);
+pub fn maintain(view: &View<'_>) -> Plan {
+    let (refusal, plan) = switchover::plan_if_due(view);
     if let Some(plan) = plan {
         return plan;
     }
@@ -80,8 +80,8 @@ pub fn keep(view: &View<'_>) -> Plan {
     // These steps are repeated from time to time. They do not count as work that speeds up the passes.
     let plan = plan.wave(membership::seeding_again(view)).wave(databases::checkpoints(view));
     let plan = plan.wave(late).wave(left_sessions(view));
-    let plan = if twin::is_urgent(view.observation) { plan } else { update::go_on(view, plan) };
-    twin::tell(view, protection::go_on(view, plan))
+    let plan = if twin::is_urgent(view.observation) { plan } else { update::advance(view, plan) };
+    twin::add_readiness(view, protection::add_jobs(view, plan))
 }
 
 /// Whether a majority of the voters has stored the record, or every replica that can.
@@ -153,20 +153,20 @@ fn problem_of(view: &View<'_>, name: &ReplicaName, replica: &Replica) -> Option<
 
 /// The most severe thing that the spec asks for and that is not in force yet, apart from replicas and databases.
 fn not_in_force(view: &View<'_>) -> Option<(Reason, String)> {
-    let told = |reason, message: Option<String>| message.map(|message| (reason, message));
+    let with_reason = |reason, message: Option<String>| message.map(|message| (reason, message));
     let restore = restore::state(view.observation);
     // Logins wait for the databases of a restore.
     let login = logins::missing_login(view).filter(|_| restore.is_none());
     restore
         .filter(|(reason, _)| *reason == Reason::Restoring)
-        .or_else(|| told(Reason::LoginMissing, login))
-        .or_else(|| told(Reason::LoginsDiffer, logins::differing_logins(view)))
-        .or_else(|| told(Reason::ReadOnly, fence::in_words(view.observation)))
-        .or_else(|| told(Reason::ReplicasDiffer, membership::difference(view)))
-        .or_else(|| told(Reason::Unsupported, membership::unreadable(view)))
-        .or_else(|| told(Reason::Unsupported, requirements::other_collation(view.observation, |_| true)))
-        .or_else(|| told(Reason::CertificateReplaced, setup::older_certificates(view)))
-        .or_else(|| told(Reason::NoAddress, routing::without_address(view)))
+        .or_else(|| with_reason(Reason::LoginMissing, login))
+        .or_else(|| with_reason(Reason::LoginsDiffer, logins::differing_logins(view)))
+        .or_else(|| with_reason(Reason::ReadOnly, fence::in_words(view.observation)))
+        .or_else(|| with_reason(Reason::ReplicasDiffer, membership::difference(view)))
+        .or_else(|| with_reason(Reason::Unsupported, membership::unreadable(view)))
+        .or_else(|| with_reason(Reason::Unsupported, requirements::other_collation(view.observation, |_| true)))
+        .or_else(|| with_reason(Reason::CertificateReplaced, setup::older_certificates(view)))
+        .or_else(|| with_reason(Reason::NoAddress, routing::without_address(view)))
 }
 
 /// Explains why a member answers but does not follow the primary. If a forced failover left it behind and it has a

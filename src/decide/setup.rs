@@ -128,7 +128,7 @@ pub fn older_certificates(view: &View<'_>) -> Option<String> {
 ///
 /// The steps are added to the last wave. If they formed a wave of their own, a failure in the last wave would prevent
 /// them.
-pub fn let_in(observation: &Observation, mut plan: Plan) -> Plan {
+pub fn restore_access(observation: &Observation, mut plan: Plan) -> Plan {
     let refuses = |replica: &Replica| match &replica.probe {
         Probe::LoginRefused => true,
         Probe::Answered(_) => replica.admin_refused.is_some(),
@@ -146,8 +146,8 @@ pub fn let_in(observation: &Observation, mut plan: Plan) -> Plan {
 pub fn passwords(observation: &Observation) -> Vec<Step> {
     let version = &observation.passwords;
     let others = observation.replicas.iter().filter(|(_, replica)| {
-        let told = replica.facts().filter(|facts| facts.group.is_some()).map(|facts| &facts.stored.passwords);
-        replica.wanted && as_admin(replica) && told.is_some_and(|told| told.as_ref() != Some(version))
+        let stored = replica.facts().filter(|facts| facts.group.is_some()).map(|facts| &facts.stored.passwords);
+        replica.wanted && as_admin(replica) && stored.is_some_and(|stored| stored.as_ref() != Some(version))
     });
     if version.is_empty() {
         return vec![];

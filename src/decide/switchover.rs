@@ -14,16 +14,16 @@ use crate::model::ReplicaName;
 
 /// Handles a `Failover` object, or a primary that has to go. Returns the steps for a request that needs no election,
 /// and otherwise the plan that opens one.
-pub fn asked(view: &View<'_>) -> (Vec<Step>, Option<Plan>) {
+pub fn plan_if_due(view: &View<'_>) -> (Vec<Step>, Option<Plan>) {
     if let Some(request) = &view.observation.request {
         return serve(view, request);
     }
-    (vec![], leaving(view))
+    (vec![], replace_leaving_primary(view))
 }
 
 /// Moves the role to another replica if the pod of the primary is being deleted, or if the spec does not ask for that
 /// replica any more.
-fn leaving(view: &View<'_>) -> Option<Plan> {
+fn replace_leaving_primary(view: &View<'_>) -> Option<Plan> {
     let primary = view.record.primary();
     let own = view.observation.replicas.get(primary)?;
     // The operator tries this only once while a pod ends. If the gate elects the same replica again, the rules for a lost
@@ -54,7 +54,7 @@ pub fn successor<'a>(view: &View<'a>) -> Option<&'a ReplicaName> {
 
 /// Writes into the status of a `Failover` why it has to wait, if the plan does nothing else for it. The same reason is
 /// written only once.
-pub fn tell_to_wait(observation: &Observation, plan: Plan) -> Plan {
+pub fn report_waiting(observation: &Observation, plan: Plan) -> Plan {
     let Some(request) = &observation.request else { return plan };
     let begun = |record: &Election| record.cause.request.as_ref() == Some(&request.uid);
     let is_served = |step: &Step| match step {
@@ -65,7 +65,7 @@ pub fn tell_to_wait(observation: &Observation, plan: Plan) -> Plan {
     let message = format!("not begun: {}", plan.reason.explained()[0]);
     if observation.record.as_ref().is_some_and(begun)
         || plan.steps().any(is_served)
-        || request.told.as_ref() == Some(&message)
+        || request.message.as_ref() == Some(&message)
     {
         return plan;
     }

@@ -35,7 +35,7 @@ const NEWER_FILES: &str = "cannot be opened because it is version";
 const RELEASE: &str = "pods that are created now get the former settings; to go on: write another word into \
                        spec.update.restart";
 const CROWDED: &str = "it waits for its turn: --updates-at-once of the operator limits how many groups restart pods";
-/// How often the operator looks whether the nodes have tried a new image.
+/// How often the operator checks whether the nodes have tried a new image.
 const CHECKED: Duration = Duration::from_secs(2);
 
 /// The state of an update, for the status.
@@ -87,7 +87,7 @@ pub fn afterwards(observation: &Observation) -> Option<String> {
 }
 
 /// Adds the next step of an update to the plan for a group whose primary serves.
-pub fn go_on(view: &View<'_>, plan: Plan) -> Plan {
+pub fn advance(view: &View<'_>, plan: Plan) -> Plan {
     let (old, group) = (outdated(view), &view.observation.group);
     if !view.observation.is_applied() {
         return plan;

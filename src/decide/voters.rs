@@ -100,13 +100,14 @@ pub fn elect(view: &View<'_>, record: &Election, candidate: ReplicaName, number:
     let message = format!("election {}: {candidate} {why} {number}", record.epoch);
     let failover = failover(view, &record, &candidate, number);
     let hide = Step::Label { replica: candidate.clone(), role: RESOLVING.into(), readable: false };
-    let told = Step::Announce { reason: Reason::Elected, message: format!("{message}; {}", view.count_in_words()) };
+    let announcement =
+        Step::Announce { reason: Reason::Elected, message: format!("{message}; {}", view.count_in_words()) };
     let mut first = vec![Step::Record(Box::new(record))];
     // The old primary may be elected again. Clients must not reach it until a majority follows it, as with any other
     // primary.
     let routed_there = view.observation.routed.read_write.as_ref() == Some(&candidate);
     first.extend(routed_there.then_some(Step::Route(None)));
-    let mut then = vec![failover, told];
+    let mut then = vec![failover, announcement];
     then.extend(view.observation.routed.readable.contains(&candidate).then_some(hide));
     Plan::new(Reason::Promoting, message).wave(first).wave(then).recheck(POLL)
 }

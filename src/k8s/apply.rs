@@ -101,7 +101,7 @@ impl Kube {
 
     /// Creates an object that is only created once, such as a generated Secret. If it exists, adds the values that it
     /// lacks. Returns the object as it is then.
-    pub async fn keep(&self, made: &Value) -> Result<Value, Error> {
+    pub async fn create_if_absent(&self, made: &Value) -> Result<Value, Error> {
         let (api, name, what) = self.api(made)?;
         if let Some(live) = self.read(api.namespace(), &what, api.get_opt(&name)).await? {
             let live = serde_json::to_value(&live).map_err(|error| Error::Retry(error.to_string()))?;

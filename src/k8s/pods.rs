@@ -29,22 +29,22 @@ impl Kube {
 
     /// Why one of these objects could not create its last pod, and when, in the words of Kubernetes. Empty: no event says so.
     pub async fn refused_pod(&self, namespace: &str, kind: &str, makers: &BTreeSet<String>) -> String {
-        let said = self.last_refusal(namespace, kind, makers).await;
-        said.unwrap_or_else(|error| format!("no pod, and its events cannot be read: {error}"))
+        let refusal = self.last_refusal(namespace, kind, makers).await;
+        refusal.unwrap_or_else(|error| format!("no pod, and its events cannot be read: {error}"))
     }
 
     async fn last_refusal(&self, namespace: &str, kind: &str, makers: &BTreeSet<String>) -> Result<String, Error> {
         let api: Api<Event> = Api::namespaced(self.client(), namespace);
-        let mut said = Vec::new();
+        let mut refusals = Vec::new();
         for maker in makers {
             let fields = format!("reason=FailedCreate,regarding.kind={kind},regarding.name={maker}");
             let params = ListParams::default().fields(&fields).limit(MOST_EVENTS);
             let events = self.read(api.namespace(), &format!("events of {namespace}"), api.list(&params)).await?;
             let words = |event: Event| Some((event.deprecated_last_timestamp?.0, event.note?));
-            said.extend(events.items.into_iter().filter_map(words));
+            refusals.extend(events.items.into_iter().filter_map(words));
         }
         let short = |note: String| note.chars().take(LONGEST_NOTE).collect::<String>();
-        Ok(said.into_iter().max().map(|(at, note)| format!("{} ({at:.0})", short(note))).unwrap_or_default())
+        Ok(refusals.into_iter().max().map(|(at, note)| format!("{} ({at:.0})", short(note))).unwrap_or_default())
     }
 
     pub async fn label(&self, namespace: &str, pod: &str, labels: &BTreeMap<String, String>) -> Result<Outcome, Error> {

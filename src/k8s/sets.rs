@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn a_claim_grows_with_the_spec_and_a_spec_below_its_volume_is_told() {
+    fn a_claim_grows_with_the_spec_and_a_spec_below_its_volume_is_reported() {
         for (asked, there, wanted, answer) in [
             (None, None, 20.0, Resize::No),
             (Some(20.0), None, 20.0, Resize::No),
@@ -233,8 +233,8 @@ mod tests {
     }
 
     #[test]
-    fn a_claim_without_a_class_and_one_of_another_class_are_told_with_the_way_out() {
-        for (has, bound, wanted, told) in [
+    fn a_claim_without_a_class_and_one_of_another_class_are_reported_with_the_way_out() {
+        for (has, bound, wanted, expected) in [
             (Some("gp2"), false, None, None),
             (Some("gp2"), true, Some("gp2"), None),
             // Volumes that users created by hand have no class.
@@ -244,8 +244,8 @@ mod tests {
             (Some("gp2"), true, Some("gp3"), Some("delete claim and pod of one secondary")),
         ] {
             let why = wrong_class(has, bound, wanted);
-            assert_eq!(why.is_some(), told.is_some(), "{has:?} {bound} {wanted:?}");
-            assert!(told.is_none_or(|told| why.unwrap().contains(told)));
+            assert_eq!(why.is_some(), expected.is_some(), "{has:?} {bound} {wanted:?}");
+            assert!(expected.is_none_or(|expected| why.unwrap().contains(expected)));
         }
     }
 

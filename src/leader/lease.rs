@@ -3,7 +3,7 @@
 
 use super::{
     permit::{Permit, Permits},
-    rules::{self, LEASE_DURATION, Move, RENEW_DEADLINE, RETRY_PERIOD, Seen},
+    rules::{self, LEASE_DURATION, Move, Observed, RENEW_DEADLINE, RETRY_PERIOD},
 };
 use k8s_openapi::{
     api::coordination::v1::{Lease, LeaseSpec},
@@ -43,7 +43,7 @@ pub struct Candidate {
     me: String,
     sender: watch::Sender<Option<Permit>>,
     lease: Option<Lease>,
-    sighted: Option<(Seen, Instant)>,
+    sighted: Option<(Observed, Instant)>,
     leading: Option<Permit>,
     /// The API server refused the last call for lack of a right.
     forbidden: bool,
@@ -82,7 +82,7 @@ impl Candidate {
     /// Sets a callback that reports, from the first call on, whether the API server allows
     /// this process to use the Lease.
     #[must_use]
-    pub fn telling(self, allowed: impl Fn(bool) + Send + Sync + 'static) -> Self {
+    pub fn on_access(self, allowed: impl Fn(bool) + Send + Sync + 'static) -> Self {
         Self { allowed: Box::new(allowed), ..self }
     }
 
@@ -120,17 +120,17 @@ impl Candidate {
         if self.lease.is_none() && !self.read().await {
             return Some(self.pause());
         }
-        let seen = self.lease.as_ref().map(see);
-        let sighted = self.sight(seen.as_ref());
-        match rules::evaluate(seen.as_ref(), &self.me, self.leading.is_some(), sighted) {
+        let observed = self.lease.as_ref().map(observe);
+        let sighted = self.sight(observed.as_ref());
+        match rules::evaluate(observed.as_ref(), &self.me, self.leading.is_some(), sighted) {
             Move::Wait(_) if self.leading.is_some() => None,
             Move::Wait(pause) => {
                 self.lease = None;
                 Some(pause)
             }
             Move::Acquire if self.leading.is_some() => None,
-            Move::Acquire => self.write(seen.map_or(0, |seen| seen.term + 1)).await,
-            Move::Renew => self.write(seen.map_or(0, |seen| seen.term)).await,
+            Move::Acquire => self.write(observed.map_or(0, |observed| observed.term + 1)).await,
+            Move::Renew => self.write(observed.map_or(0, |observed| observed.term)).await,
         }
     }
 
@@ -167,12 +167,12 @@ impl Candidate {
     }
 
     /// How long this process has observed the same holder and the same renewal.
-    fn sight(&mut self, seen: Option<&Seen>) -> Duration {
+    fn sight(&mut self, observed: Option<&Observed>) -> Duration {
         let now = Instant::now();
-        match (&self.sighted, seen) {
-            (Some((before, since)), Some(seen)) if before == seen => now - *since,
-            (_, Some(seen)) => {
-                self.sighted = Some((seen.clone(), now));
+        match (&self.sighted, observed) {
+            (Some((before, since)), Some(observed)) if before == observed => now - *since,
+            (_, Some(observed)) => {
+                self.sighted = Some((observed.clone(), now));
                 Duration::ZERO
             }
             (_, None) => Duration::ZERO,
@@ -252,8 +252,11 @@ impl Candidate {
                     sleep(AGAIN).await;
                     continue;
                 }
-                let Some(seen) = self.lease.as_ref().map(see).filter(|seen| seen.holder == self.me) else { return };
-                match self.put(&self.next("", seen.term)).await {
+                let Some(observed) = self.lease.as_ref().map(observe).filter(|observed| observed.holder == self.me)
+                else {
+                    return;
+                };
+                match self.put(&self.next("", observed.term)).await {
                     Written::Done(_) => return,
                     Written::Conflict | Written::Unknown => self.lease = None,
                 }
@@ -263,9 +266,9 @@ impl Candidate {
     }
 }
 
-fn see(lease: &Lease) -> Seen {
+fn observe(lease: &Lease) -> Observed {
     let spec = lease.spec.clone().unwrap_or_default();
-    Seen {
+    Observed {
         holder: spec.holder_identity.unwrap_or_default(),
         renewed: spec.renew_time.map(|time| time.0.to_string()).unwrap_or_default(),
         term: spec.lease_transitions.unwrap_or(0),

@@ -9,11 +9,11 @@ pub const RENEW_DEADLINE: Duration = Duration::from_secs(10);
 /// Time between two renewals.
 pub const RETRY_PERIOD: Duration = Duration::from_secs(2);
 /// How often a waiting operator reads the Lease. It takes a released Lease over within this time.
-pub const LOOK_PERIOD: Duration = Duration::from_secs(1);
+pub const POLL_PERIOD: Duration = Duration::from_secs(1);
 
 /// The fields of a Lease that matter here.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Seen {
+pub struct Observed {
     /// `holderIdentity`. It is empty after a release.
     pub holder: String,
     /// `renewTime` as text, because only a change of it matters.
@@ -38,13 +38,13 @@ pub enum Move {
 ///
 /// `leading` says that this very process acquired the Lease. A Lease that an earlier process of the same name left
 /// behind has to expire like any other, because statements of that process may still be running.
-pub fn evaluate(lease: Option<&Seen>, me: &str, leading: bool, sighted: Duration) -> Move {
+pub fn evaluate(lease: Option<&Observed>, me: &str, leading: bool, sighted: Duration) -> Move {
     match lease {
         None => Move::Acquire,
         Some(lease) if lease.holder.is_empty() => Move::Acquire,
         Some(lease) if lease.holder == me && leading => Move::Renew,
         Some(_) if sighted >= LEASE_DURATION => Move::Acquire,
-        Some(_) => Move::Wait((LEASE_DURATION - sighted).min(LOOK_PERIOD)),
+        Some(_) => Move::Wait((LEASE_DURATION - sighted).min(POLL_PERIOD)),
     }
 }
 
@@ -52,8 +52,8 @@ pub fn evaluate(lease: Option<&Seen>, me: &str, leading: bool, sighted: Duration
 mod tests {
     use super::*;
 
-    fn lease(holder: &str) -> Seen {
-        Seen { holder: holder.into(), renewed: "t".into(), term: 3 }
+    fn lease(holder: &str) -> Observed {
+        Observed { holder: holder.into(), renewed: "t".into(), term: 3 }
     }
 
     #[test]
@@ -64,13 +64,17 @@ mod tests {
             (Some(lease("")), false, Duration::ZERO, Move::Acquire),
             (Some(lease("me")), true, Duration::ZERO, Move::Renew),
             (Some(lease("me")), true, LEASE_DURATION, Move::Renew),
-            (Some(lease("me")), false, Duration::ZERO, Move::Wait(LOOK_PERIOD)),
+            (Some(lease("me")), false, Duration::ZERO, Move::Wait(POLL_PERIOD)),
             (Some(lease("other")), false, short, Move::Wait(Duration::from_secs(1))),
             (Some(lease("other")), false, LEASE_DURATION, Move::Acquire),
-            (Some(lease("other")), true, Duration::ZERO, Move::Wait(LOOK_PERIOD)),
+            (Some(lease("other")), true, Duration::ZERO, Move::Wait(POLL_PERIOD)),
         ];
-        for (seen, leading, sighted, expected) in table {
-            assert_eq!(evaluate(seen.as_ref(), "me", leading, sighted), expected, "{seen:?} {leading} {sighted:?}");
+        for (observed, leading, sighted, expected) in table {
+            assert_eq!(
+                evaluate(observed.as_ref(), "me", leading, sighted),
+                expected,
+                "{observed:?} {leading} {sighted:?}"
+            );
         }
     }
 

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The login with which the operator of the twin reads what this group tells it.
+/// The login with which the operator of the twin reads what this group reports to it.
 pub const LOGIN: &str = "quorate_twin";
 /// The key of a card in its Secret.
 pub const CARD: &str = "card.json";
@@ -39,7 +39,7 @@ pub enum CommitMode {
     Required,
 }
 
-/// What a group tells strangers about itself. Nothing in it is secret.
+/// What a group publishes about itself. Nothing in it is secret.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Card {
@@ -55,7 +55,7 @@ pub struct Card {
 }
 
 impl Card {
-    /// Whether it can be used, and is small enough to be stored with the own card. The twin may tell anything.
+    /// Whether it can be used, and is small enough to be stored with the own card. The twin may send anything.
     pub fn is_usable(&self) -> bool {
         let hash = &self.password_hash;
         let is_hash = hash.len() == 140 && hash.starts_with("0200") && hash.bytes().all(|it| it.is_ascii_hexdigit());

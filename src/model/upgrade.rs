@@ -17,7 +17,7 @@ pub struct ActiveUpgrade {
     pub slot: Slot,
     /// The fence that makes the group read-only. `None`: the group has no fence.
     pub fence: Option<Fence>,
-    /// Whether users were led to the new version. Only a stage with backups, and groups that follow a twin, are told.
+    /// Whether users were led to the new version. Only a stage with backups, and groups that follow a twin, get it.
     #[serde(default)]
     pub switched: bool,
     /// The secondary of this stage whose copies are outside the group, because the script is rehearsed on them.
@@ -181,7 +181,7 @@ impl DesiredUpgrade {
         if slot == Slot::Production { production } else { stage }
     }
 
-    /// What a group is told that takes part in this upgrade.
+    /// The claim on a group that takes part in this upgrade.
     pub fn claim(&self, slot: Slot, fence: Option<Fence>) -> ActiveUpgrade {
         let Self { name, namespace, uid, .. } = self.clone();
         ActiveUpgrade { name, namespace, uid, slot, fence, switched: false, lent: None, emptying: false }

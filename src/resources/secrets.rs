@@ -35,7 +35,7 @@ pub fn operator_secret(group: &Group, random: [[u8; 24]; 3]) -> Value {
     with(secret, "stringData", json!({ "look": look, "act": act, "admin": admin }))
 }
 
-/// Secret with the card of the group. It is public text, and a Secret because whoever changes it decides whom a twin trusts.
+/// Secret with the card of the group. It is public text, and a Secret because its content decides whom a twin trusts.
 pub fn card(group: &Group, card: &Card) -> Value {
     let text = ByteString(serde_json::to_vec_pretty(card).unwrap_or_default());
     with(object(group, "v1", "Secret", &card_name(group.name.as_str()), true), "data", json!({ CARD: text }))

@@ -62,7 +62,7 @@ fn the_server_runs_confined_and_has_no_liveness_probe() {
 }
 
 #[test]
-fn a_pod_has_time_to_hand_over_and_then_its_server_is_told_to_stop() {
+fn a_pod_has_time_to_hand_over_and_then_its_server_is_asked_to_stop() {
     let set = &stateful_sets(&group())[0];
     let (pod, server) = (&set["spec"]["template"]["spec"], &set["spec"]["template"]["spec"]["containers"][0]);
     assert_eq!(
@@ -120,7 +120,7 @@ fn the_selectors_of_the_writers_service_belong_to_the_router_alone() {
 }
 
 #[test]
-fn whoever_may_connect_comes_beside_quorate_and_the_scripts_of_upgrades() {
+fn allowed_clients_come_beside_quorate_and_the_scripts_of_upgrades() {
     let mut group = group();
     assert_eq!(
         network_policy(&group, "system"),

@@ -205,7 +205,7 @@ pub fn own_job(run: &ScriptRun<'_>, template: &Map<String, Value>) -> Value {
     spec.insert("backoffLimit".into(), json!(0));
     spec.insert("activeDeadlineSeconds".into(), json!(run.desired.script_time.as_secs()));
     let (host, port) = run.server();
-    let told = [
+    let variables = [
         ("QUORATE_SERVER", format!("{host},{port}")),
         ("QUORATE_REHEARSAL", run.order.lent.is_some().to_string()),
         ("QUORATE_DATABASE", run.order.database.to_string()),
@@ -213,7 +213,7 @@ pub fn own_job(run: &ScriptRun<'_>, template: &Map<String, Value>) -> Value {
         ("QUORATE_PASSWORD_FILE", format!("{CREDENTIALS}/{PASSWORD}")),
         ("QUORATE_AUTHORITIES_FILE", format!("{AUTHORITIES}/ca.crt")),
     ];
-    let env: Vec<_> = told.iter().map(|(name, value)| json!({ "name": name, "value": value })).collect();
+    let env: Vec<_> = variables.iter().map(|(name, value)| json!({ "name": name, "value": value })).collect();
     let mounts = [
         json!({ "name": "credentials", "mountPath": CREDENTIALS, "readOnly": true }),
         json!({ "name": "authorities", "mountPath": AUTHORITIES, "readOnly": true }),

@@ -174,7 +174,7 @@ pub(super) fn while_connecting(error: tiberius::error::Error) -> Error {
         other => {
             let text = other.to_string();
             let known = CERTIFICATES.iter().find(|(words, _)| words.iter().any(|word| text.contains(word)));
-            Error::Retry(known.map_or(text, |(_, told)| (*told).to_string()))
+            Error::Retry(known.map_or(text, |(_, explanation)| (*explanation).to_string()))
         }
     }
 }
@@ -234,8 +234,8 @@ mod tests {
     }
 
     #[test]
-    fn what_a_message_quotes_of_a_row_is_not_told() {
-        for (number, message, told) in [
+    fn what_a_message_quotes_of_a_row_is_not_reported() {
+        for (number, message, expected) in [
             (
                 2627,
                 "Cannot insert duplicate key in object 'dbo.t'. The duplicate key value is (ann@a.example).",
@@ -253,7 +253,7 @@ mod tests {
         ] {
             let text = without_data(number, message);
             let data = ["ann@", "'Ann", "'An'", "300"];
-            assert!(text.contains(told) && data.iter().all(|data| !text.contains(data)), "{text}");
+            assert!(text.contains(expected) && data.iter().all(|data| !text.contains(data)), "{text}");
         }
     }
 

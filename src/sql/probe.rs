@@ -284,7 +284,7 @@ pub fn read_reports(answer: &[Vec<Row>]) -> BTreeMap<DatabaseName, Reported> {
 /// Reads the volume of the system databases: database 1 is `master`. It runs apart from the probe, before updates only.
 pub const VOLUME: &str = "SELECT v.total_bytes, v.available_bytes FROM sys.dm_os_volume_stats(1, 1) AS v;";
 
-/// The answer to [`VOLUME`]. `None`: the instance does not tell.
+/// The answer to [`VOLUME`]. `None`: the instance does not report it.
 pub fn read_volume(answer: &[Vec<Row>]) -> Option<Volume> {
     let row = Cells(answer.last()?.first()?);
     Some(Volume { size: row.number("total_bytes").ok()??, free: row.number("available_bytes").ok()?? })

@@ -8,7 +8,7 @@ use super::{
     upgrade::{ProbeQuery, read::read_logins},
 };
 use crate::{
-    decide::twin::facts::{Held, Instance, News, Row},
+    decide::twin::facts::{Heartbeat, Held, Instance, Row},
     model::{
         DatabaseName, GroupName, Lsn,
         name::literal,
@@ -88,7 +88,7 @@ fn read_own(group: &GroupName, sets: &[Vec<tiberius::Row>; 4], instance: &mut In
         instance.held.extend(database(&row)?.map(|name| (name, Held { bytes, percent })));
     }
     for row in table {
-        instance.row = row.text("told")?.and_then(|told| serde_json::from_str(&told).ok());
+        instance.row = row.text("told")?.and_then(|json| serde_json::from_str(&json).ok());
         // A login that is gone or disabled has to be made again, and the tables still have to be dropped with the twin.
         let is_enabled = row.number("enabled")? > Some(0);
         instance.admits = Some(row.text("admits")?.filter(|_| is_enabled).unwrap_or_default());
@@ -97,18 +97,18 @@ fn read_own(group: &GroupName, sets: &[Vec<tiberius::Row>; 4], instance: &mut In
     Ok(())
 }
 
-/// Reads what the twin tells. It runs there as `quorate_twin`, which may do nothing else.
+/// Reads what the twin reports. It runs there as `quorate_twin`, which may do nothing else.
 pub const READ: &str = "\
 SELECT t.told, t.news, DATEDIFF(second, t.written, GETUTCDATE()) AS age FROM master.dbo.quorate_twin AS t;
 SELECT l.name, l.sid, l.password_hash, l.disabled, l.default_database_name, l.check_policy, l.check_expiration
 FROM master.dbo.quorate_twin_logins AS l ORDER BY l.name;";
 
-/// What the twin tells.
-pub struct Told {
+/// What the twin reports.
+pub struct Report {
     pub row: Row,
-    /// The news, and how old they are.
-    pub news: Option<(News, Duration)>,
-    /// Whether this operator cannot read all of the news. The row counts all the same, because it has the era.
+    /// The heartbeat, and how old it is.
+    pub heartbeat: Option<(Heartbeat, Duration)>,
+    /// Whether this operator cannot read all of the heartbeat. The row counts all the same, because it has the era.
     pub unreadable: bool,
     pub logins: Vec<Carried>,
 }
@@ -118,15 +118,15 @@ const LAST_ERA: i64 = 1_000_000;
 /// Each replica and each login of the twin becomes a batch for every instance, so their numbers have limits.
 const MOST_REPLICAS: usize = 27;
 const MOST_LOGINS: usize = 1_000;
-/// Bytes of news. A part of them gets into the status of an upgrade. A database needs some 300.
-const MOST_NEWS: usize = 500_000;
+/// Bytes of a heartbeat. A part of it gets into the status of an upgrade. A database needs some 300.
+const LONGEST_HEARTBEAT: usize = 500_000;
 
 /// Reads an answer to [`READ`] from the group of this name. The error is a sentence about the twin.
-pub fn read(twin: &GroupName, answer: &[Vec<tiberius::Row>]) -> Result<Told, String> {
+pub fn read(twin: &GroupName, answer: &[Vec<tiberius::Row>]) -> Result<Report, String> {
     let [table, logins] = answer else { return Err("its answer has another form than expected".into()) };
     let cells = table.first().map(Cells).ok_or("its operator has told nothing yet")?;
-    let told = cells.text("told")?.ok_or("its operator has told nothing yet")?;
-    let row: Row = serde_json::from_str(&told).map_err(|_| "what its operator tells cannot be read by this version")?;
+    let json = cells.text("told")?.ok_or("its operator has told nothing yet")?;
+    let row: Row = serde_json::from_str(&json).map_err(|_| "what its operator tells cannot be read by this version")?;
     if row.card.name != *twin {
         return Err(format!("{} answers in its place", row.card.name));
     }
@@ -139,8 +139,8 @@ pub fn read(twin: &GroupName, answer: &[Vec<tiberius::Row>]) -> Result<Told, Str
     if logins.len() > MOST_LOGINS {
         return Err(format!("it has more than {MOST_LOGINS} logins"));
     }
-    let (news, unreadable) = cells.text("news")?.map_or((None, false), |text| read_news(&text));
-    // News from the future are no fresh ones: the clock was set back since.
+    let (heartbeat, unreadable) = cells.text("news")?.map_or((None, false), |text| read_heartbeat(&text));
+    // A heartbeat from the future is not fresh: the clock was set back since.
     let age = cells.number("age")?.map(|age| Duration::from_secs(age.unsigned_abs().min(u32::MAX.into())));
     let mut carried = Vec::new();
     for row in logins {
@@ -149,22 +149,23 @@ pub fn read(twin: &GroupName, answer: &[Vec<tiberius::Row>]) -> Result<Told, Str
         let found = read_logins(std::slice::from_ref(row))?.into_iter();
         carried.extend(found.map(|(name, facts)| Carried { name, facts, hash: hash.clone() }));
     }
-    Ok(Told { row, news: news.zip(age), unreadable, logins: carried })
+    Ok(Report { row, heartbeat: heartbeat.zip(age), unreadable, logins: carried })
 }
 
-/// The news, and whether anything of them cannot be read. A newer release may know more steps and reasons of upgrades. The
+/// The heartbeat, and whether any part of it cannot be read. A newer release may know more steps and reasons of upgrades. The
 /// last commits count all the same, because a disaster needs them.
-fn read_news(text: &str) -> (Option<News>, bool) {
-    let Some(Ok(Value::Object(mut fields))) = (text.len() <= MOST_NEWS).then(|| serde_json::from_str(text)) else {
+fn read_heartbeat(text: &str) -> (Option<Heartbeat>, bool) {
+    let Some(Ok(Value::Object(mut fields))) = (text.len() <= LONGEST_HEARTBEAT).then(|| serde_json::from_str(text))
+    else {
         return (None, true);
     };
     let upgrades = fields.remove("upgrades").map_or_else(|| Ok(Default::default()), serde_json::from_value);
-    let news: Option<News> = serde_json::from_value(fields.into()).ok();
-    let unreadable = news.is_none() || upgrades.is_err();
-    (news.map(|news| News { upgrades: upgrades.unwrap_or_default(), ..news }), unreadable)
+    let heartbeat: Option<Heartbeat> = serde_json::from_value(fields.into()).ok();
+    let unreadable = heartbeat.is_none() || upgrades.is_err();
+    (heartbeat.map(|heartbeat| Heartbeat { upgrades: upgrades.unwrap_or_default(), ..heartbeat }), unreadable)
 }
 
-/// A text that changes with the logins, and tells nothing about their passwords.
+/// A text that changes with the logins, and reveals nothing about their passwords.
 pub fn digest(logins: &[Carried]) -> String {
     let parts = logins.iter().map(|login| format!("{} {:?} {}\n", login.name, login.facts, login.hash.reveal()));
     hex(&Sha256::digest(parts.collect::<String>()))

@@ -65,7 +65,7 @@ impl Health {
     }
 
     /// Stores the observation of a group as JSON, for `quorate explain`.
-    pub fn keep(&self, namespace: &str, name: &str, observation: String) {
+    pub fn store_observation(&self, namespace: &str, name: &str, observation: String) {
         let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
         let key = (namespace.into(), name.into());
         kept.retain(|(known, _)| *known != key);
@@ -238,14 +238,14 @@ mod tests {
     #[test]
     fn the_observation_that_was_kept_longest_goes_first() {
         let health = Health::default();
-        (0..KEPT).for_each(|number| health.keep("shop", &number.to_string(), String::new()));
-        health.keep("a", "newest", "it".into());
+        (0..KEPT).for_each(|number| health.store_observation("shop", &number.to_string(), String::new()));
+        health.store_observation("a", "newest", "it".into());
         assert_eq!((health.kept("a", "newest").as_deref(), health.kept("shop", "0")), (Some("it"), None));
         assert_eq!(health.kept("shop", "1").as_deref(), Some(""));
     }
 
     #[tokio::test]
-    async fn it_is_alive_at_once_and_ready_when_told() {
+    async fn it_is_alive_at_once_and_ready_when_set() {
         let health = Arc::new(Health::default());
         assert_eq!(ask(&health, "/healthz").await.0, StatusCode::OK);
         assert_eq!(ask(&health, "/readyz").await.0, StatusCode::SERVICE_UNAVAILABLE);
@@ -274,7 +274,7 @@ mod tests {
         let health = Arc::new(Health::default());
         let path = "/debug/observations/shop/orders";
         assert_eq!(ask(&health, path).await.0, StatusCode::NOT_FOUND);
-        health.keep("shop", "orders", "{}".into());
+        health.store_observation("shop", "orders", "{}".into());
         assert_eq!(ask(&health, path).await, (StatusCode::OK, "{}".into()));
         assert_eq!(ask_from("10.0.0.7:50000", &health, path).await.0, StatusCode::FORBIDDEN);
         assert_eq!(ask_from("10.0.0.7:50000", &health, "/debug/next/shop/orders").await.0, StatusCode::FORBIDDEN);

@@ -66,7 +66,7 @@ async fn a_process_that_may_not_use_the_lease_says_so() {
     let tell = move |allowed| {
         tell.send_replace(Some(allowed));
     };
-    tokio::spawn(candidate.telling(tell).run(std::future::pending()));
+    tokio::spawn(candidate.on_access(tell).run(std::future::pending()));
     sleep(Duration::from_secs(10)).await;
     assert_eq!(*told.borrow(), Some(false));
     plane.api.link("a").forgive();

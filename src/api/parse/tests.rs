@@ -168,7 +168,7 @@ fn a_login_is_a_user_of_listed_databases_only() {
 }
 
 #[test]
-fn all_refusals_are_told_at_once() {
+fn all_refusals_are_reported_at_once() {
     let mut manifest = manifest();
     manifest["spec"]["acceptEula"] = json!(false);
     manifest["spec"]["storage"]["size"] = json!("x");

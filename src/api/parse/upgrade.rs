@@ -175,7 +175,7 @@ mod tests {
             spec["readOnly"] = json!({ "maximumSeconds": 10, "drainSeconds": 10, "allowedLogins": ["sa"] });
             spec["verify"] = json!([{ "database": "master", "query": "SELECT 1", "expect": "1" }]);
         });
-        let told = parse_upgrade(&wrong).unwrap_err().to_string();
+        let message = parse_upgrade(&wrong).unwrap_err().to_string();
         for field in [
             "spec.stage.availabilityGroup",
             "spec.stage.endpoint",
@@ -184,14 +184,17 @@ mod tests {
             "spec.readOnly.allowedLogins[0]",
             "spec.verify[0].database",
         ] {
-            assert!(told.contains(field), "{field} is not in: {told}");
+            assert!(message.contains(field), "{field} is not in: {message}");
         }
         let everything = upgrade(|spec| {
             spec["production"]["endpoint"] = "?".into();
             spec["script"]["configMap"]["name"] = "a/../b".into();
         });
-        let told = parse_upgrade(&everything).unwrap_err().to_string();
-        assert!(told.contains("spec.production.endpoint") && told.contains("spec.script.configMap.name"), "{told}");
+        let message = parse_upgrade(&everything).unwrap_err().to_string();
+        assert!(
+            message.contains("spec.production.endpoint") && message.contains("spec.script.configMap.name"),
+            "{message}"
+        );
         let both = upgrade(|spec| spec["script"]["job"] = json!({ "template": {} }));
         assert!(parse_upgrade(&both).unwrap_err().to_string().contains("spec.script must have exactly one of"));
     }

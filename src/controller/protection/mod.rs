@@ -223,7 +223,7 @@ async fn read(
     let Some(primary) = primary else { return Some(reading) };
     match instances.query_aside(&primary, probe::REPORTS).await {
         Ok(answer) => reading.reports = probe::read_reports(&answer),
-        // The last reports grow older. If every volume is lost, they tell how far the backups reach.
+        // The last reports grow older. If every volume is lost, they show how far the backups reach.
         Err(error) => {
             let (at, mut reports) = before.unwrap_or((reading.at, BTreeMap::new()));
             reports.values_mut().for_each(|row| row.age += reading.at - at);

@@ -77,7 +77,7 @@ pub fn known(status: Before<'_>, requests: &[Backup]) -> ProtectionFacts {
         name: request.name_any(),
         uid: request.uid().unwrap_or_default(),
         keep_days: request.spec.keep_days.map(i32::unsigned_abs),
-        told: request.answer().map(|answer| answer.message.clone()),
+        message: request.answer().map(|answer| answer.message.clone()),
     };
     let drill = |drill: &DrillStatus| LastDrill {
         at: drill.restored.at.0,
@@ -138,7 +138,7 @@ pub fn backup(observation: &Observation, before: Before<'_>) -> Option<GroupBack
     observation.group.protection.backup.as_ref()?;
     let has_moved = recoverable::has_moved(observation);
     let before = before.filter(|_| !has_moved).and_then(|status| status.backup.clone()).unwrap_or_default();
-    // The last reports of a silent pod still tell how far the backups reach.
+    // The last reports of a silent pod still show how far the backups reach.
     let to = |name| match &observation.protection.reports.get(name)?.report {
         Report::Protection(report) => report.to,
         Report::Restoring { .. } => None,

@@ -1,4 +1,4 @@
-//! Writes the news for the twin on the own primary, and reads what the twin tells.
+//! Writes the heartbeat for the twin on the own primary, and reads what the twin reports.
 
 use crate::{
     controller::{
@@ -22,15 +22,15 @@ use crate::{
         self, Secret, Target,
         statement::{
             Carried, PROGRAM,
-            twin::{news, offer_logins},
+            twin::{heartbeat, offer_logins},
         },
-        twin::Told,
+        twin::Report,
     },
 };
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How often the two exchange news, and how often while the leader changes or an upgrade waits for them.
+/// How often the two exchange heartbeats, and how often while the leader changes or an upgrade waits for them.
 const EVERY: (Duration, Duration) = (Duration::from_secs(5), Duration::from_millis(250));
 /// How long a pass waits for an answer, while the primary serves.
 pub const WAIT: Duration = Duration::from_millis(300);
@@ -39,20 +39,20 @@ const LIMIT: Duration = Duration::from_secs(4);
 /// How often a leader looks for logins that have changed.
 const LOGINS: Duration = Duration::from_secs(30);
 /// Characters of an error that get into messages. The twin may return text of any length.
-const TOLD: usize = 200;
+const LONGEST_ERROR: usize = 200;
 
 #[derive(Default)]
 pub struct Exchange {
     /// When the last exchange began.
     began: Option<Instant>,
-    /// Whether the last pass has found a reason to exchange news often.
+    /// Whether the last pass has found a reason to exchange heartbeats often.
     urgent: bool,
     offered: Option<Instant>,
-    telling: Option<Task<Result<(), sql::Error>>>,
-    untold: Option<String>,
-    asking: Option<Task<Result<Told, String>>>,
+    sending: Option<Task<Result<(), sql::Error>>>,
+    send_error: Option<String>,
+    asking: Option<Task<Result<Report, String>>>,
     /// The last answer, and when it was asked for: by the clock of this process, and in seconds since 1970.
-    told: Option<(Told, Instant, i64)>,
+    received: Option<(Report, Instant, i64)>,
     asked_at: i64,
     silence: Option<Silence>,
 }
@@ -70,13 +70,13 @@ impl Exchange {
         self.silence.is_some()
     }
 
-    /// Why the news could not be written.
-    pub fn untold(&self) -> Option<String> {
-        self.untold.clone()
+    /// Why the heartbeat could not be written.
+    pub fn send_error(&self) -> Option<String> {
+        self.send_error.clone()
     }
 
     pub fn logins(&self) -> &[Carried] {
-        self.told.as_ref().map(|(told, ..)| told.logins.as_slice()).unwrap_or_default()
+        self.received.as_ref().map(|(received, ..)| received.logins.as_slice()).unwrap_or_default()
     }
 
     /// Begins an exchange if one is due, and adds what is known to the observation.
@@ -85,7 +85,7 @@ impl Exchange {
         let mut patience = PENDING;
         if self.asking.is_none() && self.is_time() {
             (self.began, self.asked_at) = (Some(Instant::now()), observation.at / 1_000);
-            self.tell(shared, instances, observation);
+            self.send(shared, instances, observation);
             self.asking = twin::card(observation).and_then(|card| ask(instances, card, observation));
             patience = if steady && !self.fails() { WAIT } else { PENDING };
         }
@@ -94,45 +94,48 @@ impl Exchange {
         {
             self.asking = None;
             match answer.unwrap_or_else(|_| Err("the attempt ended without an answer".into())) {
-                Ok(told) => (self.told, self.silence) = (self.began.map(|began| (told, began, self.asked_at)), None),
+                Ok(received) => {
+                    (self.received, self.silence) = (self.began.map(|began| (received, began, self.asked_at)), None)
+                }
                 Err(why) => {
                     let since = self.silence.as_ref().map_or(self.asked_at, |silence| silence.since);
-                    self.silence = Some(Silence { since, why: why.chars().take(TOLD).collect() });
+                    self.silence = Some(Silence { since, why: why.chars().take(LONGEST_ERROR).collect() });
                 }
             }
         }
-        if let Some(task) = &mut self.telling
+        if let Some(task) = &mut self.sending
             && let Some(answer) = task.within(PENDING).await
         {
-            (self.telling, self.untold) = (None, answer.ok().and_then(Result::err).map(|error| error.to_string()));
+            (self.sending, self.send_error) = (None, answer.ok().and_then(Result::err).map(|error| error.to_string()));
         }
         self.show(observation);
     }
 
     fn show(&mut self, observation: &mut Observation) {
         observation.twin.silence.clone_from(&self.silence);
-        observation.twin.reading = self.told.as_ref().map(|(told, began, asked_at)| {
-            let old = told.news.as_ref().map(|(_, age)| *age).unwrap_or_default();
+        observation.twin.reading = self.received.as_ref().map(|(received, began, asked_at)| {
+            let old = received.heartbeat.as_ref().map(|(_, age)| *age).unwrap_or_default();
             Reading {
-                row: told.row.clone(),
-                news: told.news.as_ref().map(|(news, _)| news.clone()),
-                unreadable: told.unreadable,
-                told: asked_at.saturating_sub_unsigned(old.as_secs()),
+                row: received.row.clone(),
+                heartbeat: received.heartbeat.as_ref().map(|(heartbeat, _)| heartbeat.clone()),
+                unreadable: received.unreadable,
+                written_at: asked_at.saturating_sub_unsigned(old.as_secs()),
                 age: began.elapsed(),
-                news_age: old + began.elapsed(),
-                logins: sql::twin::digest(&told.logins),
+                heartbeat_age: old + began.elapsed(),
+                logins: sql::twin::digest(&received.logins),
             }
         });
         self.urgent = twin::is_urgent(observation);
     }
 
-    fn tell(&mut self, shared: &Shared, instances: &Instances, observation: &Observation) {
+    fn send(&mut self, shared: &Shared, instances: &Instances, observation: &Observation) {
         let Some(election) =
-            observation.record.as_ref().filter(|_| self.telling.is_none() && !observation.group.paused)
+            observation.record.as_ref().filter(|_| self.sending.is_none() && !observation.group.paused)
         else {
             return;
         };
-        let Some((record, told)) = twin::record(observation).zip(twin::news(&View { observation, record: election }))
+        let Some((record, beat)) =
+            twin::record(observation).zip(twin::heartbeat(&View { observation, record: election }))
         else {
             return;
         };
@@ -141,9 +144,9 @@ impl Exchange {
         if offers {
             self.offered = Some(Instant::now());
         }
-        let batches: Vec<_> = [news(record.serial, &told)].into_iter().chain(offers.then(offer_logins)).collect();
+        let batches: Vec<_> = [heartbeat(record.serial, &beat)].into_iter().chain(offers.then(offer_logins)).collect();
         let (all, primary, permits) = (instances.clone(), election.primary().clone(), shared.permits.clone());
-        self.telling = Some(Task::spawn(async move {
+        self.sending = Some(Task::spawn(async move {
             for batch in batches.iter().take_while(|_| permits.permit().is_some()) {
                 all.send(&primary, batch).await?;
             }
@@ -152,9 +155,9 @@ impl Exchange {
     }
 }
 
-/// Reads the twin by its present card. If that fails, at the address that a user has given: the twin may have told a wrong
+/// Reads the twin by its present card. If that fails, at the address that a user has given: the twin may have sent a wrong
 /// address, and cannot take it back.
-fn ask(instances: &Instances, card: Card, observation: &Observation) -> Option<Task<Result<Told, String>>> {
+fn ask(instances: &Instances, card: Card, observation: &Observation) -> Option<Task<Result<Report, String>>> {
     let (password, name, address) = (password(instances)?, card.name.clone(), card.address.clone());
     let given = match &observation.twin.given {
         Given::Card(given) if given.address != card.address => {
@@ -162,9 +165,9 @@ fn ask(instances: &Instances, card: Card, observation: &Observation) -> Option<T
         }
         _ => None,
     };
-    // Old news may come from a replica that is no longer the primary. A new connection leads to the present one.
-    let kept =
-        twin::reading(observation).is_some_and(|reading| reading.news.is_some() && reading.news_age < EVERY.0 * 3);
+    // An old heartbeat may come from a replica that is no longer the primary. A new connection leads to the present one.
+    let kept = twin::reading(observation)
+        .is_some_and(|reading| reading.heartbeat.is_some() && reading.heartbeat_age < EVERY.0 * 3);
     let target = |card: Card, kept| Target {
         key: format!("{}/{} twin", instances.group.namespace, instances.group.name),
         host: card.host,
@@ -185,9 +188,9 @@ fn ask(instances: &Instances, card: Card, observation: &Observation) -> Option<T
             sql::twin::read(&name, &answer)
         };
         match (read(first).await, second) {
-            // While the twin still tells the address that fails, users have to hear of it: the link has it, too.
+            // While the twin still reports the address that fails, users have to hear of it: the link has it, too.
             (Err(why), Some(second)) => {
-                read(second).await.ok().filter(|told| told.row.card.address != address).ok_or(why)
+                read(second).await.ok().filter(|received| received.row.card.address != address).ok_or(why)
             }
             (answer, _) => answer,
         }

@@ -1,4 +1,4 @@
-//! Observes the twin of a group: its card, the group's own instances, and what the two operators tell each other.
+//! Observes the twin of a group: its card, the group's own instances, and what the two operators report to each other.
 //!
 //! Everything runs in the background and over connections of its own, so that a slow twin delays no failover.
 
@@ -55,7 +55,7 @@ pub struct Twin {
     probes: BTreeMap<ReplicaName, Task<Result<Instance, Error>>>,
     exchange: Exchange,
     unlinked_since: Option<i64>,
-    level_at: BTreeMap<DatabaseName, i64>,
+    in_sync_at: BTreeMap<DatabaseName, i64>,
     /// The state of copies that cannot follow yet, and since when it is the same.
     waiting: Option<(String, i64)>,
 }
@@ -128,14 +128,14 @@ impl Twin {
         observation.twin.upgrades = shared.mail.outbox.get(&key);
         self.exchange.run(shared, instances, observation, steady).await;
         shared.mail.inbox.replace(&key, twin::upgrades(observation).cloned().unwrap_or_default());
-        failures.work(READING_LINK, wrong.or_else(|| self.exchange.untold()));
+        failures.work(READING_LINK, wrong.or_else(|| self.exchange.send_error()));
         if let Some(is_linked) = twin::is_linked(observation) {
             self.unlinked_since = (!is_linked).then(|| self.unlinked_since.unwrap_or(observation.at / 1_000));
         }
         observation.twin.unlinked_since = self.unlinked_since;
-        observation.twin.level_at = std::mem::take(&mut self.level_at);
-        self.level_at = twin::level_at(observation);
-        observation.twin.level_at.clone_from(&self.level_at);
+        observation.twin.in_sync_at = std::mem::take(&mut self.in_sync_at);
+        self.in_sync_at = twin::in_sync_at(observation);
+        observation.twin.in_sync_at.clone_from(&self.in_sync_at);
     }
 
     /// Reads the card of the twin, and publishes the own one.
@@ -231,6 +231,6 @@ fn request_of(request: &Failover, wall: Timestamp) -> Option<Request> {
         discards: spec.resume_databases.unwrap_or_default(),
         age: Duration::from_secs(age.try_into().unwrap_or_default()),
         expired: age > request.expires_after_seconds(),
-        told: request.status.as_ref().and_then(|status| Some(status.conditions.first()?.message.clone())),
+        message: request.status.as_ref().and_then(|status| Some(status.conditions.first()?.message.clone())),
     })
 }

@@ -189,7 +189,7 @@ impl Actor<'_> {
         let (desired, attempt) = (&self.observation.desired, self.attempt());
         let (kube, name) = (&self.shared.kube, resources::upgrade::script_name(desired, attempt));
         let secret = resources::upgrade::script_secret(desired, attempt, &(self.shared.random)());
-        kube.keep(&self.labelled(secret)).await?;
+        kube.create_if_absent(&self.labelled(secret)).await?;
         let kept = kube.secret(&desired.namespace, &name).await?;
         let password = kept.and_then(|secret| text(&secret, PASSWORD));
         password.map(Secret::new).ok_or_else(|| k8s::Error::Retry(format!("Secret {name} holds no password")))
@@ -273,6 +273,6 @@ impl Actor<'_> {
             Script::Files { config_map, .. } => resources::upgrade::script_job(&run, config_map),
             Script::Job(template) => resources::upgrade::own_job(&run, template),
         };
-        self.shared.kube.keep(&self.labelled(job)).await.map(|_: Value| ())
+        self.shared.kube.create_if_absent(&self.labelled(job)).await.map(|_: Value| ())
     }
 }

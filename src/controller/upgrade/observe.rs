@@ -74,8 +74,8 @@ pub struct Observer {
     answers: (i64, Vec<Answer>),
     /// Milliseconds that they took.
     answered_in: i64,
-    quiet: u32,
-    level: u32,
+    quiesced_passes: u32,
+    in_sync_passes: u32,
 }
 
 impl Observer {
@@ -114,17 +114,17 @@ impl Observer {
             job,
             answers: Vec::new(),
             answered_in: 0,
-            quiet: 0,
-            level: 0,
+            quiesced_passes: 0,
+            in_sync_passes: 0,
             record,
             desired,
             approver: api::approver(object).map(Into::into),
         };
         observation.answers = self.answers(shared, &observation, slots.get(&Slot::Stage)).await;
         observation.answered_in = self.answered_in;
-        self.quiet = if upgrade::is_quiet(&observation) { self.quiet + 1 } else { 0 };
-        self.level = if upgrade::is_level(&observation) { self.level + 1 } else { 0 };
-        (observation.quiet, observation.level) = (self.quiet, self.level);
+        self.quiesced_passes = if upgrade::is_quiesced(&observation) { self.quiesced_passes + 1 } else { 0 };
+        self.in_sync_passes = if upgrade::is_in_sync(&observation) { self.in_sync_passes + 1 } else { 0 };
+        (observation.quiesced_passes, observation.in_sync_passes) = (self.quiesced_passes, self.in_sync_passes);
         Ok(Observed { observation, slots, surroundings })
     }
 

@@ -40,7 +40,7 @@ pub async fn report(
     let (namespace, upgrade) = (&observation.desired.namespace, &observation.desired.name);
     if is_new && warns {
         let json = serde_json::to_string(&observation.reportable()).unwrap_or_default();
-        shared.health.keep(namespace, &format!("rollingupgrade/{upgrade}"), json);
+        shared.health.store_observation(namespace, &format!("rollingupgrade/{upgrade}"), json);
     }
     shared.health.metrics.upgrade_pass(plan.reason);
     if !done.steps.is_empty() || is_new {

@@ -53,9 +53,9 @@ pub fn read(object: &RollingUpgrade) -> Result<(Option<Record>, DesiredUpgrade, 
 fn is_of(object: &RollingUpgrade, desired: &DesiredUpgrade) -> bool {
     let (meta, spec) = (&object.metadata, &object.spec);
     let named = [&spec.production, &spec.stage].map(|slot| (slot.availability_group.as_str(), slot.endpoint.trim()));
-    let said = desired.slots.each_ref().map(|(group, endpoint)| (group.as_str(), endpoint.as_str()));
+    let specified = desired.slots.each_ref().map(|(group, endpoint)| (group.as_str(), endpoint.as_str()));
     let identity = (Some(&desired.name), Some(&desired.namespace), Some(&desired.uid));
     identity == (meta.name.as_ref(), meta.namespace.as_ref(), meta.uid.as_ref())
         && desired.traffic == spec.traffic.service
-        && said == named
+        && specified == named
 }

@@ -109,11 +109,11 @@ fn conditions(
     let fenced = kept || record.cutover.window().is_some_and(|window| switched || window.until.is_none());
     let read_only = ["writers are kept out of production", "production takes writes"];
     all.push(fact(ConditionType::ProductionReadOnly, fenced, read_only));
-    let level = ["the stage has everything that production has", "the stage does not have everything yet"];
+    let sync_messages = ["the stage has everything that production has", "the stage does not have everything yet"];
     all.push(fact(
         ConditionType::StageSynchronized,
-        observation.level > 0 || record.cutover.barrier().is_some(),
-        level,
+        observation.in_sync_passes > 0 || record.cutover.barrier().is_some(),
+        sync_messages,
     ));
     let back =
         ["spec.abort gives production its writers back, and nothing is lost", "users were switched, or it is over"];

@@ -25,21 +25,21 @@ fn two_pages(lists: impl Fn() + Clone + Send + Sync + 'static) -> Client {
 
 /// A loop that starts reads its object from the store, and ends if the object is not there.
 #[tokio::test(start_paused = true)]
-async fn nobody_is_told_of_an_object_before_the_store_has_it() {
+async fn nobody_is_notified_of_an_object_before_the_store_has_it() {
     let reader: Arc<OnceLock<Store<WatchedPod>>> = Arc::default();
-    let told: Arc<Mutex<Vec<(String, bool)>>> = Arc::default();
-    let (inside, list) = (reader.clone(), told.clone());
-    let tell = move |change: Change<'_, WatchedPod>| {
+    let changes: Arc<Mutex<Vec<(String, bool)>>> = Arc::default();
+    let (inside, list) = (reader.clone(), changes.clone());
+    let on_change = move |change: Change<'_, WatchedPod>| {
         let found = inside.get().unwrap().get("shop", &change.key.1).is_some();
         list.lock().unwrap().push((change.key.1.clone(), found));
     };
     let (client, again, unwatched) = (&two_pages(|| {}), Arc::default(), Unwatched::default());
     let mut watches = Watches { client, namespace: Some("shop"), again, unwatched, work: Vec::new() };
-    reader.set(watches.namespaced(&watcher::Config::default(), WatchedPod::new, tell)).ok().unwrap();
+    reader.set(watches.namespaced(&watcher::Config::default(), WatchedPod::new, on_change)).ok().unwrap();
     let _ = timeout(Duration::from_secs(1), watches.work.remove(0)).await;
-    let mut told = told.lock().unwrap().clone();
-    told.sort();
-    assert_eq!(told, [("orders-0".to_string(), true), ("orders-1".to_string(), true)]);
+    let mut changes = changes.lock().unwrap().clone();
+    changes.sort();
+    assert_eq!(changes, [("orders-0".to_string(), true), ("orders-1".to_string(), true)]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -100,7 +100,7 @@ impl Chain {
     }
 
     /// Goes backwards from the newest epoch. A backup of an older epoch that reaches into the log of a newer one is left out:
-    /// its primary may have been cut off, and then it holds commits that nobody was told of and that were undone.
+    /// its primary may have been cut off, and then it holds commits that were never acknowledged and that were undone.
     fn line(receipts: &[&Receipt]) -> Self {
         let mut sorted = receipts.to_vec();
         sorted.sort_by_key(|receipt| (receipt.files.epoch, receipt.last, receipt.first, receipt.began));

@@ -7,7 +7,7 @@
 //! | [`archive`] | from which life of a group? |
 //! | [`due`] | which backup is taken now? |
 //! | [`retire`] | what may be deleted? |
-//! | [`protection`] | what are people told? |
+//! | [`protection`] | what is reported to users? |
 
 pub mod archive;
 pub mod chain;

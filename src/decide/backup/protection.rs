@@ -83,7 +83,7 @@ impl Situation<'_> {
 
     fn problem(&self, to: Option<Timestamp>, broken_by: Option<String>) -> Option<Problem> {
         let (name, Failures { log, data, .. }) = (self.name, self.failures);
-        // Failures with the cause `LogBackupLate` usually pass by themselves. They are told only once the log is late.
+        // Failures with the cause `LogBackupLate` usually pass by themselves. They are reported only once the log is late.
         let failures = log.iter().chain(data.iter().filter(|_| to.is_none() || broken_by.is_some()));
         if let Some(failure) = failures.filter(|it| it.cause != Cause::LogBackupLate).min_by_key(|it| it.cause) {
             return Some(failure.clone());
@@ -118,14 +118,14 @@ impl Situation<'_> {
         let level = [80, 50].into_iter().find(|level| pressure.percent() >= *level)?;
         let begin =
             format!("the log of {} grows until it is backed up, and its volume is over {level} % full", self.name);
-        let told = self.before.warnings.iter().find(|warning| warning.message.starts_with(&begin));
+        let reported = self.before.warnings.iter().find(|warning| warning.message.starts_with(&begin));
         let left = to.filter(|_| *unsaved > 0).map(|to| {
             let hours = self.now.duration_since(to).as_secs_f64() / 3600.0 * *free as f64 / *unsaved as f64;
             format!(", with about {hours:.1} hours left at {}", second(self.now))
         });
         let message =
             format!("{begin}{}; to go on: get backups going again, or enlarge the volume", left.unwrap_or_default());
-        Some(told.cloned().unwrap_or(Problem { cause: Cause::LogGrowing, message }))
+        Some(reported.cloned().unwrap_or(Problem { cause: Cause::LogGrowing, message }))
     }
 
     fn clocks(&self) -> Option<Problem> {

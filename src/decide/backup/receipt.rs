@@ -124,7 +124,7 @@ pub struct Receipt {
     pub ended: Timestamp,
     /// The same for a full backup and the differential ones that rest on it.
     pub base: String,
-    /// Somebody has asked for this full backup. It stays for so many days, and stands for the moment `ended` without any log.
+    /// A user has asked for this full backup. It stays for so many days, and stands for the moment `ended` without any log.
     pub keep: Option<u32>,
     /// Its epoch began with a forced failover.
     pub forced: bool,
@@ -198,7 +198,7 @@ pub struct Orphan {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Catalogue {
     pub receipts: Vec<Receipt>,
-    /// Receipts of which somebody has deleted a file.
+    /// Receipts of which another client of the store has deleted a file.
     pub void: Vec<Receipt>,
     pub orphans: Vec<Orphan>,
 }

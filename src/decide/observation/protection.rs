@@ -16,7 +16,7 @@ pub struct ProtectionFacts {
     /// How long this operator had known the present primary, databases and settings when it read them. Older reports say
     /// nothing about the present.
     pub expected_for: Duration,
-    /// Why reports are missing, as far as SQL Server or Kubernetes tell.
+    /// Why reports are missing, as far as SQL Server or Kubernetes show it.
     pub silence: String,
     /// What is wrong with the Secrets of stores, by their name.
     pub wrong_secrets: BTreeMap<String, String>,
@@ -80,7 +80,8 @@ pub struct BackupRequest {
     pub uid: String,
     pub keep_days: Option<u32>,
     /// The message in its status.
-    pub told: Option<String>,
+    #[serde(rename = "told")]
+    pub message: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

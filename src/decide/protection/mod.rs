@@ -13,9 +13,9 @@ pub use reason::Reason;
 use super::{Observation, Plan, diagnose::View};
 use crate::model::{backup::LOGIN, protection::JobKind};
 
-/// Adds the steps for Jobs to the plan for a group whose primary serves. A restore that has failed is told only now, so
+/// Adds the steps for Jobs to the plan for a group whose primary serves. A restore that has failed is reported only now, so
 /// that it holds up no update: another image or a new CA may be its remedy.
-pub fn go_on(view: &View<'_>, plan: Plan) -> Plan {
+pub fn add_jobs(view: &View<'_>, plan: Plan) -> Plan {
     let observation = view.observation;
     let mut steps = requests::steps(observation);
     steps.extend(jobs::step(observation, JobKind::Drill, drill::job(observation)));

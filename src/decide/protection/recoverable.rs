@@ -61,7 +61,7 @@ fn fresh<'a>(observation: &Observation, row: &'a Reported) -> Option<&'a Protect
     (row.age <= observation.protection.expected_for.min(SILENT) && !is_elsewhere(observation, row)).then_some(report)
 }
 
-/// A fresh report, unless it lacks what was committed before a pause. That has to be in the store before anybody is told that
+/// A fresh report, unless it lacks what was committed before a pause. That has to be in the store before the status reports that
 /// all is well: the fenced group of an upgrade may be deleted then.
 fn current<'a>(observation: &Observation, row: &'a Reported) -> Option<&'a Protection> {
     let (report, facts) = (fresh(observation, row)?, &observation.protection);
@@ -144,7 +144,7 @@ pub fn warnings(reports: &BTreeMap<&DatabaseName, &Protection>) -> BTreeMap<Reas
     all.map(|(name, warning)| (warning.cause.into(), about(name, &warning.message))).collect()
 }
 
-/// A sentence of the pod that names its database. Whoever controls the instance may have written it, so it is cut short.
+/// A sentence of the pod that names its database. An attacker on the instance may have written it, so it is cut short.
 fn about(database: &DatabaseName, message: &str) -> String {
     let message: String = message.chars().take(900).collect();
     if message.contains(database.as_str()) { message } else { format!("{database}: {message}") }

@@ -114,10 +114,10 @@ pub fn awaits(observation: &Observation, name: &DatabaseName) -> bool {
 pub(super) fn step(observation: &Observation) -> Option<Step> {
     let follows = copies::from_backups(observation);
     // The outcome of a new group's Job has to get into the status first.
-    let is_untold = observation.group.protection.restore_from.is_some()
+    let is_unreported = observation.group.protection.restore_from.is_some()
         && !observation.protection.was_restored
         && !is_new(observation);
-    if follows && copies::to_restore(observation).is_none() || !follows && is_untold {
+    if follows && copies::to_restore(observation).is_none() || !follows && is_unreported {
         return None;
     }
     let pause = observation.protection.restore_failure.as_ref().map_or(AGAIN, |failure| failure.took.max(AGAIN));

@@ -3,7 +3,7 @@
 //! availability group": manual seeding). Otherwise automatic seeding sends them over the link.
 
 use super::{
-    facts::{Instance, News},
+    facts::{Heartbeat, Instance},
     pair::Pair,
 };
 use crate::{
@@ -53,7 +53,7 @@ fn outside(instance: &Instance) -> impl Iterator<Item = &DatabaseName> {
 
 /// The copies on an instance of a follower without a link that have to go: those of its group on the primary, and what is
 /// left of them.
-pub fn in_the_way<'a>(pair: &Pair<'_>, leader: &News, instance: &'a Instance) -> Vec<&'a DatabaseName> {
+pub fn in_the_way<'a>(pair: &Pair<'_>, leader: &Heartbeat, instance: &'a Instance) -> Vec<&'a DatabaseName> {
     let (observation, is_primary) = (pair.observation, instance.facts.leads());
     // The Job starts when nothing is in the way, so whatever appears while it exists is its own.
     let may_run = !matches!(observation.protection.jobs.get(&JobKind::Restore), Some(None));
@@ -67,7 +67,7 @@ pub fn in_the_way<'a>(pair: &Pair<'_>, leader: &News, instance: &'a Instance) ->
 }
 
 /// Whether no instance has a link to the twin, or a copy that has to go.
-pub fn is_clear(pair: &Pair<'_>, leader: &News) -> bool {
+pub fn is_clear(pair: &Pair<'_>, leader: &Heartbeat) -> bool {
     let mut instances = pair.observation.twin.instances.values();
     pair.links().next().is_none()
         && pair.databases().next().is_none()
@@ -77,7 +77,7 @@ pub fn is_clear(pair: &Pair<'_>, leader: &News) -> bool {
 /// What the Job has to restore. The outer `None`: that is not known now, and a Job that runs goes on.
 pub fn to_restore(observation: &Observation) -> Option<Option<Restore>> {
     let pair = Pair::of(&View { observation, record: observation.record.as_ref()? })?;
-    let leader = pair.own().and(observation.twin.reading.as_ref())?.news.as_ref()?;
+    let leader = pair.own().and(observation.twin.reading.as_ref())?.heartbeat.as_ref()?;
     // Once there is a link, a database that the leader adds is seeded over it.
     let has_joined = |name: &DatabaseName| pair.databases().any(|joined| joined == name);
     let names =
@@ -95,20 +95,20 @@ pub fn to_restore(observation: &Observation) -> Option<Option<Restore>> {
 }
 
 /// Whether the Job has just ended well, so that the copies are as far as the leader's backups.
-fn are_level(pair: &Pair<'_>) -> bool {
+fn are_in_sync(pair: &Pair<'_>) -> bool {
     let job = pair.observation.protection.jobs.get(&JobKind::Restore).and_then(Option::as_ref);
     job.is_some_and(|job| matches!(job.state, JobState::Ended(Outcome::Done(_))) && job.lasting < JOINS)
 }
 
 /// Whether the follower may join the link. Databases that it has not restored by then cross the link whole.
-pub fn may_link(pair: &Pair<'_>, leader: &News) -> bool {
-    let has_all = || are_level(pair) && leader.commits.keys().all(|name| is_restored(pair, name));
+pub fn may_link(pair: &Pair<'_>, leader: &Heartbeat) -> bool {
+    let has_all = || are_in_sync(pair) && leader.commits.keys().all(|name| is_restored(pair, name));
     is_clear(pair, leader) && (!from_backups(pair.observation) || leader.commits.is_empty() || has_all())
 }
 
 /// The restored copies that join the link now.
 pub fn joining<'a>(pair: &Pair<'a>) -> Vec<&'a DatabaseName> {
-    let own = pair.fresh().filter(|_| pair.is_connected() && are_level(pair));
+    let own = pair.fresh().filter(|_| pair.is_connected() && are_in_sync(pair));
     own.into_iter().flat_map(outside).filter(|name| is_restored(pair, name)).collect()
 }
 
@@ -124,8 +124,8 @@ fn blocks_seeding<'a>(pair: &Pair<'a>) -> Vec<&'a DatabaseName> {
 }
 
 fn is_of_leader(pair: &Pair<'_>, name: &DatabaseName) -> bool {
-    let news = pair.observation.twin.reading.as_ref().and_then(|reading| reading.news.as_ref());
-    news.map_or(pair.observation.known_databases.contains(name), |news| news.commits.contains_key(name))
+    let heartbeat = pair.observation.twin.reading.as_ref().and_then(|reading| reading.heartbeat.as_ref());
+    heartbeat.map_or(pair.observation.known_databases.contains(name), |heartbeat| heartbeat.commits.contains_key(name))
 }
 
 /// The leader's databases that the primary has outside its group, in this state. A disaster may leave nothing else.

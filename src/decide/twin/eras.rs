@@ -1,4 +1,4 @@
-//! How the record changes without a request: by what the twin tells, and by what the own instances show.
+//! How the record changes without a request: by what the twin reports, and by what the own instances show.
 
 use super::{
     lag,
@@ -71,7 +71,7 @@ pub fn first(view: &View<'_>) -> Option<Record> {
     }
 }
 
-/// The record after the twin has told a higher era. The higher era always wins.
+/// The record after the twin has reported a higher era. The higher era always wins.
 pub fn heard(pair: &Pair<'_>) -> Option<Record> {
     let (ours, theirs) = (pair.record, pair.theirs()?);
     let era = Some(theirs.era).filter(|era| *era > ours.era && ours.state != State::Alone)?;
@@ -131,7 +131,7 @@ fn leading(pair: &Pair<'_>) -> Option<Record> {
     }
     let (_, link) = pair.link()?;
     let twin = pair.agrees(|state| state == State::Following);
-    if pair.is_emptied() || twin.is_some_and(|news| news.diverged && news.link == Some(record.link)) {
+    if pair.is_emptied() || twin.is_some_and(|heartbeat| heartbeat.diverged && heartbeat.link == Some(record.link)) {
         return Some(record.with_new_link());
     }
     let receives = |name| pair.is_connected() && link.databases.get(name).is_some_and(|copy| !copy.suspended);
@@ -180,11 +180,11 @@ fn handing_over(pair: &Pair<'_>) -> Option<Record> {
 pub fn hand_over_waits(pair: &Pair<'_>) -> Option<String> {
     let (record, twin) = (pair.record, &pair.record.twin);
     let Some(own) = pair.fresh() else { return Some("for its own primary".into()) };
-    let Some(news) = pair.agrees(|state| state == State::Following) else {
+    let Some(heartbeat) = pair.agrees(|state| state == State::Following) else {
         return Some(format!("for {twin} to answer"));
     };
     if record.state == State::Offering {
-        let is_ready = news.heard == record.serial && pair.is_synchronized();
+        let is_ready = heartbeat.heard == record.serial && pair.is_synchronized();
         return (!is_ready).then(|| format!("for the link to {twin} to be synchronous"));
     }
     // A replica without the trigger would take writers after a failover.
@@ -193,12 +193,12 @@ pub fn hand_over_waits(pair: &Pair<'_>) -> Option<String> {
     if let Some((name, _)) = unfenced.filter(|_| pair.databases().next().is_some()) {
         return Some(format!("for the logon trigger on {name}"));
     }
-    if !pair.is_quiet() {
+    if !pair.is_quiesced() {
         return Some("for the sessions of clients to end".into());
     }
     let barrier = record.change.as_ref().map(|change| &change.request);
     let has_all = |name| {
-        news.barriers.get(name) == barrier && pair.link().is_some_and(|(link, _)| own.facts.is_level(link, name))
+        heartbeat.barriers.get(name) == barrier && pair.link().is_some_and(|(link, _)| own.facts.is_in_sync(link, name))
     };
     pair.databases().find(|name| !has_all(name)).map(|name| format!("for the last commit of {name} to reach {twin}"))
 }
@@ -222,7 +222,7 @@ fn superseded(pair: &Pair<'_>) -> Option<Record> {
     let may = pair.record.discards() && !awaits_backup(pair);
     let loses_nothing = pair.record.change.is_some() && lag::only_here(pair).is_some_and(|names| names.is_empty());
     let is_safe = pair.has_role(Role::Secondary) || may || loses_nothing;
-    (pair.is_quiet() && is_safe).then(|| Record { link: theirs.link, ..pair.to(State::SteppingDown) })
+    (pair.is_quiesced() && is_safe).then(|| Record { link: theirs.link, ..pair.to(State::SteppingDown) })
 }
 
 /// Whether the backups of a former leader still lack its last commits. If they fail, it does not wait for ever: a user
@@ -250,10 +250,11 @@ fn other_link(pair: &Pair<'_>) -> Option<Record> {
 /// A database of a follower that a new link would replace by an older copy. That happens when the leader is restored from a
 /// snapshot of its volumes, or forced to a replica that was behind. The copies of a stage may go: production has their data.
 pub fn keeps_copy<'a>(pair: &Pair<'a>) -> Option<&'a DatabaseName> {
-    let ((theirs, news), record) = (pair.attended()?, pair.record);
+    let ((theirs, heartbeat), record) = (pair.attended()?, pair.record);
     let is_replaced = record.state == State::Following && theirs.state.leads() && theirs.link != record.link;
     let commits = &pair.own().filter(|_| is_replaced && !record.discards() && !pair.is_stage())?.commits;
-    let is_ahead = |(name, here): &(&DatabaseName, &Commit)| news.commits.get(*name).is_none_or(|it| it.lsn < here.lsn);
+    let is_ahead =
+        |(name, here): &(&DatabaseName, &Commit)| heartbeat.commits.get(*name).is_none_or(|it| it.lsn < here.lsn);
     commits.iter().find(is_ahead).map(|(name, _)| name)
 }
 

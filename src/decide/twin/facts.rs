@@ -1,7 +1,7 @@
-//! What a pass knows about the twin of a group, and what the two tell each other.
+//! What a pass knows about the twin of a group, and what the two report to each other.
 
 use crate::{
-    decide::upgrade::{self, progress::Told},
+    decide::upgrade::{self, progress::ProgressByName},
     model::{
         DatabaseName, GroupName, ReplicaName,
         twin::{Card, Commits, Record},
@@ -32,13 +32,13 @@ pub struct Facts {
     #[serde(default)]
     pub waiting_since: Option<i64>,
     /// When the follower was last known to have the last commit of each database, in seconds since 1970.
-    #[serde(default)]
-    pub level_at: BTreeMap<DatabaseName, i64>,
+    #[serde(default, rename = "level_at")]
+    pub in_sync_at: BTreeMap<DatabaseName, i64>,
     /// The `Failover` with `spec.leader` that is served now.
     pub request: Option<Request>,
-    /// What the upgrades that have this group as production tell those of the twin.
+    /// What the upgrades that have this group as production report to those of the twin.
     #[serde(default)]
-    pub upgrades: Told,
+    pub upgrades: ProgressByName,
 }
 
 /// The card that a user has given.
@@ -61,7 +61,7 @@ pub struct Instance {
     pub facts: upgrade::Facts,
     /// Whether this arrived in the present pass, after the last statement for the instance. Steps need that.
     pub is_fresh: bool,
-    /// What it tells the twin.
+    /// What it reports to the twin.
     pub row: Option<Row>,
     /// The password hash with which the login of the twin was made. Empty: the login is gone or disabled. `None`: the
     /// tables do not exist.
@@ -91,7 +91,7 @@ pub struct Held {
     pub percent: i64,
 }
 
-/// What a group tells its twin. Every instance stores it in `master.dbo.quorate_twin`.
+/// What a group reports to its twin. Every instance stores it in `master.dbo.quorate_twin`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Row {
@@ -106,7 +106,7 @@ pub struct Row {
     pub version: [u32; 3],
     /// Whether it wants a synchronous link. That counts while it leads.
     pub synchronous: bool,
-    /// The card that the twin told last, for the next operator of this group.
+    /// The card that the twin reported last, for the next operator of this group.
     pub learned: Option<Learned>,
 }
 
@@ -121,7 +121,7 @@ pub struct Learned {
 /// What changes all the time. The operator writes it on the primary every few seconds, as long as that serves.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub struct News {
+pub struct Heartbeat {
     /// The last commit of each database of the group.
     pub commits: Commits,
     /// The barrier that each database shows.
@@ -134,23 +134,26 @@ pub struct News {
     pub heard: i64,
     /// A hash of the other group's endpoint certificates that all its instances have imported.
     pub imported: Option<String>,
-    pub upgrades: Told,
+    pub upgrades: ProgressByName,
 }
 
 /// What was read at the twin.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Reading {
     pub row: Row,
-    pub news: Option<News>,
-    /// Whether it has written news that are too long, or of a form that this version does not know.
+    #[serde(rename = "news")]
+    pub heartbeat: Option<Heartbeat>,
+    /// Whether it has written a heartbeat that is too long, or of a form that this version does not know.
     #[serde(default)]
     pub unreadable: bool,
-    /// When the news were written, in seconds since 1970 by the clock of this operator.
-    pub told: i64,
+    /// When the heartbeat was written, in seconds since 1970 by the clock of this operator.
+    #[serde(rename = "told")]
+    pub written_at: i64,
     /// The time since it was read.
     pub age: Duration,
-    /// The time since the news were written.
-    pub news_age: Duration,
+    /// The time since the heartbeat was written.
+    #[serde(rename = "news_age")]
+    pub heartbeat_age: Duration,
     /// A digest of the twin's application logins. Their password hashes are not part of an observation.
     pub logins: String,
 }
@@ -178,5 +181,6 @@ pub struct Request {
     pub age: Duration,
     pub expired: bool,
     /// The message in its status.
-    pub told: Option<String>,
+    #[serde(rename = "told")]
+    pub message: Option<String>,
 }

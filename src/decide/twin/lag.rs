@@ -16,28 +16,29 @@ use std::collections::BTreeMap;
 /// The last commit of a database at the leader and at the follower.
 fn last_commits<'a>(pair: &Pair<'a>, name: &DatabaseName) -> Option<(&'a Commit, &'a Commit)> {
     let own = pair.own()?;
-    let told = pair.observation.twin.reading.as_ref().and_then(|reading| reading.news.as_ref()?.commits.get(name));
+    let reported =
+        pair.observation.twin.reading.as_ref().and_then(|reading| reading.heartbeat.as_ref()?.commits.get(name));
     let here = own.commits.get(name)?;
     match pair.record.state.leads() {
-        true => Some((here, own.arrived.get(name).into_iter().chain(told).max_by_key(|commit| commit.lsn)?)),
-        false => Some((told?, here)),
+        true => Some((here, own.arrived.get(name).into_iter().chain(reported).max_by_key(|commit| commit.lsn)?)),
+        false => Some((reported?, here)),
     }
 }
 
-/// What `level_at` is after this observation.
-pub fn level_at(observation: &Observation) -> BTreeMap<DatabaseName, i64> {
+/// What `in_sync_at` is after this observation.
+pub fn in_sync_at(observation: &Observation) -> BTreeMap<DatabaseName, i64> {
     let pair = observation.record.as_ref().and_then(|record| Pair::of(&View { observation, record }));
     let Some((pair, own)) = pair.and_then(|pair| Some((pair, pair.fresh()?))) else {
-        return observation.twin.level_at.clone();
+        return observation.twin.in_sync_at.clone();
     };
     let now = if pair.record.state.leads() {
         Some(observation.at / 1_000)
     } else {
-        observation.twin.reading.as_ref().map(|it| it.told)
+        observation.twin.reading.as_ref().map(|it| it.written_at)
     };
     let at = |name| match last_commits(&pair, name) {
         Some((leader, follower)) if follower.lsn >= leader.lsn => now,
-        _ => observation.twin.level_at.get(name).copied(),
+        _ => observation.twin.in_sync_at.get(name).copied(),
     };
     own.commits.keys().filter_map(|name| Some((name.clone(), at(name)?))).collect()
 }
@@ -48,13 +49,13 @@ pub fn seconds<'a>(pair: &Pair<'a>) -> BTreeMap<&'a DatabaseName, i64> {
     let (facts, since) = (&pair.observation.twin, |at| pair.observation.since(at).as_secs() as i64);
     // What the leader has committed since it was last heard of is unknown.
     let is_cut_off = !pair.record.state.leads() && !pair.is_connected() && pair.attended().is_none();
-    let heard = facts.reading.as_ref().map(|reading| reading.told).or(facts.unlinked_since);
+    let heard = facts.reading.as_ref().map(|reading| reading.written_at).or(facts.unlinked_since);
     let lag = |name| {
         let known = last_commits(pair, name).map(|(leader, follower)| match follower.lsn >= leader.lsn {
             true => 0,
             false => (leader.at.saturating_sub(follower.at) / 1_000).max(0),
         });
-        let most = facts.level_at.get(name).copied().map_or(i64::MAX, since);
+        let most = facts.in_sync_at.get(name).copied().map_or(i64::MAX, since);
         known.map(|known| known.min(most)).max(heard.filter(|_| is_cut_off).map(since))
     };
     pair.own().into_iter().flat_map(|own| own.commits.keys()).filter_map(|name| Some((name, lag(name)?))).collect()
@@ -73,10 +74,13 @@ pub fn evidence(pair: &Pair<'_>) -> Vec<String> {
             "{twin} answers and may take writes, but its operator is silent and will not shut writers out"
         ));
     }
-    let told = facts.reading.as_ref().and_then(|reading| Some((utc(reading.told), &reading.news.as_ref()?.commits)));
+    let reported = facts
+        .reading
+        .as_ref()
+        .and_then(|reading| Some((utc(reading.written_at), &reading.heartbeat.as_ref()?.commits)));
     let time = |commit: &Commit| utc(commit.at / 1_000 - own.zone_ahead);
     for (name, here) in &own.commits {
-        let there = match told.as_ref().and_then(|(at, commits)| Some((at, commits.get(name)?))) {
+        let there = match reported.as_ref().and_then(|(at, commits)| Some((at, commits.get(name)?))) {
             Some((at, there)) if there.lsn <= here.lsn => {
                 format!("; at {at} {twin} told its last commit, which is here")
             }
@@ -88,9 +92,9 @@ pub fn evidence(pair: &Pair<'_>) -> Vec<String> {
         let reach = if here.at > 0 { format!("up to {}", time(here)) } else { "without a known commit".into() };
         lines.push(format!("{name} is here {reach}{there}"));
     }
-    let all = told.iter().flat_map(|(_, commits)| commits.keys());
+    let all = reported.iter().flat_map(|(_, commits)| commits.keys());
     lines.extend(all.filter(|name| !own.commits.contains_key(*name)).map(|name| format!("{name} is not here at all")));
-    let after = told.map_or("these times".into(), |(at, _)| at);
+    let after = reported.map_or("these times".into(), |(at, _)| at);
     lines.push(format!(
         "what was committed after {after} is unknown. If {twin} may still run, first take its address out of your DNS name"
     ));

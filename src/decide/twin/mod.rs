@@ -22,14 +22,14 @@ pub mod step;
 mod steps;
 
 pub use facts::Facts;
-pub use lag::level_at;
+pub use lag::in_sync_at;
 pub use pair::{card, is_involved, reading, record, takes_writes};
 pub use reason::Reason;
 pub use report::{Report, available, report};
 pub use step::Step;
-pub use steps::{holds_rotation, news, reopened, steps};
+pub use steps::{heartbeat, holds_rotation, reopened, steps};
 
-use super::{Election, Observation, Plan, diagnose::View, timing::POLL, upgrade::progress::Told};
+use super::{Election, Observation, Plan, diagnose::View, timing::POLL, upgrade::progress::ProgressByName};
 use crate::decide;
 use crate::model::{
     Database, Fence, FenceState, LoginName, Management, Role, backup,
@@ -95,15 +95,15 @@ pub fn is_urgent(observation: &Observation) -> bool {
     pair.is_some_and(|pair| {
         let is_given = pair.record.state == State::Following && !pair.has_lasted(eras::HAND_OVER);
         let theirs = pair.attended().is_some_and(|(it, _)| it.state.is_changing() || is_given && !it.state.leads());
-        let heard = pair.attended().into_iter().flat_map(|(_, news)| news.upgrades.values());
+        let heard = pair.attended().into_iter().flat_map(|(_, heartbeat)| heartbeat.upgrades.values());
         pair.record.state.is_changing()
             || theirs
             || observation.twin.upgrades.values().chain(heard).any(|it| it.is_urgent())
     })
 }
 
-/// What the upgrades in the cluster of the twin tell now.
-pub fn upgrades(observation: &Observation) -> Option<&Told> {
+/// What the upgrades in the cluster of the twin report now.
+pub fn upgrades(observation: &Observation) -> Option<&ProgressByName> {
     let pair = Pair::of(&View { observation, record: observation.record.as_ref()? })?;
     Some(&pair.attended()?.1.upgrades)
 }
@@ -140,7 +140,7 @@ pub fn blocks_promotion(view: &View<'_>) -> Option<String> {
 }
 
 /// Adds to a plan what the twin means for condition `Ready`.
-pub fn tell(view: &View<'_>, plan: Plan) -> Plan {
+pub fn add_readiness(view: &View<'_>, plan: Plan) -> Plan {
     let Some((reason, message)) = report::readiness(view) else { return plan };
     match (reason, plan.reason) {
         (_, decide::Reason::Healthy) => Plan { reason, message, ..plan },
@@ -150,17 +150,17 @@ pub fn tell(view: &View<'_>, plan: Plan) -> Plan {
 }
 
 /// Writes the next record instead of the steps of a plan, if there is one. Otherwise answers the request.
-pub fn go_on(view: &View<'_>, mut plan: Plan) -> Plan {
+pub fn advance(view: &View<'_>, mut plan: Plan) -> Plan {
     let request = view.observation.twin.request.as_ref().map(|request| (request, requests::judge(view, request)));
     if let Some(next) = next(view, request.as_ref().map(|(_, verdict)| verdict)) {
-        let told =
+        let announcement =
             event(view, &next).map(|message| decide::Step::Announce { reason: decide::Reason::LeaderChanged, message });
         let election = Election { twin: Some(Box::new(next)), ..view.record.clone() };
-        return Plan::new(plan.reason, plan.message).record(election).wave(told).recheck(Duration::ZERO);
+        return Plan::new(plan.reason, plan.message).record(election).wave(announcement).recheck(Duration::ZERO);
     }
     let answer = request.and_then(|(request, verdict)| {
         let (finished, reason, message) = match verdict {
-            Verdict::Wait(why) if request.told.as_ref() != Some(&why) => (None, decide::Reason::ChangingLeader, why),
+            Verdict::Wait(why) if request.message.as_ref() != Some(&why) => (None, decide::Reason::ChangingLeader, why),
             Verdict::Wait(_) | Verdict::Begin(_) => return None,
             Verdict::Done(what) => (Some(true), decide::Reason::LeaderChanged, what),
             Verdict::Refuse(reason, why) => (Some(false), reason, why),
@@ -178,7 +178,7 @@ pub fn go_on(view: &View<'_>, mut plan: Plan) -> Plan {
     plan.recheck(recheck)
 }
 
-/// The record that follows the present one. What the twin tells comes before what a user asks for.
+/// The record that follows the present one. What the twin reports comes before what a user asks for.
 fn next(view: &View<'_>, verdict: Option<&Verdict>) -> Option<Record> {
     if let Some(stored) = eras::stored(view) {
         return Some(stored.clone());

@@ -1,6 +1,6 @@
 //! Answers the questions about a group and its twin that all rules ask.
 
-use super::facts::{Given, Instance, Learned, News, Reading};
+use super::facts::{Given, Heartbeat, Instance, Learned, Reading};
 use crate::{
     decide::{
         Observation,
@@ -15,7 +15,7 @@ use crate::{
 };
 use std::{collections::BTreeMap, time::Duration};
 
-/// What the twin has told counts for this long. It is read, and its operator writes, every five seconds.
+/// What the twin has reported counts for this long. It is read, and its operator writes, every five seconds.
 const RECENT: Duration = Duration::from_secs(15);
 
 pub fn record(observation: &Observation) -> Option<&Record> {
@@ -52,7 +52,7 @@ fn is_successor(observation: &Observation) -> bool {
         && theirs.is_some_and(|it| it.twin == observation.group.name && it.state.leads() && it.state != State::Alone)
 }
 
-/// The card that the twin has told last, if it did so since a user gave the present one.
+/// The card that the twin has reported last, if it did so since a user gave the present one.
 pub fn learned(observation: &Observation) -> Option<Learned> {
     let given = match &observation.twin.given {
         Given::Card(card) => Some(hash(&serde_json::to_string(card).unwrap_or_default())),
@@ -193,16 +193,16 @@ impl<'a> Pair<'a> {
             .filter(|theirs| row.card.name == self.record.twin && theirs.twin == self.observation.group.name)
     }
 
-    /// The record and the news of the twin, if it has a primary and an operator at work.
-    pub fn attended(&self) -> Option<(&'a Record, &'a News)> {
-        let reading = reading(self.observation).filter(|reading| reading.news_age <= RECENT)?;
-        self.theirs().zip(reading.news.as_ref())
+    /// The record and the heartbeat of the twin, if it has a primary and an operator at work.
+    pub fn attended(&self) -> Option<(&'a Record, &'a Heartbeat)> {
+        let reading = reading(self.observation).filter(|reading| reading.heartbeat_age <= RECENT)?;
+        self.theirs().zip(reading.heartbeat.as_ref())
     }
 
-    /// The news of the twin, if it is in this state and agrees on era and link.
-    pub fn agrees(&self, state: impl Fn(State) -> bool) -> Option<&'a News> {
-        let (theirs, news) = self.attended()?;
-        (state(theirs.state) && theirs.era == self.record.era && theirs.link == self.record.link).then_some(news)
+    /// The heartbeat of the twin, if it is in this state and agrees on era and link.
+    pub fn agrees(&self, state: impl Fn(State) -> bool) -> Option<&'a Heartbeat> {
+        let (theirs, heartbeat) = self.attended()?;
+        (state(theirs.state) && theirs.era == self.record.era && theirs.link == self.record.link).then_some(heartbeat)
     }
 
     /// Whether the twin is known to take writes.
@@ -224,7 +224,7 @@ impl<'a> Pair<'a> {
     }
 
     /// Whether no client can get a commit acknowledged. A session that rolls back cannot.
-    pub fn is_quiet(&self) -> bool {
+    pub fn is_quiesced(&self) -> bool {
         let is_closed = self.is_fenced() || self.fresh().is_some() && self.databases().next().is_none();
         is_closed && self.writers().values().all(|session| session.rolling_back)
     }

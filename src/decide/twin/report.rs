@@ -179,7 +179,7 @@ fn unconnected(pair: &Pair<'_>) -> (Reason, String) {
         return (Reason::Copying, format!("the copies are restored from the backups of {twin}"));
     }
     let has_not_joined =
-        pair.agrees(|state| state == State::Following).is_some_and(|news| news.link != Some(record.link));
+        pair.agrees(|state| state == State::Following).is_some_and(|heartbeat| heartbeat.link != Some(record.link));
     if record.state.leads() && pair.link().is_some() && has_not_joined {
         return (
             Reason::Linking,
@@ -220,12 +220,12 @@ fn connected(pair: &Pair<'_>) -> (Reason, String) {
     if let Some(why) = copies::stuck_in_words(pair) {
         return (Reason::Suspended, why);
     }
-    let told = pair.attended().into_iter().flat_map(|(_, news)| news.commits.keys());
+    let reported = pair.attended().into_iter().flat_map(|(_, heartbeat)| heartbeat.commits.keys());
     let copy = |name: &DatabaseName| match pair.record.state.leads() {
         true => pair.link()?.1.databases.get(name),
         false => pair.own()?.facts.databases.get(name)?.own.as_ref(),
     };
-    for name in pair.databases().chain(told.filter(|_| !pair.record.state.leads())) {
+    for name in pair.databases().chain(reported.filter(|_| !pair.record.state.leads())) {
         match copy(name) {
             Some(copy) if copy.suspended => {
                 return (Reason::Suspended, format!("data movement of {name} to {follower} is suspended"));

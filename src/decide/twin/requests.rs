@@ -77,7 +77,7 @@ fn begun(pair: &Pair<'_>, is_own: bool, change: &Change) -> Verdict {
             Verdict::Refuse(Reason::NotSynchronized, format!("{own} goes on leading: {}", change.note))
         }
         _ if is_own => illegal(format!("{twin} has the higher era {era}")),
-        State::Superseded if !pair.is_quiet() => Verdict::Wait(format!("writers are being shut out of {own}")),
+        State::Superseded if !pair.is_quiesced() => Verdict::Wait(format!("writers are being shut out of {own}")),
         _ if change.forced => Verdict::Done(format!("{own} takes no writes; era {era} belongs to {twin}")),
         _ if twin_leads => Verdict::Done(format!("{twin} leads in era {era}, and nothing was lost")),
         _ if pair.has_lasted(HAND_OVER) => Verdict::Refuse(
@@ -104,11 +104,12 @@ fn planned(pair: &Pair<'_>, request: &Request, is_own: bool) -> Verdict {
         return illegal(format!("{own} takes part in RollingUpgrade {}; finish or delete that first", upgrade.name));
     }
     let Some(primary) = pair.fresh() else { return Verdict::Wait(format!("waiting for the primary of {own}")) };
-    let Some(news) = pair.agrees(|state| state == State::Following).filter(|_| pair.is_connected()) else {
+    let Some(heartbeat) = pair.agrees(|state| state == State::Following).filter(|_| pair.is_connected()) else {
         return not_now(request, format!("{twin} does not follow now, or cannot be read; see condition TwinFollows"));
     };
     let lags = lag::seconds(pair);
-    let is_late = |name: &_| !news.commits.contains_key(*name) || lags.get(*name).is_none_or(|lag| *lag >= LAG_LIMIT);
+    let is_late =
+        |name: &_| !heartbeat.commits.contains_key(*name) || lags.get(*name).is_none_or(|lag| *lag >= LAG_LIMIT);
     if let Some(name) = pair.databases().find(is_late) {
         return Verdict::Wait(format!("waiting until {name} on {twin} is less than {LAG_LIMIT} s behind"));
     }
@@ -186,7 +187,7 @@ fn take(pair: &Pair<'_>, request: &Request) -> Verdict {
     Verdict::Begin(Record { link: link.unwrap_or(record.link), resumes: true, change, ..next })
 }
 
-/// A user tells this group that the twin was made the leader. It may have read that already.
+/// A user informs this group that the twin was made the leader. It may have read that already.
 fn give_up(pair: &Pair<'_>, request: &Request) -> Verdict {
     let (own, record) = (&pair.observation.group.name, pair.record);
     let is_since_it_led = request.expected_era.is_some_and(|era| (record.led..=record.era).contains(&era));

@@ -14,7 +14,8 @@ pub enum Step {
     /// Drop that login and those tables.
     Forget,
     /// Store what the twin reads. Refused if a record with a higher serial is stored.
-    Tell(Box<Row>),
+    #[serde(rename = "Tell")]
+    StoreRow(Box<Row>),
     /// Create the application logins of the leader, and store this text, which identifies them.
     CarryLogins(String),
     /// A step that upgrades take, too.
@@ -66,7 +67,7 @@ impl Step {
         match self {
             Self::Admit(_) => "AdmitTwin",
             Self::Forget => "ForgetTwin",
-            Self::Tell(_) => "TellTwin",
+            Self::StoreRow(_) => "TellTwin",
             Self::CarryLogins(_) => "CarryLogins",
             Self::Shared(step) => step.name(),
             Self::Change { change, .. } => match change {
@@ -88,7 +89,7 @@ impl Step {
         let words = match self {
             Self::Admit(_) => "making the login of the twin",
             Self::Forget => "dropping the login of the twin",
-            Self::Tell(_) => "storing what the twin reads",
+            Self::StoreRow(_) => "storing what the twin reads",
             Self::CarryLogins(_) => "making the logins of the leader",
             Self::Shared(step) => return step.title(),
             Self::Change { change, .. } => match change {

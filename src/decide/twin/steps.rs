@@ -2,7 +2,7 @@
 
 use super::{
     copies,
-    facts::{Instance, News, Row},
+    facts::{Heartbeat, Instance, Row},
     pair::{self, Pair},
     step::{Change, Members, Step},
 };
@@ -61,7 +61,7 @@ pub fn steps(view: &View<'_>, is_stored: bool) -> Vec<decide::Step> {
     steps
 }
 
-/// What the instances tell the twin. `None`: the own card or a version is not known yet.
+/// What the instances report to the twin. `None`: the own card or a version is not known yet.
 fn row(view: &View<'_>) -> Option<Row> {
     let (observation, record) = (view.observation, view.record.twin.as_deref());
     let spec = observation.group.twin.as_ref();
@@ -82,12 +82,12 @@ fn wants_synchronous(observation: &Observation, record: &Record) -> bool {
     is_asked_for || record.required || matches!(record.state, State::Offering | State::Fencing)
 }
 
-/// What the primary tells the twin every few seconds. `None`: no primary serves, or it does not show the record yet.
-pub fn news(view: &View<'_>) -> Option<News> {
+/// What the primary reports to the twin every few seconds. `None`: no primary serves, or it does not show the record yet.
+pub fn heartbeat(view: &View<'_>) -> Option<Heartbeat> {
     let pair = Pair::of(view)?;
     let own = pair.fresh().filter(|own| has_record(&pair, own))?;
     let barrier = |name: &DatabaseName| Some((name.clone(), own.facts.marks(name)?.barrier.clone()?));
-    Some(News {
+    Some(Heartbeat {
         commits: own.commits.clone(),
         barriers: pair.databases().filter_map(barrier).collect(),
         link: pair.link().map(|_| pair.record.link),
@@ -114,7 +114,7 @@ fn trusts_all(observation: &Observation, twin: &Row) -> bool {
 pub fn holds_rotation(view: &View<'_>) -> Option<String> {
     let pair =
         Pair::of(view).filter(|pair| pair.record.state != State::Alone && view.observation.group.twin.is_some())?;
-    let imported = pair.attended().and_then(|(_, news)| news.imported.clone());
+    let imported = pair.attended().and_then(|(_, heartbeat)| heartbeat.imported.clone());
     let has_all = imported.is_some() && imported == row(view).as_ref().map(certificates);
     (!has_all)
         .then(|| format!("; waiting for {} to import the present ones, see condition TwinFollows", pair.record.twin))
@@ -132,7 +132,7 @@ fn has_record(pair: &Pair<'_>, instance: &Instance) -> bool {
 /// Lets the twin read this instance, and lets its replicas connect to the mirroring endpoint.
 fn introduce(view: &View<'_>, name: &ReplicaName, instance: &Instance, row: Option<&Row>) -> Vec<Step> {
     let observation = view.observation;
-    // A card that was refused gets no login. The record is told all the same, because steps depend on it.
+    // A card that was refused gets no login. The record is stored all the same, because steps depend on it.
     let is_accepted = pair::refused(observation).is_none();
     let card = pair::card(observation)
         .filter(|card| is_accepted || view.record.twin.is_none() && card.name != observation.group.name);
@@ -140,7 +140,7 @@ fn introduce(view: &View<'_>, name: &ReplicaName, instance: &Instance, row: Opti
         return vec![Step::Admit(card.password_hash)];
     }
     let is_due = |row: &&Row| instance.admits.is_some() && instance.row.as_ref() != Some(*row);
-    let mut steps: Vec<_> = row.filter(is_due).map(|row| Step::Tell(Box::new(row.clone()))).into_iter().collect();
+    let mut steps: Vec<_> = row.filter(is_due).map(|row| Step::StoreRow(Box::new(row.clone()))).into_iter().collect();
     let Some(reading) = pair::reading(observation).filter(|_| is_accepted && view.record.twin.is_some()) else {
         return steps;
     };
@@ -200,7 +200,7 @@ fn shut_out(pair: &Pair<'_>) -> Vec<decide::Step> {
     let (record, primary) = (pair.record, pair.view.record.primary());
     let Some(own) = pair.fresh().filter(|_| record.state.is_fenced() && pair.is_fenced()) else { return vec![] };
     let at = || at(pair.observation, primary);
-    if !pair.is_quiet() {
+    if !pair.is_quiesced() {
         let sessions = pair.writers().into_iter().filter(|(_, session)| !session.rolling_back);
         let sessions = sessions.map(|(id, session)| (id, session.since.clone())).collect();
         return vec![on(primary, Step::Shared(SqlStep::KillSessions { at: at(), sessions }))];
@@ -274,7 +274,9 @@ fn outdated(pair: &Pair<'_>, name: &ReplicaName, instance: &Instance) -> Vec<Cha
     let old = instance.facts.links.keys().filter(|link| link_number(link).is_some_and(|number| number != record.link));
     let old: Vec<_> = old.cloned().map(Change::DropLink).collect();
     match leader.filter(|_| old.is_empty() && !record.state.leads() && pair.link().is_none()) {
-        Some(news) => copies::in_the_way(pair, news, instance).into_iter().cloned().map(Change::DropCopy).collect(),
+        Some(heartbeat) => {
+            copies::in_the_way(pair, heartbeat, instance).into_iter().cloned().map(Change::DropCopy).collect()
+        }
         None => old,
     }
 }
@@ -299,7 +301,8 @@ fn define(pair: &Pair<'_>) -> Option<Change> {
     if pair.record.state == State::Leading {
         return pair.agrees(|state| state == State::Following).map(|_| Change::Create { link, members });
     }
-    let leader = pair.agrees(|state| state == State::Leading).filter(|news| news.link == Some(pair.record.link))?;
+    let leader =
+        pair.agrees(|state| state == State::Leading).filter(|heartbeat| heartbeat.link == Some(pair.record.link))?;
     (pair.record.state == State::Following && copies::may_link(pair, leader)).then_some(Change::Join { link, members })
 }
 

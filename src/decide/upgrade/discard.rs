@@ -25,7 +25,7 @@ fn is_led_here(observation: &Observation) -> bool {
     observation.slots().all(|(_, slot)| slot.found.as_ref().is_none_or(Group::leads))
 }
 
-/// What to tell an administrator who sets `spec.abort` after the switch.
+/// The message for an administrator who sets `spec.abort` after the switch.
 pub fn hint(observation: &Observation) -> String {
     match (observation.desired.abort, observation.desired.discards, &observation.production.found) {
         (true, false, _) => "; spec.abort comes too late: to go back all the same, and lose what was written on the \

@@ -297,7 +297,7 @@ impl Facts {
     ///
     /// Both sides' `hardened` are positions in the same log. While a local secondary is away, the value of this side is
     /// too low or missing. The other side must then have hardened more than this side's last commit.
-    pub fn is_level(&self, link: &GroupName, database: &DatabaseName) -> bool {
+    pub fn is_in_sync(&self, link: &GroupName, database: &DatabaseName) -> bool {
         let there = self.links.get(link).and_then(|link| link.databases.get(database));
         let here = self.databases.get(database).and_then(|database| database.own.as_ref());
         let (Some(there), Some(here)) = (there, here) else { return false };

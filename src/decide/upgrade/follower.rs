@@ -1,5 +1,5 @@
 //! An upgrade over twins, in the cluster whose production follows (docs/design/upgrades.md, "Two regions"). It does none of
-//! the work. It tells what has arrived, keeps its own traffic Service right, and says what to do if the other region is lost.
+//! the work. It reports what has arrived, keeps its own traffic Service right, and says what to do if the other region is lost.
 
 use super::{
     Failure, Mark, Observation, Plan, Reason, Record, Step, UpgradeStep, links,
@@ -124,9 +124,9 @@ fn has(observation: &Observation, record: &Record, mark: Mark) -> bool {
 /// Whether the last commit of production's copies is the barrier. It is not if the leader went back and took writes.
 fn ends_with_barrier(observation: &Observation, record: &Record) -> bool {
     let facts = observation.production.found.as_ref().and_then(Group::primary).map(|(_, facts)| facts);
-    let told = record.cutover.leader().filter(|_| record.failure.is_none()).map(|leader| &leader.last_commits);
-    facts.zip(told).is_some_and(|(facts, told)| {
-        !told.is_empty() && told.iter().all(|(name, last)| facts.last_commit(name) == Some(*last))
+    let reported = record.cutover.leader().filter(|_| record.failure.is_none()).map(|leader| &leader.last_commits);
+    facts.zip(reported).is_some_and(|(facts, reported)| {
+        !reported.is_empty() && reported.iter().all(|(name, last)| facts.last_commit(name) == Some(*last))
     })
 }
 
@@ -197,8 +197,8 @@ fn problem(observation: &Observation, record: &Record) -> Option<String> {
     late.or_else(|| prepare::without_pods(&observation.stage.endpoint))
 }
 
-/// What this object tells the one that does the work.
-pub fn tells(observation: &Observation) -> Option<Following> {
+/// What this object reports to the one that does the work.
+pub fn progress_to_send(observation: &Observation) -> Option<Following> {
     let record = observation.record.as_ref().filter(|record| record.cutover.leader().is_some())?;
     let marks = [Mark::Barrier, Mark::Completion, Mark::Superseded];
     let (stage, _) = observation.desired.slot(Slot::Stage);

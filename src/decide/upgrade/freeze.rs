@@ -14,27 +14,29 @@ use crate::model::{DatabaseName, FenceState, Mode, ReplicaName, Role};
 use std::collections::BTreeMap;
 
 /// Number of passes in a row that have to observe the same (docs/design/upgrades.md, steps 6 and 7).
-const LOOKS: u32 = 3;
+const PASSES: u32 = 3;
 
-/// Whether the fence is closed on production's primary and no foreign session is left there. [`Observation::quiet`]
+/// Whether the fence is closed on production's primary and no foreign session is left there. [`Observation::quiesced_passes`]
 /// counts the passes in which this is so.
-pub fn is_quiet(observation: &Observation) -> bool {
+pub fn is_quiesced(observation: &Observation) -> bool {
     let Some(view) = view(observation) else { return false };
     let primary = view.production.primary().map(|(name, _)| name.as_str());
     let fenced = primary.is_some_and(|name| !view.without_fence(FenceState::On).contains(&name));
     fenced && foreign(&view, view.production).is_empty()
 }
 
-/// Whether every database is in sync on both sides, with the barrier in it. [`Observation::level`] counts the passes in
+/// Whether every database is in sync on both sides, with the barrier in it. [`Observation::in_sync_passes`] counts the passes in
 /// which this is so.
-pub fn is_level(observation: &Observation) -> bool {
+pub fn is_in_sync(observation: &Observation) -> bool {
     let Some(view) = view(observation) else { return false };
     let Some((_, own)) = view.production.primary() else { return false };
     let (link, token) = (view.link(), view.token());
-    let level = |database: &DatabaseName| {
-        own.is_level(&link, database) && own.marks(database).and_then(|marks| marks.barrier.as_ref()) == Some(&token)
+    let in_sync = |database: &DatabaseName| {
+        own.is_in_sync(&link, database) && own.marks(database).and_then(|marks| marks.barrier.as_ref()) == Some(&token)
     };
-    is_quiet(observation) && !view.record.inputs.databases.is_empty() && view.record.inputs.databases.iter().all(level)
+    is_quiesced(observation)
+        && !view.record.inputs.databases.is_empty()
+        && view.record.inputs.databases.iter().all(in_sync)
 }
 
 fn view(observation: &Observation) -> Option<View<'_>> {
@@ -62,7 +64,7 @@ pub fn fence(view: &View<'_>) -> Plan {
     }
     let foreign = foreign(view, view.production);
     if foreign.is_empty() {
-        return if view.observation.quiet >= LOOKS {
+        return if view.observation.quiesced_passes >= PASSES {
             view.next(UpgradeStep::Synchronizing, Reason::Synchronizing, "nobody is left who could write")
         } else {
             view.wait(Reason::Fencing, format!("nobody is left on {primary}; looking again"))
@@ -87,7 +89,7 @@ pub fn synchronize(view: &View<'_>, window: Window) -> Plan {
     let (Some((global, own)), Some((forwarder, its))) = (view.production.primary(), view.stage.primary()) else {
         return view.wait(Reason::Unreachable, "a primary of the two groups does not answer");
     };
-    if !is_quiet(view.observation) {
+    if !is_quiesced(view.observation) {
         return view.next(
             UpgradeStep::ReadOnly,
             Reason::Fencing,
@@ -118,13 +120,13 @@ pub fn synchronize(view: &View<'_>, window: Window) -> Plan {
     if !steps.is_empty() {
         return view.wait(Reason::Synchronizing, "the link becomes synchronous, the barrier is written").wave(steps);
     }
-    if view.observation.level < LOOKS {
+    if view.observation.in_sync_passes < PASSES {
         let behind: Vec<_> = view
             .record
             .inputs
             .databases
             .iter()
-            .filter(|name| !own.is_level(&view.link(), name))
+            .filter(|name| !own.is_in_sync(&view.link(), name))
             .map(DatabaseName::as_str)
             .collect();
         return view.wait(Reason::Synchronizing, format!("databases still incomplete on the stage: {}", list(&behind)));

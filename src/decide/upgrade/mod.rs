@@ -9,7 +9,7 @@
 //! | `release.rs` | RunningScript to Succeeded: the stage becomes production |
 //! | `rollback.rs` | RollingBack: production gets its writers back |
 //! | `discard.rs` | the way back to production after the switch |
-//! | `twins.rs`, `follower.rs`, `progress.rs` | with twins: what they add to each step; the object in the other cluster; what the two tell each other |
+//! | `twins.rs`, `follower.rs`, `progress.rs` | with twins: what they add to each step; the object in the other cluster; what the two report to each other |
 //! | `view.rs`, `give_up.rs`, `links.rs`, `sessions.rs` | what several steps need |
 //! | `retry.rs` | RolledBack, and the spec or script was corrected: the stage is emptied for another attempt |
 
@@ -41,7 +41,7 @@ mod view;
 
 pub use check::Check;
 pub use facts::{Facts, Mark};
-pub use freeze::{is_level, is_quiet};
+pub use freeze::{is_in_sync, is_quiesced};
 pub use inputs::Inputs;
 pub use observation::Observation;
 pub use plan::{Plan, Step};
@@ -71,11 +71,11 @@ pub fn decide(observation: &Observation) -> Plan {
     plan
 }
 
-/// What the object in the other cluster is told after a plan. `None`: production has no twin.
-pub fn tells(observation: &Observation, plan: &Plan) -> Option<Progress> {
+/// What is sent to the object in the other cluster after a plan. `None`: production has no twin.
+pub fn progress_to_send(observation: &Observation, plan: &Plan) -> Option<Progress> {
     observation.production.found.as_ref()?.twin.as_ref()?;
     if follower::applies(observation) {
-        return follower::tells(observation).map(Progress::Follows);
+        return follower::progress_to_send(observation).map(Progress::Follows);
     }
     Some(Progress::Leads(observation.own_record().map(Record::leading).unwrap_or_default(), plan.reason))
 }
@@ -226,7 +226,7 @@ fn over(observation: &Observation, record: &Record) -> Plan {
 }
 
 /// After a successful upgrade, neither group trusts the replicas of the other one any more. Groups that take part in
-/// another upgrade by now, or that somebody has linked, go on trusting each other.
+/// another upgrade by now, or that a user has linked, go on trusting each other.
 fn forgets(observation: &Observation) -> Vec<Step> {
     let (Some(production), Some(stage)) = (&observation.production.found, &observation.stage.found) else {
         return vec![];

@@ -19,7 +19,7 @@ pub struct Observation {
     pub production: Slot,
     /// The new version of the application, with its group.
     pub stage: Slot,
-    /// What the upgrade of this name in the cluster of production's twin tells. `None`: nothing was heard in the last seconds.
+    /// What the upgrade of this name in the cluster of production's twin reports. `None`: nothing was heard in the last seconds.
     #[serde(default)]
     pub heard: Option<Progress>,
     /// The traffic Service. `None`: it does not exist.
@@ -34,10 +34,12 @@ pub struct Observation {
     #[serde(default)]
     pub answered_in: i64,
     /// Number of passes in a row, in this operator process, that found no foreign session on the fenced primary.
-    pub quiet: u32,
+    #[serde(rename = "quiet")]
+    pub quiesced_passes: u32,
     /// Number of passes in a row, in this operator process, that found every database in sync on both sides and with
     /// the barrier in it.
-    pub level: u32,
+    #[serde(rename = "level")]
+    pub in_sync_passes: u32,
 }
 
 /// One deployment of the application with its group.
@@ -245,10 +247,10 @@ impl Group {
     /// Replicas that hold data and do not answer, with the reason where it is known.
     pub fn silent(&self) -> Vec<String> {
         let silent = self.with_data().filter(|name| !self.facts.contains_key(*name));
-        let told = |name: &ReplicaName| match self.silence.get(name) {
+        let describe = |name: &ReplicaName| match self.silence.get(name) {
             Some(why) => format!("{name} ({why})"),
             None => name.to_string(),
         };
-        silent.map(told).collect()
+        silent.map(describe).collect()
     }
 }

@@ -1,21 +1,21 @@
-//! What the two objects of an upgrade over twins tell each other. It crosses with the news of production's twins.
+//! What the two objects of an upgrade over twins report to each other. It travels in the heartbeats of production's twins.
 
 use super::{Mark, Reason, record::Leading};
 use crate::model::GroupName;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What the upgrades of one production tell, by their names.
-pub type Told = BTreeMap<String, Progress>;
+/// What the upgrades of one production report, by their names.
+pub type ProgressByName = BTreeMap<String, Progress>;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Progress {
-    /// From the object whose production leads. It does the work, and tells the reason of its condition Ready, too.
+    /// From the object whose production leads. It does the work, and reports the reason of its condition Ready, too.
     Leads(Leading, Reason),
     Follows(Following),
 }
 
-/// What the object tells whose production follows.
+/// What the object reports whose production follows.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Following {
@@ -36,7 +36,7 @@ pub struct Following {
 }
 
 impl Progress {
-    /// Whether production is read-only, or about to be. The twins then exchange news four times a second.
+    /// Whether production is read-only, or about to be. The twins then exchange heartbeats four times a second.
     pub fn is_urgent(&self) -> bool {
         match self {
             Self::Leads(leading, reason) => leading.step.is_read_only() || *reason == Reason::Starting,

@@ -178,7 +178,7 @@ crate::decide::reason::reasons! {
 }
 
 impl Reason {
-    /// Whether pass after pass may report this, and no step announces it. An event then tells when it begins.
+    /// Whether pass after pass may report this, and no step announces it. An event then reports when it begins.
     pub fn is_announced_once(self) -> bool {
         use Reason::{
             LeaderSilent, NameTaken, PreflightFailed, RehearsalFailed, Rehearsed, ScriptWrong, WindowTooLong,

@@ -229,7 +229,7 @@ impl TryFrom<Wire> for Cutover {
     }
 }
 
-/// Where an upgrade over twins stands, as the object that does the work tells it.
+/// Where an upgrade over twins stands, as the object that does the work reports it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Leading {
@@ -289,7 +289,7 @@ impl Record {
         self.cutover.leader().map_or_else(own, |leader| leader.token.clone())
     }
 
-    /// What the object in the other cluster is told of this record.
+    /// What the object in the other cluster receives of this record.
     pub fn leading(&self) -> Leading {
         let Self { attempt, step, failure, .. } = self.clone();
         let last_commits = self.cutover.barrier().map(|barrier| barrier.last_commits.clone()).unwrap_or_default();

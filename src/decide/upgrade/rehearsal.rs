@@ -69,7 +69,7 @@ pub struct Measured {
     pub log_bytes: i64,
     /// Bytes of log that the stage had not received or redone at the end.
     pub lag_bytes: i64,
-    /// Bytes a second at which the stage's primary made the copies again. `None`: SQL Server did not tell.
+    /// Bytes a second at which the stage's primary made the copies again. `None`: SQL Server did not report it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rate: Option<i64>,
     /// The file that took longest. `None`: the Job is the user's own.

@@ -216,7 +216,7 @@ impl Run<'_> {
     /// Drops the copies. The stage's own controller then has them made again, as for any replica that lacks one.
     fn give_back(&self, outcome: &Outcome) -> Plan {
         let (view, lent) = (self.view, &self.rehearsal.lent);
-        let told = |plan: Plan| match outcome {
+        let with_outcome = |plan: Plan| match outcome {
             // People can begin to correct the script at once.
             Outcome::Failed(why) => {
                 let message = format!("{}; meanwhile {}", rehearsal::failed(why), plan.message);
@@ -228,12 +228,12 @@ impl Run<'_> {
         // Once the replica is lent no more, a copy that is RESTORING is the new one.
         let drops = drops(view.stage, lent, &view.record.inputs.databases, release.is_some());
         if !drops.is_empty() {
-            return told(self.wait(format!("the copies on {lent} are dropped")).wave(stops(view)).wave(drops));
+            return with_outcome(self.wait(format!("the copies on {lent} are dropped")).wave(stops(view)).wave(drops));
         }
         let behind = prepare::behind(view);
         if release.is_some() || behind.is_some() {
             let what = behind.unwrap_or_else(|| format!("{lent} is lent no more"));
-            return told(self.wait(format!("the stage becomes whole again: {what}")).wave(release));
+            return with_outcome(self.wait(format!("the stage becomes whole again: {what}")).wave(release));
         }
         let outcome = match outcome {
             Outcome::Passed(measured) => {
@@ -241,7 +241,7 @@ impl Run<'_> {
             }
             other => other.clone(),
         };
-        told(self.to(Phase::Over(outcome), "the stage is whole again"))
+        with_outcome(self.to(Phase::Over(outcome), "the stage is whole again"))
     }
 
     /// Bytes a second at which the largest database was copied to the replica.

@@ -14,7 +14,7 @@ use crate::model::{DatabaseName, FenceState, Slot, upgrade::Approval};
 /// Characters of what the other object says that get into a message.
 const QUOTED: usize = 1_000;
 
-/// What the object in the other cluster tells, or why nothing is heard. `None`: production has no twin.
+/// What the object in the other cluster reports, or why nothing is heard. `None`: production has no twin.
 fn heard(observation: &Observation) -> Option<Result<&Following, String>> {
     let twin = observation.production.found.as_ref()?.twin.as_ref()?;
     Some(match (&observation.heard, &twin.problem) {
@@ -82,7 +82,7 @@ pub fn late(view: &View<'_>) -> Option<String> {
     unready(view.observation, heard_of(view)?, &view.record.inputs.script)
 }
 
-/// Waits until the other region looks often. Otherwise its pauses would be read-only time.
+/// Waits until the other region polls often. Otherwise its pauses would be read-only time.
 pub fn start(view: &View<'_>) -> Option<Plan> {
     let urgent = heard_of(view)?.is_ok_and(|there| there.urgent);
     (!urgent).then(|| view.wait(Reason::Starting, "the other region is told that the upgrade starts"))
@@ -138,9 +138,9 @@ pub fn after_marks(view: &View<'_>, own: &Facts, barrier: &Barrier) -> Option<Ba
 pub fn switched_by_twin(observation: &Observation, record: &Record) -> Option<Plan> {
     let there = heard(observation)?.ok().filter(|there| there.switched && there.token == record.token())?;
     // After a way back, the other region may just not have heard of it yet.
-    let is_news = !record.cutover.has_switched()
+    let is_new = !record.cutover.has_switched()
         || !record.is_switched() && observation.stage.found.as_ref().is_some_and(|it| !it.leads());
-    let (window, barrier) = record.cutover.window().zip(record.cutover.barrier()).filter(|_| is_news)?;
+    let (window, barrier) = record.cutover.window().zip(record.cutover.barrier()).filter(|_| is_new)?;
     let cutover = Cutover::Switched(window, Barrier { superseded: false, ..barrier.clone() });
     let mut record =
         Record { cutover, aborted: false, failure: None, ..record.to(UpgradeStep::Switching, observation.at) };

@@ -2,10 +2,10 @@
 //! answer.
 //!
 //! No batch takes the lock of the operator's batches, because an election must not wait for a backup. None uses TRY: inside
-//! of it, a BACKUP or RESTORE that fails tells only that it failed (3013), and not why.
+//! of it, a BACKUP or RESTORE that fails reports only that it failed (3013), and not why.
 
 mod cells;
-pub mod look;
+pub mod probe;
 pub mod reports;
 pub mod restore;
 pub mod take;

@@ -27,16 +27,16 @@ fn titled(batches: &[(&str, &str)]) -> String {
 }
 
 #[test]
-fn a_pod_looks_and_reports() {
+fn a_pod_probes_and_reports() {
     let (group, database) = names();
     let report = Report::Restoring { progress: "log 1 of 2".into(), moment: jiff::Timestamp::UNIX_EPOCH };
     let all = titled(&[
-        ("primary", &look::primary(&group)),
-        ("databases", &look::databases(&group)),
-        ("pressure", look::PRESSURE),
-        ("stranger", &look::stranger(&database, Lsn::new("37000000000100001").unwrap())),
-        ("session", look::SESSION),
-        ("progress", &look::progress(57)),
+        ("primary", &probe::primary(&group)),
+        ("databases", &probe::databases(&group)),
+        ("pressure", probe::PRESSURE),
+        ("stranger", &probe::stranger(&database, Lsn::new("37000000000100001").unwrap())),
+        ("session", probe::SESSION),
+        ("progress", &probe::progress(57)),
         ("reports", reports::ALL),
         ("report", &reports::write(&database, &report)),
         ("other reports", &reports::keep_only([&database].into_iter())),

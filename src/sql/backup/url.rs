@@ -1,4 +1,4 @@
-//! How SQL Server is told where a backup lies, and with which key it gets there (SQL Server docs, "Back up to URL for
+//! How a statement specifies where a backup lies, and with which key it gets there (SQL Server docs, "Back up to URL for
 //! S3-compatible object storage").
 
 use crate::{

@@ -87,7 +87,7 @@ fn list(items: Vec<String>) -> String {
 }
 
 /// An error of the instance in readable form. The line refers to the batch, or to the procedure or trigger that is named.
-pub(super) fn said(token: &TokenError) -> String {
+pub(super) fn describe_error(token: &TokenError) -> String {
     let place = match token.procedure() {
         "" => String::new(),
         procedure => format!(", line {} of {procedure}", token.line()),

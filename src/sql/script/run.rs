@@ -3,7 +3,7 @@
 use super::{
     Order, PROGRAM,
     client::{Client, Trouble, Until},
-    failed::{Failed, Reached, rest, said},
+    failed::{Failed, Reached, describe_error, rest},
     files::{File, Script},
     split::Batch,
     statements,
@@ -85,7 +85,7 @@ impl Run<'_> {
 
     async fn file(&mut self, file: &File) -> Result<(), Failed> {
         let began = Instant::now();
-        let entry = self.own(&file.name, &statements::look(self.order, &file.name)).await?;
+        let entry = self.own(&file.name, &statements::before_file(self.order, &file.name)).await?;
         match read(&entry, &self.order.attempt, &file.sha256) {
             Entry::New => {}
             Entry::Done => {
@@ -121,7 +121,7 @@ impl Run<'_> {
                     // The line of an error in a procedure refers to the text of the procedure.
                     let line = if token.procedure().is_empty() { token.line().saturating_sub(1) } else { 0 };
                     let place = format!("{}:{}", file.name, batch.first.saturating_add(line));
-                    return Err(self.failed(place, format!("{} ({which})", said(&token))));
+                    return Err(self.failed(place, format!("{} ({which})", describe_error(&token))));
                 }
                 Err(Trouble::Lost(why)) => {
                     let place = format!("{}:{}", file.name, batch.first);
@@ -154,7 +154,7 @@ impl Run<'_> {
                          behind it was not executed. Turn it off in the same file"
                     .into(),
             },
-            Err(Trouble::Refused(token)) => said(&token),
+            Err(Trouble::Refused(token)) => describe_error(&token),
             Err(Trouble::Lost(why)) => format!("no answer between two batches: {why}"),
         };
         Err(self.failed(place.into(), what))

@@ -39,7 +39,7 @@ pub(super) fn open(order: &Order) -> String {
 }
 
 /// The batch before a file: options, guard, and the file's journal entry (an empty text if there is none).
-pub(super) fn look(order: &Order, file: &str) -> String {
+pub(super) fn before_file(order: &Order, file: &str) -> String {
     let entry = property(&entry(file));
     format!(
         "{OPTIONS}{}\nDECLARE @entry nvarchar(4000);\nSELECT @entry = CAST(p.value AS nvarchar(4000)) {entry};\n\
@@ -144,7 +144,7 @@ mod tests {
         };
         let batches = [
             ("first of all", open(&order)),
-            ("before a file", look(&order, "01_tables.sql")),
+            ("before a file", before_file(&order, "01_tables.sql")),
             ("at its begin", started(&order, "01_tables.sql", "ab12")),
             ("at its end", done(&order, "01_tables.sql", "ab12")),
             ("last of all", finished(&order)),

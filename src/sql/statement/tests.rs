@@ -143,7 +143,7 @@ fn a_certificate_that_is_not_hexadecimal_never_reaches_an_instance() {
 }
 
 #[test]
-fn passwords_are_told_to_every_login_and_which_they_are_comes_last() {
+fn passwords_are_set_for_every_login_and_which_they_are_comes_last() {
     let step = Step::SetPasswords { replica: replica("orders-1"), version: "sa u/1; operator u/2; o'shop u/3".into() };
     insta::assert_snapshot!(text(&step));
 }

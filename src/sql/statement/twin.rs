@@ -2,7 +2,7 @@
 //!
 //! | Table in `master` | Holds | Who reads it |
 //! |---|---|---|
-//! | `quorate_twin` | one row: card, record, certificates, news | `quorate_twin`, `quorate_look`, `quorate_act` |
+//! | `quorate_twin` | one row: card, record, certificates, heartbeat | `quorate_twin`, `quorate_look`, `quorate_act` |
 //! | `quorate_twin_logins` | the application logins of a leader, with their password hashes | `quorate_twin` |
 
 use super::{
@@ -15,7 +15,7 @@ use super::{
 };
 use crate::{
     decide::twin::{
-        facts::{News, Row},
+        facts::{Heartbeat, Row},
         step::{Change, Step},
     },
     model::{
@@ -34,7 +34,7 @@ pub(super) fn batches(step: &Step, context: &Context<'_>) -> Result<Vec<Batch>, 
     match step {
         Step::Admit(hash) => Ok(vec![admit(hash)?]),
         Step::Forget => Ok(vec![forget()]),
-        Step::Tell(row) => Ok(vec![tell(row)]),
+        Step::StoreRow(row) => Ok(vec![store_row(row)]),
         Step::CarryLogins(version) => {
             let logins = context.carried.iter().map(|login| carry(&login.name, &login.facts, &shared));
             let done = format!("UPDATE master.dbo.quorate_twin SET logins = {};", literal(version));
@@ -94,22 +94,23 @@ fn forget() -> Batch {
     Batch::new(Login::Admin, lines.join("\n")).within(10)
 }
 
-fn tell(row: &Row) -> Batch {
+fn store_row(row: &Row) -> Batch {
     let serial = row.record.as_ref().map_or(0, |record| record.serial);
     let newer = format!("EXISTS (SELECT 1 FROM master.dbo.quorate_twin AS t WHERE t.serial > {serial})");
-    let told = literal(&serde_json::to_string(row).unwrap_or_default());
+    let json = literal(&serde_json::to_string(row).unwrap_or_default());
     let lines = [
         refuse_if(&newer, guard::NEWER_RECORD, "a newer record of who leads is stored here than the object has"),
-        format!("UPDATE master.dbo.quorate_twin SET serial = {serial}, told = {told};"),
+        format!("UPDATE master.dbo.quorate_twin SET serial = {serial}, told = {json};"),
     ];
     Batch::new(Login::Act, in_turn(&lines))
 }
 
-/// Stores the news, if the row still has the record to which they belong.
-pub fn news(serial: i64, news: &News) -> Batch {
-    let news = literal(&serde_json::to_string(news).unwrap_or_default());
-    let text =
-        format!("UPDATE master.dbo.quorate_twin SET news = {news}, written = GETUTCDATE() WHERE serial = {serial};");
+/// Stores the heartbeat, if the row still has the record to which it belongs.
+pub fn heartbeat(serial: i64, heartbeat: &Heartbeat) -> Batch {
+    let heartbeat = literal(&serde_json::to_string(heartbeat).unwrap_or_default());
+    let text = format!(
+        "UPDATE master.dbo.quorate_twin SET news = {heartbeat}, written = GETUTCDATE() WHERE serial = {serial};"
+    );
     Batch::new(Login::Act, text)
 }
 

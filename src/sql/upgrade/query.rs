@@ -262,10 +262,10 @@ mod tests {
     #[test]
     fn an_answer_to_something_else_is_a_sentence() {
         let (group, databases) = (GroupName::new("orders").unwrap(), BTreeSet::new());
-        let look = ProbeQuery { group: &group, databases: &databases };
+        let query = ProbeQuery { group: &group, databases: &databases };
         for sets in [0, 10, 11] {
             let answer: Vec<Vec<Row>> = (0..sets).map(|_| Vec::new()).collect();
-            assert!(matches!(look.read(&answer), Err(Error::Lost(_))), "{sets}");
+            assert!(matches!(query.read(&answer), Err(Error::Lost(_))), "{sets}");
         }
     }
 }

@@ -53,8 +53,8 @@ impl World {
                 _ => Vec::new(),
             },
             answered_in: 200,
-            quiet: 0,
-            level: 0,
+            quiesced_passes: 0,
+            in_sync_passes: 0,
         }
     }
 

@@ -10,7 +10,7 @@ use quorate::{
         facts::{Facts, Inside, Marks},
         observation::{Slot, Twin},
         progress::{Following, Progress},
-        tells,
+        progress_to_send,
     },
     model::{self, GroupName, Lsn, upgrade::Approval},
 };
@@ -81,7 +81,7 @@ fn heard(observation: &mut Observation) -> &mut Following {
 /// The object in the other cluster, which has heard of that step and has the same data.
 fn follower(step: UpgradeStep) -> Observation {
     let mut observation = leader(step);
-    observation.heard = tells(&observation, &decide(&observation));
+    observation.heard = progress_to_send(&observation, &decide(&observation));
     (observation.record, observation.desired.uid) = (None, "west".into());
     for slot in [&mut observation.production, &mut observation.stage] {
         (twin(slot).leads, slot.found.as_mut().unwrap().upgrade) = (false, None);

@@ -8,7 +8,7 @@ use quorate::{
         upgrade::{
             Plan, Record, Step, UpgradeStep, decide,
             facts::{Marks, Session},
-            is_level, is_quiet,
+            is_in_sync, is_quiesced,
             observation::{Answer, Job, Script},
         },
     },
@@ -77,8 +77,8 @@ pub struct World {
     pub next: u64,
     /// The commits that were acknowledged to users, on production and on the stage.
     pub told: [BTreeSet<u64>; 2],
-    quiet: u32,
-    level: u32,
+    quiesced_passes: u32,
+    in_sync_passes: u32,
     pub stage_ready: u32,
     pub journal: Vec<String>,
 }
@@ -141,8 +141,8 @@ impl World {
             readers: false,
             next: 1,
             told: [BTreeSet::new(), BTreeSet::new()],
-            quiet: 0,
-            level: 0,
+            quiesced_passes: 0,
+            in_sync_passes: 0,
             stage_ready: 2,
             journal: Vec::new(),
         }
@@ -277,15 +277,15 @@ impl World {
     /// Runs one pass. With `lost`, the operator process ends before the step with this number.
     pub fn pass(&mut self, lost: Option<usize>) -> Plan {
         let mut observation = self.observe();
-        self.quiet = if is_quiet(&observation) { self.quiet + 1 } else { 0 };
-        self.level = if is_level(&observation) { self.level + 1 } else { 0 };
-        (observation.quiet, observation.level) = (self.quiet, self.level);
+        self.quiesced_passes = if is_quiesced(&observation) { self.quiesced_passes + 1 } else { 0 };
+        self.in_sync_passes = if is_in_sync(&observation) { self.in_sync_passes + 1 } else { 0 };
+        (observation.quiesced_passes, observation.in_sync_passes) = (self.quiesced_passes, self.in_sync_passes);
         let plan = decide(&observation);
         let steps: Vec<_> = plan.steps().cloned().collect();
         for (number, step) in steps.iter().enumerate() {
             if lost.is_some_and(|lost| number >= lost) {
                 self.journal.push(format!("{}: lost before {}", self.at, step.name()));
-                (self.quiet, self.level) = (0, 0);
+                (self.quiesced_passes, self.in_sync_passes) = (0, 0);
                 break;
             }
             if !self.carry_out(step) {

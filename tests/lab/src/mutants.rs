@@ -144,8 +144,8 @@ const MUTANTS: &[Mutant] = &[
     Mutant {
         without: "trying a refused candidate again",
         file: "src/decide/counting.rs",
-        from: "view.observation.election_age < REFUSED ||",
-        to: "view.observation.election_age < REFUSED * 1_000 ||",
+        from: "view.observation.election_age < REFUSED",
+        to: "view.observation.election_age < REFUSED * 1_000",
         story: "a_candidate_that_was_refused_for_a_passing_cause_is_tried_again",
     },
 ];

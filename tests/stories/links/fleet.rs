@@ -172,7 +172,7 @@ impl Fleet {
     pub async fn level() -> Self {
         let fleet = Self::linked().await;
         fleet.mode(Mode::Synchronous).await;
-        fleet.until(PRODUCTION[0], "level", |facts| facts.is_level(&link(), &shop())).await;
+        fleet.until(PRODUCTION[0], "level", |facts| facts.is_in_sync(&link(), &shop())).await;
         fleet
     }
 

@@ -40,7 +40,7 @@ async fn a_stage_is_linked_seeded_levelled_cut_off_and_promoted_with_everything(
     fleet.fine(mark(PRODUCTION[0], Mark::Barrier, "uid/1/a")).await;
     fleet
         .until(PRODUCTION[0], "level", |facts| {
-            facts.is_level(&link(), &shop())
+            facts.is_in_sync(&link(), &shop())
                 && facts.marks(&shop()).is_some_and(|marks| marks.barrier.as_deref() == Some("uid/1/a"))
         })
         .await;
@@ -104,7 +104,7 @@ async fn a_look_at_a_link_says_who_is_who_and_how_far_each_is() {
     assert_eq!((remote.mode, remote.connected), (Mode::Asynchronous, Some(true)));
     let there = &found.databases[&shop()];
     assert_eq!((there.state.as_str(), there.hardened.is_some()), ("SYNCHRONIZING", true));
-    assert!(!facts.is_level(&link(), &shop()), "it does not commit synchronously");
+    assert!(!facts.is_in_sync(&link(), &shop()), "it does not commit synchronously");
     let sent = facts.seedings.iter().rfind(|seeding| seeding.group == Some(link())).unwrap();
     assert_eq!((sent.source, sent.state.as_str(), sent.partner.as_deref()), (true, "COMPLETED", Some("orders-v2")));
     assert_eq!((&sent.database, sent.failure.as_deref()), (&Some(shop()), None));
@@ -144,7 +144,7 @@ async fn a_look_at_the_other_side_knows_itself_alone() {
 async fn copies_are_level_when_both_sides_commit_synchronously_and_hardened_the_same() {
     let fleet = Fleet::linked().await;
     let there = |facts: &Facts| facts.links[&link()].databases[&shop()].clone();
-    let level = |facts: &Facts| facts.is_level(&link(), &shop());
+    let level = |facts: &Facts| facts.is_in_sync(&link(), &shop());
     fleet.mode(Mode::Synchronous).await;
     fleet.until(PRODUCTION[0], "level", level).await;
     fleet.person(PRODUCTION[0], &insert(2)).await.unwrap();

@@ -266,7 +266,7 @@ async fn news_of_another_version_and_the_card_of_a_third_group_are_told_and_the_
         r#"UPDATE master.dbo.quorate_twin SET news = REPLACE(news, N'"upgrades":{}', N'"upgrades":{"a":"Flies"}');"#;
     person.run(newer).await.unwrap();
     regions.until("it is told", 30, || east.message("TwinFollows").contains("the same version of Quorate")).await;
-    assert!(super::told::observed(east).await.twin.reading.unwrap().news.is_some_and(|it| it.commits.len() == 1));
+    assert!(super::told::observed(east).await.twin.reading.unwrap().heartbeat.is_some_and(|it| it.commits.len() == 1));
     west.start(&operator(west));
     regions.follows(west).await;
 

@@ -69,7 +69,7 @@ fn copies(seen: &mut Observation) -> impl Iterator<Item = &mut decide::upgrade::
 }
 
 fn lag(seen: &mut Observation, seconds: i64) {
-    seen.twin.level_at.values_mut().for_each(|at| *at -= seconds);
+    seen.twin.in_sync_at.values_mut().for_each(|at| *at -= seconds);
     for commit in primary(seen).commits.values_mut() {
         (commit.lsn, commit.at) = (Lsn::new(&"9".repeat(25)).unwrap(), commit.at + seconds * 1_000);
     }
@@ -140,7 +140,7 @@ fn answers_hand_overs(healthy: &Observation) {
             discards: false,
             age: Duration::ZERO,
             expired: false,
-            told: None,
+            message: None,
         });
         let plan = decide::decide(&seen);
         let is_right = |step: &Step| match step {

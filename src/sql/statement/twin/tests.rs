@@ -17,8 +17,8 @@ fn the_twin_gets_a_login_that_reads_two_tables_and_loses_it_again() {
     let (certificates, version) = (BTreeMap::new(), [16, 0, 4165]);
     let row = Row { card, first: true, record: None, certificates, version, synchronous: false, learned: None };
     let steps =
-        [Step::Admit("0200cd".into()), Step::Tell(Box::new(row)), Step::CarryLogins("a b".into()), Step::Forget];
-    let background = [news(7, &News::default()), offer_logins()];
+        [Step::Admit("0200cd".into()), Step::StoreRow(Box::new(row)), Step::CarryLogins("a b".into()), Step::Forget];
+    let background = [heartbeat(7, &Heartbeat::default()), offer_logins()];
     let background = background.map(|batch| format!("-- {}\n{}\n", batch.login.name(), batch.text));
     insta::assert_snapshot!(steps.map(of).concat() + &background.concat());
     assert_eq!(admit("00 HASHED; SHUTDOWN").err(), Some(Unbuildable::NotHex("password hash in the card")));
