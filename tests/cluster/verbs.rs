@@ -55,8 +55,10 @@ fn asked(event: &Value) -> Vec<String> {
 #[ignore = "needs the lab"]
 fn the_operator_has_the_rights_that_it_uses_and_no_others() {
     let state = std::env::var("QUORATE_LAB_STATE").unwrap();
-    let of = |cluster: &str| std::fs::read_to_string(format!("{state}/{cluster}/log/audit.log"));
-    let log = of(".").unwrap() + &of("west").unwrap_or_default();
+    let clusters =
+        [state.clone(), format!("{state}/west")].into_iter().filter(|folder| std::fs::exists(folder).unwrap());
+    let log: String =
+        clusters.map(|folder| std::fs::read_to_string(format!("{folder}/log/audit.log")).unwrap()).collect();
     let events: Vec<Value> = log.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
     let refused = |event: &&Value| event["annotations"]["authorization.k8s.io/decision"] == "forbid";
     let refused: BTreeSet<_> = events.iter().filter(refused).flat_map(asked).collect();

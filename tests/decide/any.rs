@@ -239,10 +239,8 @@ fn keeps_the_rules(observation: &Observation, plan: &Plan) -> Result<(), String>
     if observation.group.paused && plan.steps().any(|step| !matches!(step, Step::Answer { .. })) {
         return fail("a paused group is touched");
     }
-    if plan.reason.severity() == Severity::Blocked
-        && observation.record.is_some()
-        && !plan.message.contains("to go on: ")
-    {
+    let is_blocked = plan.reason.severity() == Severity::Blocked && observation.record.is_some();
+    if is_blocked && !plan.message.contains("to go on: ") {
         return fail("a refusal does not say what to do");
     }
     let Some(before) = &observation.record else {

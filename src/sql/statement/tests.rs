@@ -2,10 +2,15 @@ use super::*;
 use crate::{
     decide::Election,
     model::{
-        Database, FailoverMode, Fence, FenceState, GroupName, Login as AppLogin, Management, Mode,
-        SecondaryConnections, SequenceNumber,
+        Database, DatabaseName, FailoverMode, Fence, FenceState, Group, GroupName, Login as AppLogin, LoginName,
+        Management, Mode, ReplicaName, SecondaryConnections, SequenceNumber,
         group::{Failover, Pods},
     },
+    sql::Secret,
+};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
 };
 
 fn replica(text: &str) -> ReplicaName {

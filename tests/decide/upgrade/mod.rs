@@ -20,6 +20,7 @@ use quorate::{
         upgrade::{Approval, RehearsalMode},
     },
 };
+use strum::VariantArray as _;
 use world::{TICK, World};
 
 /// Runs passes until a condition holds. Returns how many milliseconds that took.
@@ -92,11 +93,8 @@ fn an_upgrade_goes_through_every_step_and_loses_nothing() {
     succeeds(&mut world);
     let record = world.record.clone().unwrap();
     let steps: Vec<_> = record.took.iter().map(|(step, _)| *step).collect();
-    let wanted: Vec<_> = <UpgradeStep as strum::VariantArray>::VARIANTS
-        .into_iter()
-        .skip(1)
-        .filter(|step| *step < UpgradeStep::Succeeded)
-        .collect();
+    let wanted: Vec<_> =
+        UpgradeStep::VARIANTS.iter().copied().skip(1).filter(|step| *step < UpgradeStep::Succeeded).collect();
     assert_eq!(steps, wanted, "every step once, in order");
     assert!(record.read_only_seconds(world.at).unwrap() < 60);
     assert_eq!(world.fence(), Some(FenceState::Kept));
@@ -175,8 +173,9 @@ fn a_transaction_that_is_open_for_long_is_waited_for_before_production_is_read_o
 
 #[test]
 fn a_person_may_give_up_until_users_are_led_away() {
-    for step in <UpgradeStep as strum::VariantArray>::VARIANTS
-        .into_iter()
+    for step in UpgradeStep::VARIANTS
+        .iter()
+        .copied()
         .filter(|step| (UpgradeStep::PreparingStage..=UpgradeStep::Switching).contains(step))
     {
         let mut world = World::new();

@@ -129,7 +129,7 @@ fn users_are_switched_only_when_the_twin_knows_that_production_is_superseded_and
     world.pass(None);
     world.lives();
     let mut observation = with_twins(world.observe());
-    assert_eq!(decide(&observation).steps().map(Step::word).collect::<Vec<_>>(), ["WriteMark"]);
+    assert_eq!(decide(&observation).steps().map(Step::name).collect::<Vec<_>>(), ["WriteMark"]);
     let mut late = observation.clone();
     commits(&mut late.production);
     assert_eq!(decide(&late).reason, Reason::LateCommit, "a commit before the mark");

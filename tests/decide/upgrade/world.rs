@@ -293,7 +293,7 @@ impl World {
                 break;
             }
         }
-        let words: Vec<_> = steps.iter().map(Step::word).collect();
+        let words: Vec<_> = steps.iter().map(Step::name).collect();
         self.journal.push(format!(
             "{}: {:?} {} {:?} {}",
             self.at,

@@ -1,8 +1,10 @@
 use super::*;
 use crate::{
     decide::upgrade::{DropAs, Instance, Mark, Side, facts::LoginFacts, sql_step::runner},
-    model::{DatabaseName, Mode, ReplicaName, name::bracket},
+    model::{DatabaseName, LoginName, Mode, ReplicaName, name::bracket},
+    sql::Secret,
 };
+use std::collections::BTreeMap;
 
 fn group(text: &str) -> GroupName {
     GroupName::new(text).unwrap()
