@@ -24,10 +24,10 @@ pub fn samples(status: &AvailabilityGroupStatus, observation: Option<&Observatio
     let known = status.conditions.iter().filter(|condition| holds(condition).is_some());
     let conditions = known.map(|condition| {
         let labels = [("type", &condition.type_), ("reason", &condition.reason)];
-        sample(Figure::Condition, labels, number(is_true(condition)))
+        Sample::new(Figure::Condition, labels, number(is_true(condition)))
     });
     let mut samples: Vec<_> = conditions.collect();
-    samples.push(sample(Figure::Observed, [], seconds(&Time(wall))));
+    samples.push(Sample::new(Figure::Observed, [], seconds(&Time(wall))));
     let Some(observation) = observation else { return samples };
     samples.extend(of_group(status));
     samples.extend(of_replicas(observation));
@@ -43,11 +43,12 @@ pub fn samples(status: &AvailabilityGroupStatus, observation: Option<&Observatio
             (Figure::ReplicaPrimary, is_primary),
             (Figure::ReplicaSynchronized, replica.synchronized),
         ];
-        samples.extend(figures.map(|(figure, holds)| sample(figure, [("replica", &replica.name)], number(holds))));
+        samples.extend(figures.map(|(figure, holds)| Sample::new(figure, [("replica", &replica.name)], number(holds))));
     }
     for database in &status.databases {
         let last = database.last_log_backup.as_ref();
-        samples.extend(last.map(|last| sample(Figure::LastLogBackup, [("database", &database.name)], seconds(last))));
+        samples
+            .extend(last.map(|last| Sample::new(Figure::LastLogBackup, [("database", &database.name)], seconds(last))));
     }
     samples.extend(facts.into_iter().flat_map(of_primary));
     samples
@@ -55,29 +56,29 @@ pub fn samples(status: &AvailabilityGroupStatus, observation: Option<&Observatio
 
 fn of_group(status: &AvailabilityGroupStatus) -> Vec<Sample> {
     let (primary, version) = (status.primary.clone().unwrap_or_default(), status.version.clone().unwrap_or_default());
-    let mut samples = vec![sample(Figure::Info, [("primary", &primary), ("version", &version)], 1.0)];
+    let mut samples = vec![Sample::new(Figure::Info, [("primary", &primary), ("version", &version)], 1.0)];
     let warnings = status.warnings.iter();
-    samples.extend(warnings.map(|warning| sample(Figure::Warning, [("reason", &warning.reason)], 1.0)));
+    samples.extend(warnings.map(|warning| Sample::new(Figure::Warning, [("reason", &warning.reason)], 1.0)));
     let outdated = status.update.as_ref().map_or(0, |update| update.pods.len());
-    samples.push(sample(Figure::OutdatedPods, [], outdated as f64));
+    samples.push(Sample::new(Figure::OutdatedPods, [], outdated as f64));
     let last = status.last_failover.as_ref().and_then(|last| Some((last, last.at.as_ref()?)));
-    samples.extend(last.map(|(last, at)| sample(Figure::LastFailover, [("kind", &last.kind)], seconds(at))));
+    samples.extend(last.map(|(last, at)| Sample::new(Figure::LastFailover, [("kind", &last.kind)], seconds(at))));
     let drill = status.backup.as_ref().and_then(|backup| backup.drill.as_ref()?.restored.seconds);
-    samples.extend(drill.map(|seconds| sample(Figure::DrillRestore, [], seconds as f64)));
+    samples.extend(drill.map(|seconds| Sample::new(Figure::DrillRestore, [], seconds as f64)));
     let parts = status.last_failover.iter().flat_map(|last| &last.steps);
-    samples.extend(parts.map(|part| sample(Figure::LastFailoverPart, [("part", &part.name)], part.seconds)));
+    samples.extend(parts.map(|part| Sample::new(Figure::LastFailoverPart, [("part", &part.name)], part.seconds)));
     samples
 }
 
 fn of_twin(report: &twin::Report) -> Vec<Sample> {
-    let mut samples: Vec<_> = report.era.map(|era| sample(Figure::TwinEra, [], era as f64)).into_iter().collect();
+    let mut samples: Vec<_> = report.era.map(|era| Sample::new(Figure::TwinEra, [], era as f64)).into_iter().collect();
     for (database, lag) in &report.lag {
-        samples.push(sample(Figure::TwinLag, [("database", &database.to_string())], *lag as f64));
+        samples.push(Sample::new(Figure::TwinLag, [("database", &database.to_string())], *lag as f64));
     }
     for (database, (unsent, held)) in &report.queues {
         let labels = [("database", &database.to_string())];
-        samples.push(sample(Figure::TwinSendQueue, labels, *unsent as f64));
-        samples.push(sample(Figure::TwinLogHeld, labels, *held as f64));
+        samples.push(Sample::new(Figure::TwinSendQueue, labels, *unsent as f64));
+        samples.push(Sample::new(Figure::TwinLogHeld, labels, *held as f64));
     }
     samples
 }
@@ -87,11 +88,12 @@ fn of_replicas(observation: &Observation) -> Vec<Sample> {
     let mut samples = Vec::new();
     for (name, replica) in &observation.replicas {
         let label = ("replica", &name.to_string());
-        samples.push(sample(Figure::ReplicaSilent, [label], observation.silence(replica).as_secs_f64()));
-        samples.extend(replica.pod.certificate_ends.map(|ends| sample(Figure::CertificateEnd, [label], ends as f64)));
+        samples.push(Sample::new(Figure::ReplicaSilent, [label], observation.silence(replica).as_secs_f64()));
+        samples
+            .extend(replica.pod.certificate_ends.map(|ends| Sample::new(Figure::CertificateEnd, [label], ends as f64)));
         let copies = observation.member(name).into_iter().flat_map(|group| &group.databases);
         for (database, copy) in copies.filter(|(_, copy)| copy.local.is_some()) {
-            samples.push(sample(
+            samples.push(Sample::new(
                 Figure::DatabaseSuspended,
                 [label, ("database", &database.to_string())],
                 number(copy.suspended),
@@ -103,26 +105,26 @@ fn of_replicas(observation: &Observation) -> Vec<Sample> {
 
 /// What only the primary knows.
 fn of_primary(group: &GroupFacts) -> Vec<Sample> {
-    let mut samples = vec![sample(Figure::CommitQuorum, [], group.commit_quorum.into())];
+    let mut samples = vec![Sample::new(Figure::CommitQuorum, [], group.commit_quorum.into())];
     for (database, copies) in &group.databases {
         for (replica, state) in &copies.remote {
             let labels = [("replica", &replica.to_string()), ("database", &database.to_string())];
             let is_connected = group.members.get(replica).is_some_and(|member| member.connected);
-            samples.push(sample(Figure::DatabaseSynchronized, labels, number(is_connected && state == SYNCHRONIZED)));
+            samples.push(Sample::new(
+                Figure::DatabaseSynchronized,
+                labels,
+                number(is_connected && state == SYNCHRONIZED),
+            ));
         }
         for (replica, Behind { send_queue, redo_queue, lag }) in &copies.behind {
             let (replica, database) = (replica.to_string(), database.to_string());
             let labels = [("replica", &replica), ("database", &database)];
-            samples.push(sample(Figure::LogSendQueue, labels, *send_queue as f64 * KIB));
-            samples.push(sample(Figure::RedoQueue, labels, *redo_queue as f64 * KIB));
-            samples.extend(lag.map(|lag| sample(Figure::Lag, labels, lag as f64)));
+            samples.push(Sample::new(Figure::LogSendQueue, labels, *send_queue as f64 * KIB));
+            samples.push(Sample::new(Figure::RedoQueue, labels, *redo_queue as f64 * KIB));
+            samples.extend(lag.map(|lag| Sample::new(Figure::Lag, labels, lag as f64)));
         }
     }
     samples
-}
-
-fn sample<const N: usize>(figure: Figure, labels: [(&'static str, &String); N], value: f64) -> Sample {
-    Sample { figure, labels: labels.map(|(name, value)| (name, value.clone())).into(), value }
 }
 
 fn number(holds: bool) -> f64 {

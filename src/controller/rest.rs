@@ -13,7 +13,7 @@ use crate::{
 };
 use futures::FutureExt as _;
 use std::{pin::pin, time::Duration};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep_until};
 
 /// How often a pass runs for a group at rest.
 const AT_REST: Duration = Duration::from_secs(30);
@@ -63,7 +63,7 @@ impl Rest {
                 biased;
                 () = wakeup.notified() => return None,
                 turn = &mut turn, if is_due => return Some(turn),
-                () = sleep(pause) => {}
+                () = sleep_until(turns.tick(pause)) => {}
             }
             is_due = has_to_read() || ended.elapsed() >= self.longest;
             if is_due && let Some(turn) = turn.as_mut().now_or_never() {

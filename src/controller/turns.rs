@@ -4,7 +4,7 @@
 use std::{pin::pin, time::Duration};
 use tokio::{
     sync::{Semaphore, SemaphorePermit},
-    time::timeout,
+    time::{Instant, timeout},
 };
 
 /// How many of these passes run at a time.
@@ -13,7 +13,13 @@ const AT_ONCE: usize = 16;
 /// passes began faster than a busy API server let them end, and hundreds of them held their memory at once.
 const LONGEST: Duration = Duration::from_secs(1);
 
-pub struct Turns(Semaphore);
+/// The short probes of groups at rest begin at multiples of this time. A thread then wakes once for many of them.
+const TICK: Duration = Duration::from_millis(50);
+
+pub struct Turns {
+    free: Semaphore,
+    began: Instant,
+}
 
 /// The right to begin a pass. The default is for a pass that needs none.
 #[derive(Default)]
@@ -21,11 +27,17 @@ pub struct Turn<'a>(Option<SemaphorePermit<'a>>);
 
 impl Turns {
     pub fn new() -> Self {
-        Self(Semaphore::new(AT_ONCE))
+        Self { free: Semaphore::new(AT_ONCE), began: Instant::now() }
     }
 
     pub async fn next(&self) -> Turn<'_> {
-        Turn(self.0.acquire().await.ok())
+        Turn(self.free.acquire().await.ok())
+    }
+
+    /// The last tick within `pause`, or the next one if there is none.
+    pub fn tick(&self, pause: Duration) -> Instant {
+        let end = self.began.elapsed() + pause.max(TICK);
+        self.began + end - Duration::from_nanos((end.as_nanos() % TICK.as_nanos()) as u64)
     }
 }
 
@@ -46,7 +58,18 @@ impl Turn<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tokio::time::{Instant, sleep};
+    use tokio::time::sleep;
+
+    #[tokio::test(start_paused = true)]
+    async fn probes_share_ticks_and_none_is_late_or_follows_at_once() {
+        let turns = Turns::new();
+        for (now, pause, tick) in
+            [(0, 1_000, 1_000), (7, 1_000, 1_000), (49, 1_000, 1_000), (50, 1_000, 1_050), (60, 1, 100)]
+        {
+            tokio::time::sleep_until(turns.began + Duration::from_millis(now)).await;
+            assert_eq!((turns.tick(Duration::from_millis(pause)) - turns.began).as_millis(), tick);
+        }
+    }
 
     #[tokio::test(start_paused = true)]
     async fn passes_begin_a_few_at_a_time_and_slow_ones_hold_up_nobody_for_long() {

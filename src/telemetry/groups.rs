@@ -117,14 +117,34 @@ impl Figure {
 /// One number about a group. The labels `namespace` and `group` are added to its own.
 #[derive(Debug, PartialEq)]
 pub struct Sample {
-    pub figure: Figure,
-    pub labels: Vec<(&'static str, String)>,
-    pub value: f64,
+    figure: Figure,
+    /// Names and values in turn, each followed by [`END`]. A list of texts would take 4 KiB more for each group.
+    labels: Box<str>,
+    value: f64,
+}
+
+const END: char = '\0';
+
+impl Sample {
+    pub fn new<const N: usize>(figure: Figure, labels: [(&'static str, &String); N], value: f64) -> Self {
+        let texts = labels.into_iter().flat_map(|(name, value)| [name, value]);
+        // Some values come from instances, which must not be able to add labels.
+        let labels = texts.flat_map(|text| text.chars().filter(|c| *c != END).chain([END])).collect();
+        Self { figure, labels, value }
+    }
+
+    fn labels(&self) -> impl Iterator<Item = (&str, &str)> {
+        let mut texts = self.labels.split_terminator(END);
+        std::iter::from_fn(move || texts.next().zip(texts.next()))
+    }
 }
 
 /// The last numbers of each group, by its namespace and name.
 #[derive(Debug, Default)]
-pub struct Groups(Mutex<BTreeMap<(String, String), Vec<Sample>>>);
+pub struct Groups(Mutex<ByGroup>);
+
+/// By namespace and name.
+type ByGroup = BTreeMap<(String, String), Box<[Sample]>>;
 
 impl Groups {
     /// Replaces the numbers of a group. Without samples, the group disappears from the metrics.
@@ -134,7 +154,7 @@ impl Groups {
         if samples.is_empty() {
             groups.remove(&key);
         } else {
-            groups.insert(key, samples);
+            groups.insert(key, samples.into());
         }
     }
 }
@@ -148,12 +168,23 @@ impl Collector for Groups {
             for ((namespace, group), samples) in groups.iter() {
                 for sample in samples.iter().filter(|sample| sample.figure == figure) {
                     let group = [("namespace", namespace.as_str()), ("group", group)];
-                    let own = sample.labels.iter().map(|(name, value)| (*name, value.as_str()));
-                    let labels: Vec<_> = group.into_iter().chain(own).collect();
+                    let labels: Vec<_> = group.into_iter().chain(sample.labels()).collect();
                     ConstGauge::new(sample.value).encode(metric.encode_family(&labels)?)?;
                 }
             }
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_value_adds_no_label_and_an_empty_one_stays() {
+        let sample =
+            Sample::new(Figure::Info, [("version", &"16\0group\0other".into()), ("primary", &String::new())], 1.0);
+        assert_eq!(sample.labels().collect::<Vec<_>>(), [("version", "16groupother"), ("primary", "")]);
     }
 }
