@@ -18,13 +18,15 @@ use crate::results::{Tally, finished_in, story};
 use crate::{cgroups, cli, cluster, images, kubectl, mutants, packages, product, python, release, shell};
 
 /// The database driver reads the trust store of the machine for every connection. No test needs the trust store, so it is
-/// replaced by an empty one.
-const TESTS: [&str; 5] = [
+/// replaced by an empty one. Without `force`, that has no effect where the variables are set already.
+const TESTS: [&str; 7] = [
     "test",
     "--locked",
     "--workspace",
-    "--config=env.SSL_CERT_FILE='/dev/null'",
-    "--config=env.SSL_CERT_DIR='/nonexistent'",
+    "--config=env.SSL_CERT_FILE.value='/dev/null'",
+    "--config=env.SSL_CERT_FILE.force=true",
+    "--config=env.SSL_CERT_DIR.value='/nonexistent'",
+    "--config=env.SSL_CERT_DIR.force=true",
 ];
 const PROGRAMS: [&str; 2] = ["--bins", "--example=lab"];
 /// Cargo has no way to leave out one program of tests. These patterns together match every name.
