@@ -27,7 +27,11 @@ pub struct Applied {
 impl Applied {
     /// A changed spec is applied at once. What was refused is repeated after pauses that grow.
     pub fn is_due(&self, observation: &Observation) -> bool {
-        self.fingerprint != Some(objects::fingerprint(observation)) || self.tries.is_some_and(Tries::is_due)
+        self.fingerprint != Some(objects::fingerprint(observation)) || self.is_retry_due()
+    }
+
+    pub fn is_retry_due(&self) -> bool {
+        self.tries.is_some_and(Tries::is_due)
     }
 
     /// Makes the next pass apply the objects.

@@ -3,7 +3,7 @@
 use super::{
     failures::Failures,
     instances::{Access, Instances},
-    objects::{self, Read},
+    objects::{self, Read, SECRETS},
     pace::AGAIN,
     shared::Shared,
     snapshot::Snapshot,
@@ -17,9 +17,7 @@ use crate::{
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::Instant;
 
-/// How often the operator reads the Secrets. A changed password reaches the instances after this time.
-const SECRETS: Duration = Duration::from_secs(30);
-/// How often it reads them while something is wrong with them.
+/// How often the operator reads the Secrets while something is wrong with them.
 const WRONG_SECRETS: Duration = Duration::from_secs(5);
 
 #[derive(Default)]

@@ -32,6 +32,9 @@ pub type NewKey = dyn Fn() -> Result<KeyPair, rcgen::Error> + Send + Sync;
 /// How long a new group waits for its turn to get a key. After that it tries again in a later pass.
 const TURN: Duration = Duration::from_secs(30);
 
+/// How often the operator reads Secrets. A group at rest has a pass about every 30 s, and each of them has to find that due.
+pub const SECRETS: Duration = Duration::from_secs(28);
+
 /// Generates the RSA keys of new groups.
 pub struct Keys {
     new: Arc<NewKey>,

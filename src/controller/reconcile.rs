@@ -34,7 +34,7 @@ async fn pass(shared: &Shared, key: &Key, wakeup: &Wakeup, state: &mut State) ->
     let actor =
         Actor { shared, instances: &instances, writes: &mut writes, observation: &observation, state, routed: None };
     let mut executed = actor.execute(plan, wakeup).await;
-    // If the plan was made while objects could not be applied, the next pass follows at once and reports that they are.
+    // The plan may have assumed that applying the objects fails. If that has just succeeded, the next pass follows at once.
     let failing = state.failures.all();
     let is_overtaken = !observation.is_applied() && !failing.iter().any(Failing::is_of_objects);
     if is_overtaken {
@@ -59,7 +59,7 @@ pub async fn run(shared: &Shared, key: &Key, wakeup: &Wakeup) {
     // In a box, the variables of a pass take memory only while it runs.
     while let Some(pause) = limited(turn.run(Box::pin(pass(shared, key, wakeup, &mut state)))).await {
         let rested = match &state.rest {
-            Some(rest) => rest.wait(pause, wakeup, &shared.turns, &state.probes, || state.has_to_read()).await,
+            Some(rest) => rest.wait(pause, wakeup, &shared.turns, &state.probes, || state.has_work()).await,
             None => {
                 wakeup.within(pause).await;
                 None

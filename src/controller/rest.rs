@@ -17,7 +17,8 @@ use tokio::time::{Instant, sleep_until};
 
 /// How often a pass runs for a group at rest.
 const AT_REST: Duration = Duration::from_secs(30);
-/// The same, while a failover would not succeed, or while the group takes part in an upgrade. Time alone may change that.
+/// The same, while a failover would not succeed, some work fails, or the group takes part in an upgrade. A timeout may change
+/// the status then, and the short probe does not show that.
 const WATCHFUL: Duration = Duration::from_secs(10);
 
 /// What is watched while a group is at rest.
@@ -39,22 +40,19 @@ impl Rest {
     ) -> Option<Self> {
         let is_at_rest = plan.reason.is_rest() && !done.changed && !done.failed && plan.waves.is_empty();
         let primary = observation.record.as_ref().filter(|_| is_at_rest)?.primary().clone();
-        Some(Self {
-            instances,
-            primary,
-            longest: if may_fail_over && observation.upgrade.is_none() { AT_REST } else { WATCHFUL },
-        })
+        let is_calm = may_fail_over && observation.failing.is_empty() && observation.upgrade.is_none();
+        Some(Self { instances, primary, longest: if is_calm { AT_REST } else { WATCHFUL } })
     }
 
     /// Probes the primary after each `pause`, until a pass is due and has its turn. `None`: something has changed.
-    /// `has_to_read` says whether work in the background needs a pass.
+    /// `has_work` says whether work in the background needs a pass.
     pub async fn wait<'a>(
         &self,
         pause: Duration,
         wakeup: &Wakeup,
         turns: &'a Turns,
         probes: &Probes,
-        has_to_read: impl Fn() -> bool,
+        has_work: impl Fn() -> bool,
     ) -> Option<Turn<'a>> {
         self.instances.release(&self.primary);
         let (ended, mut turn, mut is_due) = (Instant::now(), pin!(turns.next()), false);
@@ -65,7 +63,7 @@ impl Rest {
                 turn = &mut turn, if is_due => return Some(turn),
                 () = sleep_until(turns.tick(pause)) => {}
             }
-            is_due = has_to_read() || ended.elapsed() >= self.longest;
+            is_due = has_work() || ended.elapsed() >= self.longest;
             if is_due && let Some(turn) = turn.as_mut().now_or_never() {
                 return Some(turn);
             }

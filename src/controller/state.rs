@@ -38,9 +38,10 @@ pub struct State {
 }
 
 impl State {
-    /// Whether a pass has something to read, or the answer of a late probe to take, although the group is at rest.
-    pub fn has_to_read(&self) -> bool {
+    /// Whether a pass has something to read or to retry, or the answer of a late probe to take, although the group is at rest.
+    pub fn has_work(&self) -> bool {
         self.probes.is_pending()
+            || self.applied.is_retry_due()
             || self.queries.is_due()
             || self.protection.is_due()
             || self.twin.as_ref().is_some_and(|twin| twin.is_due())

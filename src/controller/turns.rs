@@ -9,8 +9,8 @@ use tokio::{
 
 /// How many of these passes run at a time.
 const AT_ONCE: usize = 16;
-/// A pass that takes longer goes on without its turn, so that slow groups hold up no others. With half of this time, first
-/// passes began faster than a busy API server let them end, and hundreds of them held their memory at once.
+/// A pass that takes longer goes on without its turn, so that slow groups hold up no others. With 500 ms, hundreds of
+/// first passes piled up in memory while the API server was slow.
 const LONGEST: Duration = Duration::from_secs(1);
 
 /// The short probes of groups at rest begin at multiples of this time. A thread then wakes once for many of them.
@@ -34,10 +34,10 @@ impl Turns {
         Turn(self.free.acquire().await.ok())
     }
 
-    /// The last tick within `pause`, or the next one if there is none.
+    /// The first tick after `pause`.
     pub fn tick(&self, pause: Duration) -> Instant {
-        let end = self.began.elapsed() + pause.max(TICK);
-        self.began + end - Duration::from_nanos((end.as_nanos() % TICK.as_nanos()) as u64)
+        let ticks = (self.began.elapsed() + pause).as_nanos().div_ceil(TICK.as_nanos());
+        self.began + Duration::from_nanos((ticks * TICK.as_nanos()) as u64)
     }
 }
 
@@ -61,11 +61,9 @@ mod tests {
     use tokio::time::sleep;
 
     #[tokio::test(start_paused = true)]
-    async fn probes_share_ticks_and_none_is_late_or_follows_at_once() {
+    async fn probes_share_ticks_and_none_is_early() {
         let turns = Turns::new();
-        for (now, pause, tick) in
-            [(0, 1_000, 1_000), (7, 1_000, 1_000), (49, 1_000, 1_000), (50, 1_000, 1_050), (60, 1, 100)]
-        {
+        for (now, pause, tick) in [(0, 1_000, 1_000), (7, 1_000, 1_050), (50, 1_000, 1_050), (60, 1, 100)] {
             tokio::time::sleep_until(turns.began + Duration::from_millis(now)).await;
             assert_eq!((turns.tick(Duration::from_millis(pause)) - turns.began).as_millis(), tick);
         }

@@ -1,7 +1,7 @@
 //! The Secrets of the stores that a group names. The operator only checks that they have their keys, and takes the CAs.
 
 use crate::{
-    controller::objects::{BEGIN, named, text},
+    controller::objects::{BEGIN, SECRETS, named, text},
     k8s::Kube,
     model::{
         Group,
@@ -9,14 +9,9 @@ use crate::{
         group::Pods,
     },
 };
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::Instant;
 
-/// How often they are read.
-const EVERY: Duration = Duration::from_secs(30);
 const END: &str = "-----END CERTIFICATE-----";
 /// The longest `ca.crt` in bytes. It becomes a part of each pod, and SQL Server reads 50 certificates at most.
 const LONGEST: usize = 12 * 1_024;
@@ -32,7 +27,7 @@ pub struct Secrets {
 
 impl Secrets {
     pub async fn read(&mut self, kube: &Kube, group: &Group) {
-        if self.read.is_some_and(|(at, generation)| at.elapsed() < EVERY && generation == group.generation) {
+        if self.read.is_some_and(|(at, generation)| at.elapsed() < SECRETS && generation == group.generation) {
             return;
         }
         self.read = Some((Instant::now(), group.generation));
