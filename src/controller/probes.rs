@@ -44,7 +44,7 @@ const WHOLE: Duration = Duration::from_secs(30);
 const BUSY: Duration = Duration::from_millis(300);
 /// How often it repeats the short probe while the full one is running.
 const MEANWHILE: Duration = Duration::from_secs(1);
-/// Both times while a role may have to change. They are shorter, because clients are waiting.
+/// Replaces [`BUSY`] and [`MEANWHILE`] while a role may have to change. It is shorter, because clients are waiting.
 const HURRIED: Duration = Duration::from_millis(200);
 /// How long a pass then still waits for the full probe, once the short one was answered.
 const REST: Duration = Duration::from_millis(100);

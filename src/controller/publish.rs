@@ -50,12 +50,14 @@ pub async fn report(
         let written = shared.kube.status(&writes.object, &serde_json::to_value(&status).unwrap_or_default()).await;
         match &written {
             Ok(_) => {
-                changed.iter().for_each(|kind| shared.health.metrics.failover(kind));
+                if let Some(kind) = &changed {
+                    shared.health.metrics.failover(kind);
+                }
                 announce_warnings(&status, before, writes);
                 announce_others(&status, before, writes);
-                before.iter().for_each(|before| {
-                    announce_changes(observation, &status, before, state.in_flight.accepted(), writes)
-                });
+                if let Some(before) = before {
+                    announce_changes(observation, &status, before, state.in_flight.accepted(), writes);
+                }
             }
             Err(error) => state.errors.failed(shared, &writes.object, UNWRITTEN, error),
         }
@@ -130,22 +132,10 @@ fn announce_changes<'a>(
 /// Sends the events of the twin, of backups and drills, and one when a restore begins or fails.
 fn announce_others(status: &AvailabilityGroupStatus, before: Option<&AvailabilityGroupStatus>, writes: &Writes) {
     if let Some((reason, message)) = twin::status::event(before, status) {
-        writes.kube.announce(
-            &writes.object,
-            writes.wall,
-            reason.severity() != Severity::Note,
-            reason.as_str(),
-            message,
-        );
+        writes.event(reason.severity(), reason.as_str(), message);
     }
     for (reason, message) in protection::status::events(before, status) {
-        writes.kube.announce(
-            &writes.object,
-            writes.wall,
-            reason.severity() != Severity::Note,
-            reason.as_str(),
-            &message,
-        );
+        writes.event(reason.severity(), reason.as_str(), &message);
     }
     let message_of = |status: &AvailabilityGroupStatus, reason: Reason| {
         let ready = find(&status.conditions, ConditionType::Ready).filter(|it| it.reason == reason.as_str());

@@ -25,7 +25,7 @@ pub struct Snapshot {
     pub twin: Option<Arc<WatchedService>>,
     /// The oldest unfinished `Failover` that asks for a primary.
     pub request: Option<Failover>,
-    /// The same for a leader. A forced one comes first.
+    /// The oldest one that asks for another leader of the twins. A forced one comes first.
     pub leader_request: Option<Failover>,
     /// The `Backup` objects that are not finished, the oldest first.
     pub backups: Vec<Backup>,

@@ -57,7 +57,7 @@ impl Repeats {
 
 /// What the operator needs to take these steps.
 pub struct Writes {
-    pub kube: Kube,
+    kube: Kube,
     /// The object as it was read last. After the record was written, this is the new version.
     pub object: AvailabilityGroup,
     /// The `Failover` objects that the operator is serving.
@@ -65,7 +65,7 @@ pub struct Writes {
     /// The `Backup` objects that are not finished.
     backups: Vec<Backup>,
     /// Wall clock of this pass.
-    pub wall: Timestamp,
+    wall: Timestamp,
 }
 
 impl Writes {
@@ -161,7 +161,12 @@ impl Writes {
 
     /// Sends an event about the group.
     pub fn announce(&self, reason: Reason, message: &str) {
-        self.kube.announce(&self.object, self.wall, reason.severity() != Severity::Note, reason.as_str(), message);
+        self.event(reason.severity(), reason.as_str(), message);
+    }
+
+    /// The same for the reasons of backups and twins.
+    pub fn event(&self, severity: Severity, reason: &str, message: &str) {
+        self.kube.announce(&self.object, self.wall, severity != Severity::Note, reason, message);
     }
 
     async fn answer(

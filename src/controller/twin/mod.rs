@@ -43,7 +43,7 @@ use tokio::time::Instant;
 const CARDS: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(5));
 
 const READING_CARDS: &str = "reading the card of its twin, or publishing its own";
-const READING_LINK: &str = "reading its link or writing the news for its twin";
+const READING_LINK: &str = "reading its link or writing the heartbeat for its twin";
 
 /// What is known of a twin between passes.
 #[derive(Default)]

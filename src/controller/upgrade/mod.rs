@@ -1,4 +1,4 @@
-//! The loop of one staged upgrade. Start reading at [`pass`]. The files have the same names as those for groups.
+//! The loop of one staged upgrade. Start reading at [`pass`].
 
 mod act;
 mod observe;

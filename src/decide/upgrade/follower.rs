@@ -57,7 +57,9 @@ fn next(observation: &Observation) -> Record {
     }
     record.inputs.desired = inputs.desired;
     let known = record.cutover.leader().cloned().unwrap_or_default();
-    record.cutover = Cutover::Elsewhere { leader: known.clone(), switched: record.cutover.has_switched() };
+    let own = record.cutover.terminated();
+    let elsewhere = |leader, switched| Cutover::Elsewhere { leader, switched, own: own.clone() };
+    record.cutover = elsewhere(known.clone(), record.cutover.has_switched());
     let to = |step| if record.step == step { record.clone() } else { record.to(step, observation.at) };
     if record.step == UpgradeStep::Succeeded && leads(&observation.stage.found) {
         return record;
@@ -66,18 +68,15 @@ fn next(observation: &Observation) -> Record {
         let message = format!("{} was made the leader, and users are on the old version", observation.production.group);
         let failure =
             record.failure.clone().or(Some(Failure { step: record.step, reason: Reason::RegionLost, message }));
-        return Record { cutover: Cutover::Pending, failure, ..to(UpgradeStep::RolledBack) };
+        let cutover = own.map_or(Cutover::Pending, |(window, barrier)| Cutover::Terminated(window, barrier));
+        return Record { cutover, failure, ..to(UpgradeStep::RolledBack) };
     }
     let is_left = is_superseded(observation, &record) && observation.production.found.is_none();
     if is_left
         || leads(&observation.stage.found)
             && (record.cutover.has_switched() || new_version_is_whole(observation, &record))
     {
-        return Record {
-            cutover: Cutover::Elsewhere { leader: known, switched: true },
-            failure: None,
-            ..to(UpgradeStep::Succeeded)
-        };
+        return Record { cutover: elsewhere(known, true), failure: None, ..to(UpgradeStep::Succeeded) };
     }
     let Some(Progress::Leads(leader, _)) = &observation.heard else { return record };
     // An object that was applied again knows nothing of the switch. Production's mark goes when it takes writes again.
@@ -88,7 +87,7 @@ fn next(observation: &Observation) -> Record {
         return record;
     }
     let Leading { attempt, step, switched, failure, .. } = leader.clone();
-    Record { attempt, failure, cutover: Cutover::Elsewhere { leader: leader.clone(), switched }, ..to(step) }
+    Record { attempt, failure, cutover: elsewhere(leader.clone(), switched), ..to(step) }
 }
 
 /// The marks that say of production's copies that they are superseded. `None`: no copy can be read.

@@ -131,6 +131,8 @@ pub enum Cutover {
         leader: Leading,
         /// Whether the users of this cluster may be on the stage.
         switched: bool,
+        /// An earlier attempt of this object that has promoted the stage. The other region may still go on with it.
+        own: Option<(Window, Barrier)>,
     },
 }
 
@@ -155,7 +157,8 @@ impl Cutover {
     pub fn window(&self) -> Option<Window> {
         match self {
             Self::ReadOnly(window) | Self::Terminated(window, _) | Self::Switched(window, _) => Some(*window),
-            Self::Pending | Self::Elsewhere { .. } => None,
+            Self::Elsewhere { own, .. } => own.as_ref().map(|(window, _)| *window),
+            Self::Pending => None,
         }
     }
 
@@ -163,8 +166,14 @@ impl Cutover {
     pub fn barrier(&self) -> Option<&Barrier> {
         match self {
             Self::Terminated(_, barrier) | Self::Switched(_, barrier) => Some(barrier),
-            Self::Pending | Self::ReadOnly(_) | Self::Elsewhere { .. } => None,
+            Self::Elsewhere { own, .. } => own.as_ref().map(|(_, barrier)| barrier),
+            Self::Pending | Self::ReadOnly(_) => None,
         }
+    }
+
+    /// Both, once the link may be dropped.
+    pub fn terminated(&self) -> Option<(Window, Barrier)> {
+        self.window().zip(self.barrier().cloned())
     }
 
     /// `None`: this object does the work itself.
@@ -218,7 +227,9 @@ impl TryFrom<Wire> for Cutover {
         let window = wire.read_only_since.map(|since| Window { since, until: wire.read_only_until });
         let barrier = Barrier { last_commits: wire.last_commits, superseded: wire.superseded };
         Ok(match (wire.leader, window, wire.terminating, wire.switching) {
-            (Some(leader), _, _, switched) => Self::Elsewhere { leader, switched },
+            (Some(leader), window, terminating, switched) => {
+                Self::Elsewhere { leader, switched, own: window.zip(terminating.then_some(barrier)) }
+            }
             (None, None, false, false) => Self::Pending,
             (None, Some(window), false, false) => Self::ReadOnly(window),
             (None, Some(window), true, false) => Self::Terminated(window, barrier),

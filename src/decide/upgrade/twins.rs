@@ -140,8 +140,8 @@ pub fn switched_by_twin(observation: &Observation, record: &Record) -> Option<Pl
     // After a way back, the other region may just not have heard of it yet.
     let is_new = !record.cutover.has_switched()
         || !record.is_switched() && observation.stage.found.as_ref().is_some_and(|it| !it.leads());
-    let (window, barrier) = record.cutover.window().zip(record.cutover.barrier()).filter(|_| is_new)?;
-    let cutover = Cutover::Switched(window, Barrier { superseded: false, ..barrier.clone() });
+    let (window, barrier) = record.cutover.terminated().filter(|_| is_new)?;
+    let cutover = Cutover::Switched(window, Barrier { superseded: false, ..barrier });
     let mut record =
         Record { cutover, aborted: false, failure: None, ..record.to(UpgradeStep::Switching, observation.at) };
     // Only a person can tell whether the old version has writes that are still needed.

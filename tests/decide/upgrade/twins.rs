@@ -276,3 +276,16 @@ fn groups_that_somebody_has_linked_go_on_trusting_each_other() {
     primary(&mut observation.production).links.insert(GroupName::new("by-hand").unwrap(), link);
     assert!(!forgets(&observation));
 }
+
+#[test]
+fn a_leader_that_follows_for_a_while_still_knows_that_it_has_promoted_the_stage() {
+    let mut observation = leader(UpgradeStep::Verifying);
+    let barrier = observation.record.as_ref().unwrap().cutover.barrier().cloned().unwrap();
+    for leads in [false, true] {
+        twin(&mut observation.production).leads = leads;
+        (0..3).for_each(|_| drop(goes_on(&mut observation)));
+        let stored = serde_json::to_value(observation.record.take().unwrap()).unwrap();
+        let cutover = &observation.record.insert(serde_json::from_value(stored).unwrap()).cutover;
+        assert_eq!((cutover.leader().is_none(), cutover.barrier()), (leads, Some(&barrier)));
+    }
+}
