@@ -187,8 +187,8 @@ pub fn step_in_words(step: &Step) -> String {
             format!("label {replica} {role}{}", if *readable { ", readable" } else { "" })
         }
         Step::SetReadiness { replica, ready } => format!("{replica} is {}", if *ready { "ready" } else { "not ready" }),
-        Step::Announce { reason, message } => format!("event {reason}: {message}"),
-        Step::Answer { request, message, .. } => format!("answer Failover {request}: {message}"),
+        Step::EmitEvent { reason, message } => format!("event {reason}: {message}"),
+        Step::UpdateFailoverStatus { request, message, .. } => format!("answer Failover {request}: {message}"),
         Step::ImportPartner { replica, partner, .. } => format!("{replica} imports the certificate of {partner}"),
         Step::KeepCertificate { replica, .. } => format!("keep the public certificate of {replica}"),
         Step::CreateDatabase { replica, database } => format!("create database {database} on {replica}"),

@@ -246,7 +246,7 @@ pub fn is_under_way(observation: &Observation) -> bool {
 /// Leaves out restarts for an update, because the objects of the group could not be applied: the pods would come back as
 /// they were.
 pub fn without_restarts(mut plan: Plan) -> Plan {
-    let is_of_update = |step: &Step| matches!(step, Step::Announce { reason: Reason::Updating, .. });
+    let is_of_update = |step: &Step| matches!(step, Step::EmitEvent { reason: Reason::Updating, .. });
     plan.waves.retain(|wave| !wave.iter().any(is_of_update));
     plan
 }

@@ -41,7 +41,7 @@ impl Repeats {
                 Step::Route(_)
                     | Step::Label { .. }
                     | Step::SetReadiness { .. }
-                    | Step::Answer { .. }
+                    | Step::UpdateFailoverStatus { .. }
                     | Step::DeletePod(_)
             )
         };
@@ -99,7 +99,7 @@ impl Writes {
                 let at = self.wall.to_string();
                 self.kube.gate(&group.namespace, replica.as_str(), resources::GATE, *ready, &at).await
             }
-            Step::Answer { request, epoch, finished, reason, message } => {
+            Step::UpdateFailoverStatus { request, epoch, finished, reason, message } => {
                 self.answer(request, *epoch, *finished, *reason, message).await
             }
             Step::DeletePod(replica) => {
@@ -116,12 +116,12 @@ impl Writes {
             }
             Step::StartJob(job) => self.kube.create(&resources::backup::job(group, job)).await,
             Step::DeleteJob(kind) => self.kube.remove(&resources::backup::unwanted_job(group, *kind)).await.map(drop),
-            Step::AnswerBackup { request, outcome, message } => {
+            Step::UpdateBackupStatus { request, outcome, message } => {
                 let request = self.backups.iter().find(|backup| backup.metadata.name.as_ref() == Some(request));
                 let Some(request) = request else { return Ok(()) };
                 self.kube.answer(request, &answered_backup(request, outcome.as_ref(), message, self.wall)).await
             }
-            Step::Announce { reason, message } => {
+            Step::EmitEvent { reason, message } => {
                 self.announce(*reason, message);
                 Ok(())
             }

@@ -91,7 +91,7 @@ fn restored(observation: &Observation) -> Option<Plan> {
     Some(
         Plan::new(Reason::RecordRestored, message.clone())
             .record(record)
-            .wave(vec![Step::Announce { reason: Reason::RecordRestored, message }])
+            .wave(vec![Step::EmitEvent { reason: Reason::RecordRestored, message }])
             .recheck(Duration::ZERO),
     )
 }

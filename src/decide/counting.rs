@@ -91,7 +91,7 @@ fn close(view: &View<'_>, old_primary: OldPrimary) -> Option<Plan> {
         (false, _) => return None,
     };
     let message = format!("election {} closed: {why}", record.epoch);
-    let announcement = Step::Announce { reason: Reason::ElectionClosed, message: message.clone() };
+    let announcement = Step::EmitEvent { reason: Reason::ElectionClosed, message: message.clone() };
     let closed = record.close(view.next_epoch());
     Some(Plan::new(Reason::ElectionClosed, message).record(closed).wave(vec![announcement]).recheck(Duration::ZERO))
 }

@@ -76,7 +76,7 @@ fn adopt(view: &View<'_>) -> Option<Plan> {
     let record = view.record.adopt(view.next_epoch(), leadership);
     let message =
         format!("{name} is primary and a majority follows it, though nobody elected it here: taken over from {before}");
-    let announcement = Step::Announce { reason: Reason::PrimaryAdopted, message: message.clone() };
+    let announcement = Step::EmitEvent { reason: Reason::PrimaryAdopted, message: message.clone() };
     Some(Plan::new(Reason::PrimaryAdopted, message).record(record).wave(vec![announcement]).recheck(POLL))
 }
 

@@ -54,7 +54,13 @@ fn came_to_nothing(record: &Election) -> String {
 }
 
 fn refused(plan: Plan, request: &Request, reason: Reason, message: String) -> Plan {
-    plan.wave(vec![Step::Answer { request: request.name.clone(), epoch: None, finished: Some(false), reason, message }])
+    plan.wave(vec![Step::UpdateFailoverStatus {
+        request: request.name.clone(),
+        epoch: None,
+        finished: Some(false),
+        reason,
+        message,
+    }])
 }
 
 fn begin(view: &View<'_>, request: &Request) -> Plan {

@@ -33,7 +33,7 @@ fn login_steps(view: &View<'_>, primary: &ReplicaName, own: &Facts, login: &Logi
     // While a fence is closed, the operator writes nothing to the databases. An upgrade would mistake it for a late
     // commit.
     if !fence::is_closed(view.observation) && unlike_users(own, login).next().is_some() {
-        steps.extend(taken_roles(own, login).map(|message| Step::Announce { reason: Reason::RoleTaken, message }));
+        steps.extend(taken_roles(own, login).map(|message| Step::EmitEvent { reason: Reason::RoleTaken, message }));
         steps.push(Step::EnsureUsers { replica: primary.clone(), login: login.name.clone() });
     }
     steps

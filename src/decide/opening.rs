@@ -41,7 +41,7 @@ pub fn open_election(view: &View<'_>, old_primary: OldPrimary, cause: Cause, why
     let message = format!("{why}: election {epoch} opened; {}", view.count_in_words());
     Plan::new(reason, message.clone())
         .record(record)
-        .wave(vec![Step::Announce { reason, message }])
+        .wave(vec![Step::EmitEvent { reason, message }])
         .recheck(Duration::ZERO)
 }
 

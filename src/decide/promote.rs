@@ -88,7 +88,7 @@ fn refused(view: &View<'_>, candidate: &ReplicaName, facts: &Facts, group: &Grou
         let message =
             format!("{why}: it was taken OFFLINE by an earlier election; its pod is deleted, so that it restarts");
         let restart =
-            vec![Step::DeletePod(candidate.clone()), Step::Announce { reason: Reason::InstanceRestarted, message }];
+            vec![Step::DeletePod(candidate.clone()), Step::EmitEvent { reason: Reason::InstanceRestarted, message }];
         return given_up(view, &why).wave(restart);
     }
     let record = view.record.clone().refused();

@@ -225,7 +225,7 @@ fn recover(view: &View<'_>, name: &ReplicaName, step: u32) -> Vec<Step> {
              connection for some seconds"
         );
         steps.push(Step::RestartEndpoint { replica: primary.clone(), epoch, offline: false });
-        steps.push(Step::Announce { reason: Reason::EndpointRestarted, message });
+        steps.push(Step::EmitEvent { reason: Reason::EndpointRestarted, message });
     }
     steps
 }
@@ -248,7 +248,7 @@ fn rejoin_from_scratch(view: &View<'_>, name: &ReplicaName) -> Vec<Step> {
     );
     vec![
         Step::Leave { replica: name.clone(), epoch: view.record.epoch, primary: primary.clone() },
-        Step::Announce { reason: Reason::RejoiningFromScratch, message },
+        Step::EmitEvent { reason: Reason::RejoiningFromScratch, message },
     ]
 }
 

@@ -62,7 +62,7 @@ pub fn replace_broken(observation: &Observation) -> Vec<Step> {
     };
     let replace = |(name, _): (&ReplicaName, _)| {
         let message = format!("pod {name} does not work; it is made again");
-        [Step::DeletePod(name.clone()), Step::Announce { reason: Reason::Updating, message }]
+        [Step::DeletePod(name.clone()), Step::EmitEvent { reason: Reason::Updating, message }]
     };
     let steps: Vec<_> = replaced.into_iter().flat_map(replace).collect();
     if steps.is_empty() { image_checks(observation, !worked.is_empty()) } else { steps }

@@ -58,7 +58,7 @@ fn serve(view: &View<'_>, settled: Election) -> Plan {
         (false, true) => Reason::SwitchoverCompleted,
         (false, false) => Reason::Promoted,
     };
-    effects.push(Step::Announce { reason, message: message.clone() });
+    effects.push(Step::EmitEvent { reason, message: message.clone() });
     let route = if routing::is_routed(view) { vec![] } else { vec![Step::Route(Some(primary.clone()))] };
     Plan::new(Reason::Promoted, message)
         .record(settled)

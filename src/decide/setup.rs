@@ -110,7 +110,7 @@ pub fn rotate(view: &View<'_>) -> Vec<Step> {
     let next = names.iter().copied().filter(old).filter(may).min_by_key(|name| (*name == primary, name.ordinal()));
     let Some(next) = next.filter(|_| twin::holds_rotation(view).is_none()) else { return vec![] };
     let message = format!("{next} makes itself another endpoint certificate, for {word}; its partners import it");
-    vec![Step::RotateCertificate(next.clone()), Step::Announce { reason: Reason::CertificateReplaced, message }]
+    vec![Step::RotateCertificate(next.clone()), Step::EmitEvent { reason: Reason::CertificateReplaced, message }]
 }
 
 /// A sentence about the instances whose certificate still has to be replaced.

@@ -264,7 +264,7 @@ pub enum Step {
         ready: bool,
     },
     /// Write the status of a `Failover` object.
-    Answer {
+    UpdateFailoverStatus {
         /// The name of the `Failover`.
         request: String,
         /// The epoch of the election that the operator opened for it.
@@ -278,7 +278,7 @@ pub enum Step {
     StartJob(Box<Job>),
     DeleteJob(JobKind),
     /// Write the status of a `Backup` object.
-    AnswerBackup {
+    UpdateBackupStatus {
         /// The name of the `Backup`.
         request: String,
         /// `None`: it is not finished.
@@ -286,7 +286,7 @@ pub enum Step {
         message: String,
     },
     /// Create an event on the `AvailabilityGroup`.
-    Announce {
+    EmitEvent {
         reason: Reason,
         /// One sentence.
         message: String,
@@ -355,11 +355,11 @@ impl Step {
             | Self::Route(_)
             | Self::Label { .. }
             | Self::SetReadiness { .. }
-            | Self::Answer { .. }
+            | Self::UpdateFailoverStatus { .. }
             | Self::StartJob(_)
             | Self::DeleteJob(_)
-            | Self::AnswerBackup { .. }
-            | Self::Announce { .. } => None,
+            | Self::UpdateBackupStatus { .. }
+            | Self::EmitEvent { .. } => None,
         }
     }
 }

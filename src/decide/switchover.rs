@@ -58,7 +58,7 @@ pub fn report_waiting(observation: &Observation, plan: Plan) -> Plan {
     let Some(request) = &observation.request else { return plan };
     let begun = |record: &Election| record.cause.request.as_ref() == Some(&request.uid);
     let is_served = |step: &Step| match step {
-        Step::Answer { .. } => true,
+        Step::UpdateFailoverStatus { .. } => true,
         Step::Record(record) => begun(record),
         _ => false,
     };
@@ -70,7 +70,7 @@ pub fn report_waiting(observation: &Observation, plan: Plan) -> Plan {
         return plan;
     }
     let (request, reason) = (request.name.clone(), plan.reason);
-    plan.wave(vec![Step::Answer { request, epoch: None, finished: None, reason, message }])
+    plan.wave(vec![Step::UpdateFailoverStatus { request, epoch: None, finished: None, reason, message }])
 }
 
 fn serve(view: &View<'_>, request: &Request) -> (Vec<Step>, Option<Plan>) {
@@ -78,7 +78,7 @@ fn serve(view: &View<'_>, request: &Request) -> (Vec<Step>, Option<Plan>) {
     let primary = record.primary();
     let answer = |well: bool, reason: Reason, message: String| {
         (
-            vec![Step::Answer {
+            vec![Step::UpdateFailoverStatus {
                 request: request.name.clone(),
                 epoch: Some(record.epoch),
                 finished: Some(well),

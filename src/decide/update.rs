@@ -146,7 +146,7 @@ pub fn advance(view: &View<'_>, plan: Plan) -> Plan {
         return waits(Reason::Updating, CROWDED.into());
     }
     let message = restarts(&old) + &image::untried(view);
-    let announce = Step::Announce { reason: Reason::Updating, message: message.clone() };
+    let announce = Step::EmitEvent { reason: Reason::Updating, message: message.clone() };
     Plan { reason: Reason::Updating, message, ..plan }.wave([Step::DeletePod(next.clone()), announce])
 }
 

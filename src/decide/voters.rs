@@ -101,7 +101,7 @@ pub fn elect(view: &View<'_>, record: &Election, candidate: ReplicaName, number:
     let failover = failover(view, &record, &candidate, number);
     let hide = Step::Label { replica: candidate.clone(), role: RESOLVING.into(), readable: false };
     let announcement =
-        Step::Announce { reason: Reason::Elected, message: format!("{message}; {}", view.count_in_words()) };
+        Step::EmitEvent { reason: Reason::Elected, message: format!("{message}; {}", view.count_in_words()) };
     let mut first = vec![Step::Record(Box::new(record))];
     // The old primary may be elected again. Clients must not reach it until a majority follows it, as with any other
     // primary.

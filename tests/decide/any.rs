@@ -236,7 +236,7 @@ fn elects(step: &Step) -> bool {
 /// Checks the rules of the protocol that a single plan can break.
 fn keeps_the_rules(observation: &Observation, plan: &Plan) -> Result<(), String> {
     let fail = |why: &str| Err(format!("{why}: {} {} {:#?}", plan.reason, plan.message, plan.waves));
-    if observation.group.paused && plan.steps().any(|step| !matches!(step, Step::Answer { .. })) {
+    if observation.group.paused && plan.steps().any(|step| !matches!(step, Step::UpdateFailoverStatus { .. })) {
         return fail("a paused group is touched");
     }
     let is_blocked = plan.reason.severity() == Severity::Blocked && observation.record.is_some();

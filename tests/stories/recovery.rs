@@ -5,8 +5,8 @@ mod restores;
 mod upgrades;
 
 use crate::{
+    reports::{FAILURES, OF_BACKUPS, is_read, take_away},
     stage::{Setup, Stage, condition_of, in_a_world_of_its_own, is_long, seconds},
-    told::{FAILURES, OF_BACKUPS, is_read, take_away},
     world::{
         apiserver::link::Reach,
         bucket::{Bucket, Fault},

@@ -221,7 +221,7 @@ impl Actor<'_> {
                 );
                 self.shared.kube.remove(&job).await.map(drop)
             }
-            Step::Announce(reason, message) => {
+            Step::EmitEvent(reason, message) => {
                 let (kube, at) = (&self.shared.kube, self.shared.wall());
                 kube.announce(&*self.object, at, reason.severity() != Severity::Note, reason.as_str(), message);
                 Ok(())

@@ -58,7 +58,7 @@ fn serve(observation: &Observation, request: &BackupRequest) -> [Option<Step>; 2
 }
 
 fn answer(request: &BackupRequest, outcome: Option<Outcome>, message: String) -> Option<Step> {
-    (request.message.as_ref() != Some(&message)).then(|| Step::AnswerBackup {
+    (request.message.as_ref() != Some(&message)).then(|| Step::UpdateBackupStatus {
         request: request.name.clone(),
         outcome,
         message,

@@ -50,11 +50,11 @@ impl Step {
             Self::Route(_) => "leading clients to the primary",
             Self::Label { replica, .. } => return format!("labelling pod {replica}"),
             Self::SetReadiness { replica, .. } => return format!("setting the readiness of pod {replica}"),
-            Self::Answer { request, .. } => return format!("answering Failover {request}"),
+            Self::UpdateFailoverStatus { request, .. } => return format!("answering Failover {request}"),
             Self::StartJob(job) => return format!("creating its {} Job", job.kind.name()),
             Self::DeleteJob(kind) => return format!("deleting its {} Job", kind.name()),
-            Self::AnswerBackup { request, .. } => return format!("answering Backup {request}"),
-            Self::Announce { .. } => "telling people",
+            Self::UpdateBackupStatus { request, .. } => return format!("answering Backup {request}"),
+            Self::EmitEvent { .. } => "telling people",
         };
         words.into()
     }

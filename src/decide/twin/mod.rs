@@ -153,8 +153,8 @@ pub fn add_readiness(view: &View<'_>, plan: Plan) -> Plan {
 pub fn advance(view: &View<'_>, mut plan: Plan) -> Plan {
     let request = view.observation.twin.request.as_ref().map(|request| (request, requests::judge(view, request)));
     if let Some(next) = next(view, request.as_ref().map(|(_, verdict)| verdict)) {
-        let announcement =
-            event(view, &next).map(|message| decide::Step::Announce { reason: decide::Reason::LeaderChanged, message });
+        let announcement = event(view, &next)
+            .map(|message| decide::Step::EmitEvent { reason: decide::Reason::LeaderChanged, message });
         let election = Election { twin: Some(Box::new(next)), ..view.record.clone() };
         return Plan::new(plan.reason, plan.message).record(election).wave(announcement).recheck(Duration::ZERO);
     }
@@ -165,7 +165,13 @@ pub fn advance(view: &View<'_>, mut plan: Plan) -> Plan {
             Verdict::Done(what) => (Some(true), decide::Reason::LeaderChanged, what),
             Verdict::Refuse(reason, why) => (Some(false), reason, why),
         };
-        Some(decide::Step::Answer { request: request.name.clone(), epoch: None, finished, reason, message })
+        Some(decide::Step::UpdateFailoverStatus {
+            request: request.name.clone(),
+            epoch: None,
+            finished,
+            reason,
+            message,
+        })
     });
     // In a wave of its own, a step before it that keeps failing would prevent it.
     if let Some(answer) = answer {

@@ -14,7 +14,7 @@ reasons! {
         "Nothing.";
     TwinUnread: Warning,
         "The operator cannot read the other group on port 1433, or does not understand all that it reads. A link that exists goes on.",
-        "Tries again every five seconds. New logins and certificates are not carried over, and the leader cannot hand over.",
+        "Tries again every five seconds. While it reads nothing, new logins and certificates are not carried over, and the leader cannot hand over.",
         "Open port 1433 in both directions, and see that each cluster has the present card of the other group, and the same version of Quorate.";
     AwaitingCard: Note,
         "The card of the other group is not there, or this group has no address for its own card yet.",

@@ -67,7 +67,7 @@ pub fn begin(view: &View<'_>) -> Plan {
         view.stage.name
     );
     let failed = failed(view, UpgradeStep::RollingBack, Reason::Discarded, &message);
-    view.write(failed, Reason::Discarded, message.clone()).wave([Step::Announce(Reason::Discarded, message)])
+    view.write(failed, Reason::Discarded, message.clone()).wave([Step::EmitEvent(Reason::Discarded, message)])
 }
 
 /// What is still to be done before production opens. A stage that does not answer is not waited for.

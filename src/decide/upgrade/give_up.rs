@@ -6,7 +6,7 @@ use crate::model::{FenceState, Slot};
 /// Records why, then opens production at once.
 pub fn give_up(view: &View<'_>, reason: Reason, message: String) -> Plan {
     let record = failed(view, UpgradeStep::RollingBack, reason, &message);
-    view.write(record, reason, message.clone()).wave([Step::Announce(reason, message)]).wave(lift_fence(view))
+    view.write(record, reason, message.clone()).wave([Step::EmitEvent(reason, message)]).wave(lift_fence(view))
 }
 
 pub fn failed(view: &View<'_>, step: UpgradeStep, reason: Reason, message: &str) -> Record {

@@ -36,7 +36,7 @@ pub enum Step {
     /// Delete the Job of this attempt's rehearsal.
     ForgetRehearsal,
     /// Publish a Kubernetes event.
-    Announce(Reason, String),
+    EmitEvent(Reason, String),
 }
 
 impl Step {

@@ -87,7 +87,7 @@ fn pause(view: &View<'_>, words: &str) -> Plan {
     record.approved.remove(&Approval::Script);
     record.stale.extend(view.observation.desired.approved.get(&Approval::Script));
     let message = paused(view, words);
-    view.write(record, Reason::ScriptFailed, message.clone()).wave([Step::Announce(Reason::ScriptFailed, message)])
+    view.write(record, Reason::ScriptFailed, message.clone()).wave([Step::EmitEvent(Reason::ScriptFailed, message)])
 }
 
 fn paused(view: &View<'_>, words: &str) -> String {
@@ -274,7 +274,7 @@ pub fn lead(view: &View<'_>) -> Plan {
     }
     let record = view.record.to(UpgradeStep::Soaking, view.observation.at).writable(view.observation.at);
     let message = format!("users are on {}", endpoint.name);
-    view.write(record, Reason::Switched, message.clone()).wave([Step::Announce(Reason::Switched, message)])
+    view.write(record, Reason::Switched, message.clone()).wave([Step::EmitEvent(Reason::Switched, message)])
 }
 
 /// Waits for the approval `Retire`, while users are on the new version and production stays fenced. A production that was
@@ -319,5 +319,5 @@ pub fn retire(view: &View<'_>) -> Plan {
         return view.wait(Reason::Retired, "the stage's group is a group like any other").wave([release]);
     }
     let message = "manifests of the old version may be removed; its group stays fenced";
-    view.next(UpgradeStep::Succeeded, Reason::Retired, message).wave([Step::Announce(Reason::Retired, message.into())])
+    view.next(UpgradeStep::Succeeded, Reason::Retired, message).wave([Step::EmitEvent(Reason::Retired, message.into())])
 }

@@ -68,5 +68,5 @@ pub fn roll(view: &View<'_>) -> Plan {
     let done = view.next(UpgradeStep::RolledBack, Reason::RolledBack, message.clone());
     // If this last wave fails, the login and the Job stay for an administrator who examines the stage.
     let forgets = release::forget_script(view).into_iter().chain(rehearse::stops(view));
-    done.wave([Step::Announce(Reason::RolledBack, message)]).wave(forgets)
+    done.wave([Step::EmitEvent(Reason::RolledBack, message)]).wave(forgets)
 }

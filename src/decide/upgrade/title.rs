@@ -13,7 +13,7 @@ impl Step {
             Self::RunScript(_) => "starting the Job of the script",
             Self::ForgetScript => "deleting the Job of the script",
             Self::ForgetRehearsal => "deleting the Job of the rehearsal",
-            Self::Announce(..) => "telling people",
+            Self::EmitEvent(..) => "telling people",
         };
         words.into()
     }

@@ -149,7 +149,7 @@ pub fn switched_by_twin(observation: &Observation, record: &Record) -> Option<Pl
     record.approved.remove(&Approval::Retire);
     record.stale.extend(observation.desired.approved.get(&Approval::Retire));
     let message = format!("{} was made the leader of the new version; the old one takes no more writes", there.stage);
-    let announce = Step::Announce(Reason::RegionLost, message.clone());
+    let announce = Step::EmitEvent(Reason::RegionLost, message.clone());
     Some(Plan::new(Reason::Switching, message).wave([Step::Record(Box::new(record))]).wave([announce]))
 }
 
@@ -182,7 +182,7 @@ pub fn lost(view: &View<'_>) -> Option<Plan> {
         let until = record.cutover.window().and_then(|window| window.until);
         let record = record.writable(until.unwrap_or(view.observation.at));
         let plan = Plan::new(Reason::RegionLost, message.clone()).wave(view.release(Slot::Production));
-        return Some(plan.wave([Step::Record(Box::new(record))]).wave([Step::Announce(Reason::RegionLost, message)]));
+        return Some(plan.wave([Step::Record(Box::new(record))]).wave([Step::EmitEvent(Reason::RegionLost, message)]));
     }
     // Production stays closed until it is known whether the other region has switched its users.
     let waits = view.record.cutover.barrier().is_some() && heard_of(view).is_some_and(|heard| heard.is_err());

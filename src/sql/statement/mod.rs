@@ -99,11 +99,11 @@ pub fn batches(step: &Step, context: &Context<'_>) -> Result<Vec<Batch>, Unbuild
         | Step::Route(_)
         | Step::Label { .. }
         | Step::SetReadiness { .. }
-        | Step::Answer { .. }
+        | Step::UpdateFailoverStatus { .. }
         | Step::StartJob(_)
         | Step::DeleteJob(_)
-        | Step::AnswerBackup { .. }
-        | Step::Announce { .. } => Err(Unbuildable::NotSql),
+        | Step::UpdateBackupStatus { .. }
+        | Step::EmitEvent { .. } => Err(Unbuildable::NotSql),
     }
 }
 

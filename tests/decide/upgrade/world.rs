@@ -321,7 +321,7 @@ impl World {
             Step::RunScript(order) if order.lent.is_some() => self.rehearses(),
             Step::RunScript(_) => self.job = Job::Running,
             Step::ForgetRehearsal => self.lent.job = None,
-            Step::ForgetScript | Step::Announce(..) => {}
+            Step::ForgetScript | Step::EmitEvent(..) => {}
             Step::Sql(statement) => return self.tell(statement),
         }
         true

@@ -237,7 +237,7 @@ impl World {
                 };
                 true
             }
-            Step::Answer { request, finished, message, .. } => {
+            Step::UpdateFailoverStatus { request, finished, message, .. } => {
                 self.answers.push((request.clone(), *finished, message.clone()));
                 self.request = None;
                 true
@@ -250,7 +250,7 @@ impl World {
                 self.restart(replica.as_str());
                 true
             }
-            Step::Announce { .. } => true,
+            Step::EmitEvent { .. } => true,
             _ => self.act_on_instance(step),
         }
     }

@@ -2,8 +2,8 @@
 
 use super::regions::*;
 use crate::{
+    reports::{FAILURES, OF_TWINS, is_read, take_away},
     stage::{Setup, Stage, clients::direct, seconds},
-    told::{FAILURES, OF_TWINS, is_read, take_away},
 };
 use serde_json::{Value, json};
 
@@ -266,7 +266,9 @@ async fn news_of_another_version_and_the_card_of_a_third_group_are_told_and_the_
         r#"UPDATE master.dbo.quorate_twin SET news = REPLACE(news, N'"upgrades":{}', N'"upgrades":{"a":"Flies"}');"#;
     person.run(newer).await.unwrap();
     regions.until("it is told", 30, || east.message("TwinFollows").contains("the same version of Quorate")).await;
-    assert!(super::told::observed(east).await.twin.reading.unwrap().heartbeat.is_some_and(|it| it.commits.len() == 1));
+    assert!(
+        super::reports::observed(east).await.twin.reading.unwrap().heartbeat.is_some_and(|it| it.commits.len() == 1)
+    );
     west.start(&operator(west));
     regions.follows(west).await;
 

@@ -6,6 +6,6 @@ mod hand_overs;
 mod histories;
 mod living;
 mod regions;
-mod told;
+mod reports;
 mod upgrades;
 mod versions;

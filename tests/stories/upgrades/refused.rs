@@ -1,9 +1,9 @@
-//! Everything that an upgrade is refused reaches the user, as `told.rs` shows for groups.
+//! Everything that an upgrade is refused reaches the user, as `reports.rs` shows for groups.
 
 use super::{correct, staged};
 use crate::{
+    reports::{FAILURES, OF_UPGRADES, can_be_told, is_read, take_away, verdict},
     stage::{Setup, Stage, in_a_world_of_its_own, is_long, seconds, upgrade::SCRIPT},
-    told::{FAILURES, OF_UPGRADES, can_be_told, is_read, take_away, verdict},
     world::sql_door::REFUSED,
 };
 

@@ -144,7 +144,7 @@ fn answers_hand_overs(healthy: &Observation) {
         });
         let plan = decide::decide(&seen);
         let is_right = |step: &Step| match step {
-            Step::Answer { message, .. } => words.is_some_and(|words| message.contains(words)),
+            Step::UpdateFailoverStatus { message, .. } => words.is_some_and(|words| message.contains(words)),
             Step::Record(_) => words.is_none(),
             _ => false,
         };
