@@ -13,7 +13,6 @@ use super::{
 use crate::{
     decide::{self, Observation, Plan, Reason, Step, observation::Failing},
     k8s,
-    leader::Permits,
     model::{ReplicaName, Writers},
     resources,
     sql::{
@@ -21,7 +20,6 @@ use crate::{
         error::{COMMIT_QUORUM, guard},
         statement,
     },
-    telemetry::Health,
 };
 use futures::future::join_all;
 use std::{collections::BTreeSet, time::Duration};
@@ -81,8 +79,9 @@ pub struct Actor<'a> {
 impl Actor<'_> {
     /// Applies the objects of the group, then takes the steps of the plan.
     pub async fn execute(mut self, plan: Plan, wakeup: &Wakeup) -> Executed {
+        let shared = self.shared;
         if let Some(refusal) = self.apply(wakeup.take_drift()).await {
-            self.state.repeats.count([].iter(), wakeup);
+            self.state.repeats.count([].iter(), &shared.stores);
             return Executed { plan: refusal, done: Done { failed: true, ..Done::default() }, routed: None };
         }
         let State { failures, in_flight, .. } = &mut *self.state;
@@ -91,8 +90,8 @@ impl Actor<'_> {
         in_flight.expire();
         failures
             .retain(plan.steps().chain(in_flight.running().iter().map(|running| &running.step)), plan.reason.is_rest());
-        let done = execute::execute(&plan.waves, &mut self).await;
-        self.state.repeats.count(plan.steps().filter(|_| !done.failed && !done.rests), wakeup);
+        let done = execute::execute(&plan.waves, &mut self, &shared.health, &shared.permits).await;
+        self.state.repeats.count(plan.steps().filter(|_| !done.failed && !done.rests), &shared.stores);
         if let Some(to) = &self.routed {
             let service = resources::read_write_service(&self.observation.group);
             let whom = match decide::writers(self.observation) {
@@ -130,14 +129,6 @@ impl Actor<'_> {
 impl Executor for Actor<'_> {
     type Step = Step;
 
-    fn health(&self) -> &Health {
-        &self.instances.health
-    }
-
-    fn permits(&self) -> &Permits {
-        &self.shared.permits
-    }
-
     fn running(&mut self) -> &mut Vec<Running<Step>> {
         self.state.in_flight.running()
     }
@@ -167,11 +158,7 @@ impl Executor for Actor<'_> {
     async fn write(&mut self, steps: &[&Step]) -> Vec<Result<(), k8s::Error>> {
         let mut recorded = Vec::new();
         for step in steps {
-            recorded.push(match step {
-                Step::Record(record) => Some(self.writes.record(record).await),
-                Step::SetUpgrade(upgrade) => Some(self.writes.upgrade(upgrade.as_deref()).await),
-                _ => None,
-            });
+            recorded.push(self.writes.record(step).await);
         }
         let (writes, observation) = (&*self.writes, self.observation);
         let answers = steps.iter().zip(recorded).map(async |(step, recorded)| match recorded {

@@ -8,21 +8,30 @@ const FIRST: Duration = Duration::from_millis(100);
 /// No pause is longer than this.
 const LONGEST: Duration = Duration::from_secs(1);
 
-/// Number of failed passes in a row.
-#[derive(Clone, Copy, Debug, Default)]
+/// Number of passes or watches that have failed in a row.
+#[derive(Default)]
 pub struct Backoff(u32);
 
 impl Backoff {
-    /// A pass succeeded, so the next failure counts as the first.
-    pub fn reset(&mut self) {
-        self.0 = 0;
-    }
-
     /// A pass failed. Returns the pause before the next one, which is at least `wanted`.
     pub fn failed(&mut self, wanted: Duration) -> Duration {
         let pause = FIRST.saturating_mul(1 << self.0.min(5)).min(LONGEST);
         self.0 = self.0.saturating_add(1);
         pause.max(wanted)
+    }
+}
+
+impl Iterator for Backoff {
+    type Item = Duration;
+
+    fn next(&mut self) -> Option<Duration> {
+        Some(self.failed(Duration::ZERO))
+    }
+}
+
+impl kube::runtime::utils::Backoff for Backoff {
+    fn reset(&mut self) {
+        self.0 = 0;
     }
 }
 
@@ -91,6 +100,7 @@ impl Outage {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use kube::runtime::utils::Backoff as _;
 
     #[test]
     fn pauses_double_up_to_a_second_and_start_again_after_a_good_pass() {

@@ -106,7 +106,9 @@ impl Credentials {
             failures.work("publishing who signed its servers' certificates", error.map(|error| error.to_string()));
         }
         if self.endpoints.is_none() {
-            self.endpoints = objects::endpoint_certificates(kube, group).await.ok();
+            let read = objects::endpoint_certificates(kube, group).await;
+            failures.work("reading the certificates of its endpoints", read.as_ref().err().map(ToString::to_string));
+            self.endpoints = read.ok();
         }
     }
 

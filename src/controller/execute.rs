@@ -45,10 +45,6 @@ pub enum Answer {
 pub trait Executor: Send {
     type Step: Step;
 
-    fn health(&self) -> &Health;
-
-    fn permits(&self) -> &Permits;
-
     /// Batches that run longer than the pass that sent them.
     fn running(&mut self) -> &mut Vec<Running<Self::Step>>;
 
@@ -85,18 +81,38 @@ pub struct Done {
 }
 
 /// Executes the waves of a plan.
-pub async fn execute<E: Executor>(waves: &[Vec<E::Step>], executor: &mut E) -> Done {
+pub async fn execute<E: Executor>(
+    waves: &[Vec<E::Step>],
+    executor: &mut E,
+    health: &Health,
+    permits: &Permits,
+) -> Done {
     let mut done = Done::default();
     for wave in waves {
-        if !execute_wave(wave, executor, &mut done).await {
+        let (mut good, answers) = execute_wave(wave, executor, permits, &mut done).await;
+        for (step, answer) in answers {
+            let ended = executor.ended(&step, answer);
+            let succeeded = ended.outcome == Outcome::Done;
+            health.metrics.step(step.name(), ended.outcome);
+            done.steps.push(format!("{} {ended}", describe_step(&step)));
+            done.changed |= succeeded;
+            done.failed |= !succeeded;
+            good &= succeeded;
+        }
+        if !good {
             break;
         }
     }
     done
 }
 
-/// Returns whether the next wave may begin.
-async fn execute_wave<E: Executor>(wave: &[E::Step], executor: &mut E, done: &mut Done) -> bool {
+/// Returns whether every step of the wave was answered, and the answers.
+async fn execute_wave<E: Executor>(
+    wave: &[E::Step],
+    executor: &mut E,
+    permits: &Permits,
+    done: &mut Done,
+) -> (bool, Vec<(E::Step, Answer)>) {
     let (mut good, mut writes) = (true, Vec::new());
     for step in wave {
         let runs = executor.running().iter().any(|running| running.step == *step);
@@ -105,7 +121,7 @@ async fn execute_wave<E: Executor>(wave: &[E::Step], executor: &mut E, done: &mu
         } else if let Some(replica) = step.instance() {
             if !runs && executor.is_due(step) {
                 let batches = executor.batches(step).await;
-                let running = Running::send(step.clone(), replica, batches, executor.permits());
+                let running = Running::send(step.clone(), replica, batches, permits);
                 executor.running().push(running);
             }
         } else {
@@ -133,16 +149,7 @@ async fn execute_wave<E: Executor>(wave: &[E::Step], executor: &mut E, done: &mu
             }
         }
     }
-    for (step, answer) in answers {
-        let ended = executor.ended(&step, answer);
-        let succeeded = ended.outcome == Outcome::Done;
-        executor.health().metrics.step(step.name(), ended.outcome);
-        done.steps.push(format!("{} {ended}", describe_step(&step)));
-        done.changed |= succeeded;
-        done.failed |= !succeeded;
-        good &= succeeded;
-    }
-    good
+    (good, answers)
 }
 
 /// The answers of batches that ran longer than the pass that sent them.

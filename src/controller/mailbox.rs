@@ -3,11 +3,8 @@
 
 use super::wakeups::Key;
 use crate::decide::upgrade::progress::{Progress, ProgressByName};
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use parking_lot::Mutex;
+use std::{collections::BTreeMap, time::Duration};
 use tokio::time::Instant;
 
 /// What is not sent again within this time counts no more. An upgrade that is over has a pass every 10 s.
@@ -27,13 +24,9 @@ pub struct Mail {
 pub struct Mailbox(Mutex<Letters>);
 
 impl Mailbox {
-    fn lock(&self) -> MutexGuard<'_, Letters> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Adds what one upgrade sends to what the others of that group have sent.
     pub fn add(&self, group: Key, name: String, progress: Progress) {
-        let mut letters = self.lock();
+        let mut letters = self.0.lock();
         forget_old(&mut letters);
         let own = letters.entry(group).or_default();
         own.retain(|_, (at, _)| at.elapsed() < KEPT);
@@ -43,7 +36,7 @@ impl Mailbox {
     /// Takes the place of everything about a group, so that a twin cannot fill the memory with ever new names. An operator
     /// that has just started sends nothing yet, and that changes nothing.
     pub fn replace(&self, group: &Key, received: ProgressByName) {
-        let (mut letters, now) = (self.lock(), Instant::now());
+        let (mut letters, now) = (self.0.lock(), Instant::now());
         forget_old(&mut letters);
         if !received.is_empty() {
             letters
@@ -52,7 +45,7 @@ impl Mailbox {
     }
 
     pub fn get(&self, group: &Key) -> ProgressByName {
-        let letters = self.lock();
+        let letters = self.0.lock();
         let recent = letters.get(group).into_iter().flatten().filter(|(_, (at, _))| at.elapsed() < KEPT);
         recent.map(|(name, (_, progress))| (name.clone(), progress.clone())).collect()
     }
@@ -77,6 +70,6 @@ mod tests {
         assert_eq!(inbox.get(&group).into_keys().collect::<Vec<_>>(), ["two"]);
         tokio::time::advance(KEPT).await;
         inbox.replace(&("other".into(), "group".into()), ProgressByName::new());
-        assert!(inbox.lock().is_empty());
+        assert!(inbox.0.lock().is_empty());
     }
 }

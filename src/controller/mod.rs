@@ -150,7 +150,7 @@ async fn lead(options: Options, mut permits: Permits) {
     options.health.metrics.leader(true);
     tracing::info!(identity = options.identity, "leading");
     let (wakeups, mut appeared) = Wakeups::new();
-    let (upgrades, mut upgrades_appeared) = wakeups.of_another_kind();
+    let (upgrades, mut upgrades_appeared) = Wakeups::new();
     let (stores, watches) = watch::start(&options.watch_client, options.namespace.as_deref(), &wakeups, &upgrades);
     let shared = Arc::new(Shared {
         mail: mailbox::Mail::default(),
@@ -227,8 +227,8 @@ async fn contained(key: &Key, work: impl Future<Output = ()>, report: impl Async
     let span = tracing::error_span!("loop", namespace = key.0, object = key.1);
     let Err(panic) = AssertUnwindSafe(work.instrument(span.clone())).catch_unwind().await else { return false };
     let text = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
-    let text = text.unwrap_or("no words");
-    tracing::error!(namespace = key.0, name = key.1, said = text, "panic");
+    let text = text.unwrap_or("no message");
+    tracing::error!(namespace = key.0, name = key.1, text, "panic");
     let short: String = text.chars().take(100).collect();
     let why = format!(
         "a fault of Quorate itself has ended its work here: {short}; it begins again in a minute, nothing is done until \

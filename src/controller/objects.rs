@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     decide::{Observation, protection::recoverable::paused, replace::keeps_former},
-    k8s::{Error, Kube, manager},
+    k8s::{Data, Error, Kube, manager},
     model::{Group, LoginName, ReplicaName, backup::LOGIN, name::hash},
     resources::{self, Authority},
     sql::Secret,
@@ -142,10 +142,10 @@ pub async fn apply(
 async fn backup_pod(kube: &Kube, observation: &Observation, random: &Random) -> Result<(), Error> {
     let group = &observation.group;
     let Some(backup) = &group.protection.backup else {
-        return kube.remove(&resources::backup::unwanted_deployment(group)).await.map(drop);
+        return kube.remove(&resources::backup::unwanted_deployment(group)).await;
     };
     kube.create_if_absent(&resources::backup::passwords(group, [random(), random()])).await?;
-    kube.apply(&resources::backup::deployment(group, backup, paused(observation).is_none())).await.map(drop)
+    kube.apply(&resources::backup::deployment(group, backup, paused(observation).is_none())).await
 }
 
 /// A group has at most the pods `-0` to `-8` of each mode. Higher numbers are ignored, because an instance under the
@@ -178,11 +178,7 @@ async fn certificates(kube: &Kube, group: &Group, keys: &Keys) -> Result<(), Err
             .ok_or_else(|| Error::Refused(format!("Secret {} holds no CA", resources::authority_secret_name(group))))?,
         _ => {
             let (made, [secret, _]) = resources::authority(group, &keys.next().await?).map_err(refused)?;
-            if kept.is_some() {
-                kube.apply(&secret).await?;
-            } else {
-                kube.create_if_absent(&secret).await?;
-            }
+            if kept.is_some() { kube.apply(&secret).await } else { kube.create_if_absent(&secret).await }?;
             made
         }
     };
@@ -195,27 +191,22 @@ async fn certificates(kube: &Kube, group: &Group, keys: &Keys) -> Result<(), Err
         return Ok(());
     }
     let server = resources::server_certificate(group, &authority, &keys.next().await?).map_err(refused)?;
-    if outdated {
-        kube.apply(&server).await?;
-    } else {
-        kube.create_if_absent(&server).await?;
-    }
-    Ok(())
+    if outdated { kube.apply(&server).await } else { kube.create_if_absent(&server).await }
 }
 
-fn read_authority(secret: &BTreeMap<String, Vec<u8>>) -> Option<Authority> {
+fn read_authority(secret: &Data) -> Option<Authority> {
     Some(Authority { certificate: text(secret, CA)?, key: text(secret, "ca.key")? })
 }
 
 /// A value of a Secret, if it is text.
-pub fn text(secret: &BTreeMap<String, Vec<u8>>, key: &str) -> Option<String> {
+pub fn text(secret: &Data, key: &str) -> Option<String> {
     String::from_utf8(secret.get(key)?.clone()).ok()
 }
 
 /// The authorities that the operator trusts to have signed a server's certificate: the one in its Secret, and the
 /// intermediate ones. SQL Server on Linux sends only the first certificate of its file (microsoft/mssql-docker issues
 /// 673 and 966), so its clients must have the others already.
-fn authorities(server: &BTreeMap<String, Vec<u8>>) -> Option<Vec<u8>> {
+fn authorities(server: &Data) -> Option<Vec<u8>> {
     let Some(authority) = server.get(CA).filter(|pem| !pem.is_empty()) else {
         // A certificate that comes without an authority is its own authority.
         return server.get(CHAIN).cloned();
@@ -245,7 +236,6 @@ pub async fn named(
     }
 }
 
-type Data = BTreeMap<String, Vec<u8>>;
 type Pods = BTreeMap<ReplicaName, Arc<WatchedPod>>;
 
 /// What the operator has read from the Secrets of a group.

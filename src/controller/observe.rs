@@ -121,33 +121,25 @@ async fn observation(
     let mut replicas = BTreeMap::new();
     for (name, mode) in state.probes.replicas(group, record.as_ref()) {
         let replica = replica(shared, &name, mode, snapshot.pods.get(&name), state);
-        let (wanted, silent_since) = (group.replicas.contains_key(&name), stored::silent_since(object, &name));
-        replicas.insert(name, Replica { wanted, silent_since, ..replica });
+        let silent_since = stored::silent_since(object, &name);
+        replicas.insert(name, Replica { silent_since, ..replica });
     }
     state.update.compare(&mut replicas, group, state.spec.revisions());
     state.update.read_volumes(instances, &replicas, &mut state.failures).await;
-    let upgrade = stored::upgrade_of(object);
     let mut observation = Observation {
-        at: wall.as_millisecond(),
         has_more_zones: has_more_zones(group, &replicas, &shared.stores),
         replicas,
-        record,
-        known_databases: stored::known_databases(object),
         unlisted_logins,
         log_backups: state.queries.log_backups(),
         unwatched: shared.stores.unwatched.all(),
         routed: snapshot.routed(),
-        since_unplanned: stored::since_unplanned(object, wall),
-        upgrade_gone: state.upgrade.is_gone(upgrade.as_ref()),
-        upgrade,
         request: snapshot.request.as_ref().map(|request| request_of(request, wall)),
         passwords: instances.access.as_ref().map(|access| access.version.clone()).unwrap_or_default(),
-        update: state.update.facts(object, group, wall),
         protection: protection::known(state.last_status.get().or(object.status.as_ref()), &snapshot.backups),
-        postponed: state.applied.is_postponed(object, group),
         certificates: state.credentials.endpoint_certificates(),
         ..Observation::new((**group).clone())
     };
+    add_object(&mut observation, object, state, wall);
     let (steady, is_restoring) = (state.probes.is_steady(), state.protection.is_restoring());
     let pass = twin::Pass { shared, instances, snapshot, steady, is_restoring };
     Box::pin(twin::observe(&mut state.twin, pass, &mut observation, &mut state.failures)).await;
@@ -157,6 +149,22 @@ async fn observation(
     state.in_flight.add_answers(&mut observation, Instant::now());
     complete(&mut observation, state);
     observation
+}
+
+/// Adds what the object says: the replicas that its spec asks for, and what earlier passes have stored in its status.
+fn add_object(observation: &mut Observation, object: &AvailabilityGroup, state: &State, wall: Timestamp) {
+    let group = &observation.group;
+    for (name, replica) in &mut observation.replicas {
+        replica.wanted = group.replicas.contains_key(name);
+    }
+    observation.at = wall.as_millisecond();
+    observation.record = stored::record_of(object);
+    observation.upgrade = stored::upgrade_of(object);
+    observation.upgrade_gone = state.upgrade.is_gone(observation.upgrade.as_ref());
+    observation.known_databases = stored::known_databases(object);
+    observation.since_unplanned = stored::since_unplanned(object, wall);
+    observation.update = UpdateFacts { crowded: observation.update.crowded, ..state.update.facts(object, group, wall) };
+    observation.postponed = state.applied.is_postponed(object, group);
 }
 
 /// Adds what depends on the spec and on the election.
@@ -185,20 +193,8 @@ pub async fn reread(shared: &Shared, observed: &mut Observed, state: &mut State)
     if let Some(group) = state.spec.group() {
         observation.group = (**group).clone();
     }
-    for (name, replica) in &mut observation.replicas {
-        replica.wanted = observation.group.replicas.contains_key(name);
-    }
-    let wall = shared.wall();
-    observation.at = wall.as_millisecond();
     state.update.compare(&mut observation.replicas, &observation.group, state.spec.revisions());
-    observation.record = stored::record_of(object);
-    observation.upgrade = stored::upgrade_of(object);
-    observation.upgrade_gone &= state.upgrade.is_gone(observation.upgrade.as_ref());
-    observation.known_databases = stored::known_databases(object);
-    observation.since_unplanned = stored::since_unplanned(object, wall);
-    observation.update =
-        UpdateFacts { crowded: observation.update.crowded, ..state.update.facts(object, &observation.group, wall) };
-    observation.postponed = state.applied.is_postponed(object, &observation.group);
+    add_object(observation, object, state, shared.wall());
     complete(observation, state);
     Ok(())
 }

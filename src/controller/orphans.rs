@@ -6,11 +6,12 @@ use super::{
 };
 use crate::{
     decide::Reason,
+    k8s::Kind,
     model::backup::{Cause, Outcome, Problem},
 };
-use kube::{Resource, ResourceExt as _, core::NamespaceResourceScope};
-use serde::{Serialize, de::DeserializeOwned};
-use std::{collections::BTreeMap, fmt::Debug, sync::Arc, time::Duration};
+use kube::ResourceExt as _;
+use serde::Serialize;
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::sleep;
 
 /// How often the operator checks for such requests.
@@ -44,16 +45,13 @@ pub async fn answer(shared: Arc<Shared>) {
 }
 
 /// Refuses a request if its group does not exist. Returns its outage if that could not be written.
-async fn refuse<K, S: Serialize>(
+async fn refuse<K: Kind, S: Serialize>(
     shared: &Shared,
     request: &K,
     group: &str,
     status: impl FnOnce(&str) -> S,
     before: &mut Outages,
-) -> Option<(Option<String>, ErrorEvents)>
-where
-    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + Debug + DeserializeOwned,
-{
+) -> Option<(Option<String>, ErrorEvents)> {
     let (meta, namespace) = (request.meta(), request.namespace().unwrap_or_default());
     let created = meta.creation_timestamp.as_ref().map_or(0, |time| time.0.as_second());
     let is_young = shared.wall().as_second().saturating_sub(created) < PATIENCE;

@@ -57,7 +57,7 @@ impl<R: Copy> Pace<R> {
         if done.failed || done.rests {
             return self.backoff.failed(plan.recheck);
         }
-        self.backoff.reset();
+        self.backoff = Backoff::default();
         plan.recheck.max(SHORTEST)
     }
 }

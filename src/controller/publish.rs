@@ -47,9 +47,9 @@ pub async fn report(
     let is_new = state.pace.reason() != Some(plan.reason);
     let may_wait = !state.probes.is_steady() && state.last_status.is_younger_than(STATUS_PAUSE) && !is_new;
     if !may_wait && (state.rest.is_none() || state.last_status.get() != Some(&status)) {
-        let written = shared.kube.status(&writes.object, &serde_json::to_value(&status).unwrap_or_default()).await;
+        let written = shared.kube.status(&writes.object, &status).await;
         match &written {
-            Ok(_) => {
+            Ok(()) => {
                 if let Some(kind) = &changed {
                     shared.health.metrics.failover(kind);
                 }
@@ -88,7 +88,7 @@ pub async fn report(
 pub async fn refused(shared: &Shared, object: &AvailabilityGroup, reason: Reason, why: &str, errors: &mut ErrorEvents) {
     let status = status::refused(object, reason.as_str(), why, shared.wall());
     show(shared, object, &status);
-    if let Err(error) = shared.kube.status(object, &serde_json::to_value(status).unwrap_or_default()).await {
+    if let Err(error) = shared.kube.status(object, &status).await {
         errors.failed(shared, object, UNWRITTEN, &error);
     }
 }

@@ -21,12 +21,14 @@ use std::time::Duration;
 async fn pass(shared: &Shared, key: &Key, wakeup: &Wakeup, state: &mut State) -> Result<Duration, Undecided> {
     let mut observed = observe(shared, key, state).await?;
 
-    let mut plan = decide(&observed.observation);
-    if state.rest.is_none() || !plan.waves.is_empty() || state.pace.reason() != Some(plan.reason) {
+    let plan = match state.rest.is_some().then(|| decide(&observed.observation)) {
+        Some(plan) if plan.waves.is_empty() && state.pace.reason() == Some(plan.reason) => plan,
         // Unless the group stays at rest, the plan has to follow from the object as it is now.
-        Box::pin(reread(shared, &mut observed, state)).await?;
-        plan = decide(&observed.observation);
-    }
+        _ => {
+            Box::pin(reread(shared, &mut observed, state)).await?;
+            decide(&observed.observation)
+        }
+    };
     let Observed { mut observation, object, spec_error, instances, snapshot, .. } = observed;
     shared.health.show(key, &observation);
 

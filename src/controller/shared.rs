@@ -11,13 +11,12 @@ use super::{
 use crate::{
     api::condition::{renew, stalled},
     decide::Reason,
-    k8s::{self, Kube},
+    k8s::{self, Kind, Kube},
     leader::Permits,
     sql::{Secret, Servers, hex},
     telemetry::Health,
 };
-use k8s_openapi::{NamespaceResourceScope, jiff::Timestamp};
-use kube::Resource;
+use k8s_openapi::jiff::Timestamp;
 use std::sync::Arc;
 
 /// Data that all loops share.
@@ -70,13 +69,7 @@ pub struct ErrorEvents {
 
 impl ErrorEvents {
     /// A call to the API server has failed.
-    pub fn failed<K: Resource<DynamicType = ()>>(
-        &mut self,
-        shared: &Shared,
-        object: &K,
-        what: &str,
-        error: &k8s::Error,
-    ) {
+    pub fn failed(&mut self, shared: &Shared, object: &impl Kind, what: &str, error: &k8s::Error) {
         let (name, namespace) = (&object.meta().name, &object.meta().namespace);
         tracing::warn!(name, namespace, %error, "{what}");
         if matches!(error, k8s::Error::NotLeader) {
@@ -95,10 +88,7 @@ impl ErrorEvents {
     }
 
     /// The object does not fit its type. Its status says so, too.
-    pub async fn unreadable<K>(&mut self, shared: &Shared, object: &K, why: &str)
-    where
-        K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
-    {
+    pub async fn unreadable(&mut self, shared: &Shared, object: &impl Kind, why: &str) {
         if self.unreadable {
             return;
         }

@@ -5,9 +5,10 @@
 
 use super::wakeups::Key;
 use kube::{Resource, ResourceExt as _, runtime::watcher::Event};
+use parking_lot::RwLock;
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard},
+    sync::Arc,
 };
 use tokio::sync::watch;
 
@@ -56,32 +57,24 @@ fn key<K: Resource>(object: &K) -> Key {
 }
 
 impl<V> Store<V> {
-    fn read(&self) -> RwLockReadGuard<'_, Objects<V>> {
-        self.objects.read().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn write(&self) -> RwLockWriteGuard<'_, Objects<V>> {
-        self.objects.write().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub fn get(&self, namespace: &str, name: &str) -> Option<Arc<V>> {
-        self.read().get(&(namespace.into(), name.into())).map(|(_, object)| object.clone())
+        self.objects.read().get(&(namespace.into(), name.into())).map(|(_, object)| object.clone())
     }
 
     /// The wanted objects of all namespaces.
     pub fn all(&self, wanted: impl Fn(&V) -> bool) -> Vec<Arc<V>> {
-        self.read().values().map(|(_, object)| object).filter(|object| wanted(object)).cloned().collect()
+        self.objects.read().values().map(|(_, object)| object).filter(|object| wanted(object)).cloned().collect()
     }
 
     /// The wanted objects of one namespace.
     pub fn within(&self, namespace: &str, wanted: impl Fn(&V) -> bool) -> Vec<Arc<V>> {
-        let objects = self.read();
+        let objects = self.objects.read();
         let own = objects.range((namespace.to_owned(), String::new())..).take_while(|(key, _)| key.0 == namespace);
         own.map(|(_, (_, object))| object).filter(|object| wanted(object)).cloned().collect()
     }
 
     pub fn any(&self, wanted: impl Fn(&V) -> bool) -> bool {
-        self.read().values().any(|(_, object)| wanted(object))
+        self.objects.read().values().any(|(_, object)| wanted(object))
     }
 
     /// Waits for the end of the first list. False: the watch has ended before that.
@@ -108,14 +101,14 @@ impl<K: Resource, V: Clone> Writer<K, V> {
             Event::Delete(object) => {
                 // The store may not have it, if the event about its creation was lost.
                 let key = key(&object);
-                self.store.write().remove(&key);
+                self.store.objects.write().remove(&key);
                 on_change(Change { key: &key, before: Some(&(self.keep)(object)), now: None });
             }
-            Event::Init => self.unlisted = self.store.read().keys().cloned().collect(),
+            Event::Init => self.unlisted = self.store.objects.read().keys().cloned().collect(),
             Event::InitDone => {
                 // A list does not name the objects that were deleted.
                 for key in std::mem::take(&mut self.unlisted) {
-                    let Some((_, before)) = self.store.write().remove(&key) else { continue };
+                    let Some((_, before)) = self.store.objects.write().remove(&key) else { continue };
                     on_change(Change { key: &key, before: Some(&before), now: None });
                 }
                 self.listed.send_replace(true);
@@ -127,12 +120,12 @@ impl<K: Resource, V: Clone> Writer<K, V> {
         let (key, version) = (key(&object), object.resource_version());
         self.unlisted.remove(&key);
         // Without this comparison, each list would wake up all groups.
-        if self.store.read().get(&key).is_some_and(|(known, _)| *known == version) {
+        if self.store.objects.read().get(&key).is_some_and(|(known, _)| *known == version) {
             return;
         }
         // A clone takes less memory: its lists and texts have no room to grow.
         let now = Arc::new((self.keep)(object).clone());
-        let before = self.store.write().insert(key.clone(), (version, now.clone()));
+        let before = self.store.objects.write().insert(key.clone(), (version, now.clone()));
         on_change(Change { key: &key, before: before.as_ref().map(|(_, before)| &**before), now: Some(&now) });
     }
 }

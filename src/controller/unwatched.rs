@@ -1,14 +1,14 @@
 //! Watches that fail, above all because the ClusterRole is older than the operator and lacks a right.
 
 use super::backoff::Outage;
-use crate::api::{AvailabilityGroup, Failover};
-use k8s_openapi::api::core::v1::{Pod, Service};
-use kube::{Api, Client, Resource, api::ListParams, core::Status, runtime::watcher};
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
+use crate::{
+    api::{AvailabilityGroup, Failover},
+    k8s::Kind,
 };
+use k8s_openapi::api::core::v1::{Pod, Service};
+use kube::{Api, Client, api::ListParams, core::Status, runtime::watcher};
+use parking_lot::Mutex;
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep};
 
 /// How often the operator checks at its start whether missing rights were granted.
@@ -27,13 +27,9 @@ struct Failure {
 pub struct Unwatched(Arc<Mutex<BTreeMap<String, Failure>>>);
 
 impl Unwatched {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Failure>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The failures that the user should know.
     pub fn all(&self) -> BTreeMap<String, String> {
-        let failures = self.lock();
+        let failures = self.0.lock();
         let lasting =
             failures.iter().filter(|(_, failure)| failure.certain || failure.since.elapsed() >= Outage::LASTS);
         lasting.map(|(kind, failure)| (kind.clone(), failure.why.clone())).collect()
@@ -42,12 +38,12 @@ impl Unwatched {
     /// A watch begins with a list, which the API server has to answer.
     pub fn begins(&self, kind: &str) {
         let failure = Failure { why: "no answer".into(), certain: false, since: Instant::now() };
-        self.lock().entry(kind.into()).or_insert(failure);
+        self.0.lock().entry(kind.into()).or_insert(failure);
     }
 
     /// A list succeeded.
     pub fn listed(&self, kind: &str) {
-        self.lock().remove(kind);
+        self.0.lock().remove(kind);
     }
 
     /// A list or a watch failed.
@@ -55,7 +51,7 @@ impl Unwatched {
         if let watcher::Error::InitialListFailed(kube::Error::Api(status))
         | watcher::Error::WatchStartFailed(kube::Error::Api(status)) = error
         {
-            let mut failures = self.lock();
+            let mut failures = self.0.lock();
             let since = failures.get(kind).map_or_else(Instant::now, |failure| failure.since);
             let failure = Failure { why: status.message.clone(), certain: is_missing(status), since };
             failures.insert(kind.into(), failure);
@@ -89,11 +85,7 @@ pub async fn may_list(client: &Client, namespace: Option<&str>) {
 }
 
 /// Objects of one namespace, or of all.
-pub fn api<K>(client: &Client, namespace: Option<&str>) -> Api<K>
-where
-    K: Resource<Scope = k8s_openapi::NamespaceResourceScope>,
-    K::DynamicType: Default,
-{
+pub fn api<K: Kind>(client: &Client, namespace: Option<&str>) -> Api<K> {
     match namespace {
         Some(namespace) => Api::namespaced(client.clone(), namespace),
         None => Api::all(client.clone()),

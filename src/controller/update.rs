@@ -17,9 +17,10 @@ use crate::{
     sql::{self, probe},
 };
 use k8s_openapi::jiff::Timestamp;
+use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
@@ -37,7 +38,7 @@ impl Places {
 
     /// Takes a place for a group that `wants` one, or gives its place back. Returns whether it has one.
     pub fn has(&self, key: &Key, wants: bool) -> bool {
-        let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut taken = self.taken.lock();
         if !wants {
             taken.remove(key);
         } else if taken.len() < self.most {
@@ -186,7 +187,7 @@ impl Update {
     async fn save(&mut self, kube: &Kube, group: &Group, tries: Tries) -> Result<(), k8s::Error> {
         self.unsaved = Some(tries.again());
         let settled = serde_json::to_string(&self.settled_pods()).unwrap_or_default();
-        if kube.apply_to_existing(&resources::former(group, &settled), manager::FORMER).await?.is_some() {
+        if kube.apply_to_existing(&resources::former(group, &settled), manager::FORMER).await? {
             self.unsaved = None;
         }
         Ok(())

@@ -11,9 +11,10 @@ use super::{
 };
 use crate::{
     api::{AvailabilityGroup, Backup, Failover, RollingUpgrade},
+    k8s::Kind,
     resources,
 };
-use futures::{Stream, StreamExt, future::BoxFuture};
+use futures::{StreamExt, future::BoxFuture};
 use k8s_openapi::api::{
     apps::v1::{Deployment, StatefulSet},
     core::v1::Node,
@@ -23,7 +24,7 @@ use k8s_openapi::api::{
 use kube::{
     Api, Client, Resource,
     core::{ApiResource, DeserializeGuard, PartialObjectMeta as Meta},
-    runtime::{WatchStreamExt, utils::Backoff as WatchBackoff, watcher},
+    runtime::{WatchStreamExt, watcher},
 };
 use serde::de::DeserializeOwned;
 use std::{fmt::Debug, sync::Arc, time::Duration};
@@ -52,6 +53,7 @@ const NODES: Duration = Duration::from_secs(2);
 
 /// The objects that the watches have observed.
 pub struct Stores {
+    again: Arc<Notify>,
     /// Kinds of objects that the operator cannot watch.
     pub unwatched: Unwatched,
     pub groups: Store<WatchedGroup>,
@@ -76,8 +78,7 @@ pub fn start(
     upgrades: &Wakeups,
 ) -> (Stores, BoxFuture<'static, ()>) {
     let (any, ours) = (watcher::Config::default(), watcher::Config::default().labels(resources::GROUP));
-    let (again, unwatched) = (wakeups.again.clone(), Unwatched::default());
-    let mut watches = Watches { client, namespace, again, unwatched, work: Vec::new() };
+    let mut watches = Watches::new(client, namespace);
     let kind = ApiResource::erase::<AvailabilityGroup>(&());
     let groups = namespace.map_or_else(
         || Api::all_with(client.clone(), &kind),
@@ -100,8 +101,8 @@ pub fn start(
         None => watches.follow("Node".into(), Api::all(client.clone()), &any, nodes::stripped, on_node(wakeups, &pods)),
         Some(_) => Writer::new(nodes::stripped).store(),
     };
-    let Watches { unwatched, work, .. } = watches;
-    let stores = Stores { unwatched, groups, pods, services, failovers, backups, nodes, upgrades };
+    let Watches { again, unwatched, work, .. } = watches;
+    let stores = Stores { again, unwatched, groups, pods, services, failovers, backups, nodes, upgrades };
     (stores, Box::pin(async move { drop(futures::future::join_all(work).await) }))
 }
 
@@ -114,6 +115,11 @@ impl Stores {
             && self.failovers.is_listed().await;
         let _ = timeout(NODES, self.nodes.is_listed()).await;
         all
+    }
+
+    /// Makes every watch begin with a list again.
+    pub fn list_again(&self) {
+        self.again.notify_waiters();
     }
 
     /// A staged upgrade as the watch delivered it last.
@@ -141,18 +147,18 @@ struct Watches<'a> {
     work: Vec<BoxFuture<'static, ()>>,
 }
 
-impl Watches<'_> {
+impl<'a> Watches<'a> {
+    fn new(client: &'a Client, namespace: Option<&'a str>) -> Self {
+        Self { client, namespace, again: Arc::default(), unwatched: Unwatched::default(), work: Vec::new() }
+    }
+
     /// Follows the objects of a kind in the operator's namespace, or in all.
-    fn namespaced<K, V: Clone + Send + Sync + 'static>(
+    fn namespaced<K: Kind + Send + 'static, V: Clone + Send + Sync + 'static>(
         &mut self,
         config: &watcher::Config,
         keep: fn(K) -> V,
         on_change: impl FnMut(Change<'_, V>) + Send + 'static,
-    ) -> Store<V>
-    where
-        K: Resource<Scope = k8s_openapi::NamespaceResourceScope, DynamicType = ()>,
-        K: Clone + DeserializeOwned + Debug + Send + 'static,
-    {
+    ) -> Store<V> {
         self.follow(K::kind(&()).into(), api(self.client, self.namespace), config, keep, on_change)
     }
 
@@ -178,9 +184,8 @@ impl Watches<'_> {
             let lists = async move { tokio::join!(timeout(LIST_AGAIN, again.notified()), sleep(soonest)) };
             watcher(api.clone(), config.clone()).take_until(lists)
         });
-        let events = watches.flatten().backoff(Pause::default());
+        let mut events = watches.flatten().backoff(Backoff::default()).boxed();
         let work = async move {
-            let mut events: std::pin::Pin<Box<dyn Stream<Item = _> + Send>> = Box::pin(events);
             let mut failed = None;
             while let Some(event) = events.next().await {
                 match event {
@@ -206,23 +211,6 @@ impl Watches<'_> {
         };
         self.work.push(Box::pin(work));
         store
-    }
-}
-
-/// Pause after a watch that failed.
-#[derive(Default)]
-struct Pause(Backoff);
-
-impl Iterator for Pause {
-    type Item = Duration;
-    fn next(&mut self) -> Option<Duration> {
-        Some(self.0.failed(Duration::ZERO))
-    }
-}
-
-impl WatchBackoff for Pause {
-    fn reset(&mut self) {
-        self.0.reset();
     }
 }
 

@@ -1,6 +1,6 @@
 //! The steps of a plan that write to Kubernetes.
 
-use super::{objects, shared::Shared, snapshot::Snapshot, wakeups::Wakeup};
+use super::{objects, shared::Shared, snapshot::Snapshot, watch::Stores};
 use crate::model::condition::ConditionType;
 use crate::{
     api::{
@@ -8,10 +8,10 @@ use crate::{
         condition::{condition, renew},
         v1alpha1::{FailoverStatus, backup::BackupStatus},
     },
-    decide::{Election, Observation, Reason, Step, protection, reason::Severity, twin, writers},
+    decide::{Observation, Reason, Step, protection, reason::Severity, twin, writers},
     k8s::{self, Kube},
     model::{
-        ActiveUpgrade, Group, ReplicaName,
+        Group, ReplicaName,
         backup::{Outcome, size_in_words},
     },
     resources,
@@ -34,7 +34,7 @@ pub struct Repeats {
 
 impl Repeats {
     /// Takes the steps that a pass has completed.
-    pub fn count<'a>(&mut self, steps: impl Iterator<Item = &'a Step>, wakeup: &Wakeup) {
+    pub fn count<'a>(&mut self, steps: impl Iterator<Item = &'a Step>, stores: &Stores) {
         let is_watched = |step: &&Step| {
             matches!(
                 step,
@@ -50,7 +50,7 @@ impl Repeats {
         self.steps = steps;
         if self.passes > 0 && self.passes.is_multiple_of(PATIENCE) {
             tracing::warn!("the watches do not deliver what was written, and begin again");
-            wakeup.list_again();
+            stores.list_again();
         }
     }
 }
@@ -74,7 +74,20 @@ impl Writes {
         Self { kube: shared.kube.clone(), object, requests, backups: snapshot.backups, wall: shared.wall() }
     }
 
-    /// Takes one step.
+    /// Writes the election, or in which upgrade the group takes part. The API server refuses that if the object has changed
+    /// since it was read. `None`: it is another step.
+    pub async fn record(&mut self, step: &Step) -> Option<Result<(), k8s::Error>> {
+        let written = match step {
+            Step::Record(record) => self.kube.record(&self.object, record).await,
+            Step::SetUpgrade(upgrade) => {
+                self.kube.upgrade(&self.object, &api::upgrade_to_merge(upgrade.as_deref())).await
+            }
+            _ => return None,
+        };
+        Some(written.map(|object| self.object = object))
+    }
+
+    /// Takes any other step.
     pub async fn step(&self, step: &Step, observation: &Observation) -> Result<(), k8s::Error> {
         let group = &observation.group;
         match step {
@@ -93,14 +106,16 @@ impl Writes {
                     (resources::ROLE.to_string(), role.clone()),
                     (resources::READABLE.to_string(), readable.to_string()),
                 ]);
-                self.kube.label(&group.namespace, replica.as_str(), &labels).await.map(drop)
+                self.kube.label(&group.namespace, replica.as_str(), &labels).await
             }
             Step::SetReadiness { replica, ready } => {
                 let at = self.wall.to_string();
                 self.kube.gate(&group.namespace, replica.as_str(), resources::GATE, *ready, &at).await
             }
             Step::UpdateFailoverStatus { request, epoch, finished, reason, message } => {
-                self.answer(request, *epoch, *finished, *reason, message).await
+                let request = self.requests.iter().find(|failover| failover.metadata.name.as_ref() == Some(request));
+                let Some(request) = request else { return Ok(()) };
+                self.kube.answer(request, &answered(request, (*epoch, *finished, *reason, message), self.wall)).await
             }
             Step::DeletePod(replica) => {
                 let uid = observation.replicas.get(replica).and_then(|replica| replica.pod.uid.as_deref());
@@ -112,10 +127,10 @@ impl Writes {
                 let Some((node, mode)) = found.and_then(|found| Some((found.pod.node.as_ref()?, found.mode))) else {
                     return Ok(());
                 };
-                self.kube.create_if_absent(&resources::image_check(group, mode, node)).await.map(drop)
+                self.kube.create_if_absent(&resources::image_check(group, mode, node)).await
             }
             Step::StartJob(job) => self.kube.create(&resources::backup::job(group, job)).await,
-            Step::DeleteJob(kind) => self.kube.remove(&resources::backup::unwanted_job(group, *kind)).await.map(drop),
+            Step::DeleteJob(kind) => self.kube.remove(&resources::backup::unwanted_job(group, *kind)).await,
             Step::UpdateBackupStatus { request, outcome, message } => {
                 let request = self.backups.iter().find(|backup| backup.metadata.name.as_ref() == Some(request));
                 let Some(request) = request else { return Ok(()) };
@@ -130,21 +145,6 @@ impl Writes {
         }
     }
 
-    /// Writes the record. The API server refuses it if the object has changed since it was read.
-    pub async fn record(&mut self, record: &Election) -> Result<(), k8s::Error> {
-        let value = serde_json::to_value(record).map_err(|error| k8s::Error::Retry(error.to_string()))?;
-        self.object = self.kube.record(&self.object, &value).await?;
-        Ok(())
-    }
-
-    /// Writes in which upgrade the group takes part. The API server refuses it if the object
-    /// has changed since it was read.
-    pub async fn upgrade(&mut self, upgrade: Option<&ActiveUpgrade>) -> Result<(), k8s::Error> {
-        let value = api::upgrade_to_merge(upgrade);
-        self.object = self.kube.upgrade(&self.object, &value).await?;
-        Ok(())
-    }
-
     /// Stores the certificate of a replica next to those that are stored already. They are read first, because the
     /// certificate of a silent instance could not be read from it again.
     async fn keep_certificate(
@@ -156,7 +156,7 @@ impl Writes {
         let kept = objects::endpoint_certificates(&self.kube, group).await?;
         let mut kept: BTreeMap<_, _> = kept.into_iter().map(|(name, hex)| (name.to_string(), hex)).collect();
         kept.insert(replica.to_string(), certificate.into());
-        self.kube.apply(&resources::kept_certificates(group, &kept)).await.map(drop)
+        self.kube.apply(&resources::kept_certificates(group, &kept)).await
     }
 
     /// Sends an event about the group.
@@ -167,20 +167,6 @@ impl Writes {
     /// The same for the reasons of backups and twins.
     pub fn event(&self, severity: Severity, reason: &str, message: &str) {
         self.kube.announce(&self.object, self.wall, severity != Severity::Note, reason, message);
-    }
-
-    async fn answer(
-        &self,
-        name: &str,
-        epoch: Option<u64>,
-        finished: Option<bool>,
-        reason: Reason,
-        message: &str,
-    ) -> Result<(), k8s::Error> {
-        let Some(request) = self.requests.iter().find(|request| request.metadata.name.as_deref() == Some(name)) else {
-            return Ok(());
-        };
-        self.kube.answer(request, &answered(request, (epoch, finished, reason, message), self.wall)).await
     }
 }
 

@@ -2,171 +2,137 @@
 //! the wanted one before anything is sent. So nothing is written when nothing has changed.
 
 use super::{
-    Error, Kube,
+    Data, Error, Kube,
     compare::{contains, fitted, makes_other_claims},
     manager,
+    object::{Object, text},
+    read::data,
 };
 use crate::model::name::hash;
-use k8s_openapi::api::core::v1::Secret;
-use kube::{
-    Api,
-    api::{ApiResource, DynamicObject, Patch, PatchParams},
-    core::GroupVersionKind,
-};
+use kube::api::{DeleteParams, PostParams};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
 
 /// Annotation with the hash of what was applied.
 const APPLIED: &str = "quorate.dev/applied";
 
-/// The result of an apply.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Outcome {
-    /// The live object already is as wanted.
-    Unchanged,
-    Written,
-}
-
 impl Kube {
-    pub(super) fn api(&self, object: &Value) -> Result<(Api<DynamicObject>, String, String), Error> {
-        let text = |pointer: &str| object.pointer(pointer).and_then(Value::as_str).unwrap_or_default().to_string();
-        let (version, kind, name, namespace) =
-            (text("/apiVersion"), text("/kind"), text("/metadata/name"), text("/metadata/namespace"));
-        let (group, version) = version.split_once('/').unwrap_or(("", version.as_str()));
-        let resource = ApiResource::from_gvk(&GroupVersionKind::gvk(group, version, &kind));
-        let what = format!("{kind} {namespace}/{name}");
-        Ok((Api::namespaced_with(self.client(), &namespace, &resource), name, what))
-    }
-
     /// Applies an object of the group. An object of that name that does not belong to the group is left alone.
-    pub async fn apply(&self, wanted: &Value) -> Result<Outcome, Error> {
-        let (api, name, what) = self.api(wanted)?;
+    pub async fn apply(&self, wanted: &Value) -> Result<(), Error> {
+        let object = self.of_manifest(wanted);
         let mut stamped = stamp(wanted);
-        let live = self.read(api.namespace(), &what, api.get_opt(&name)).await?;
-        if let Some(live) = live {
-            let live = serde_json::to_value(&live).map_err(|error| Error::Retry(error.to_string()))?;
-            ours(wanted, &live, &what)?;
-            if wanted.get("kind").and_then(Value::as_str) == Some("StatefulSet") {
+        if let Some(live) = object.json().await? {
+            ours(wanted, &live, &object.what)?;
+            if text(wanted, "/kind") == Some("StatefulSet") {
                 if makes_other_claims(wanted, &live) {
-                    self.replace(&api, wanted, &live, &what).await?;
+                    replace(&object, wanted, &live).await?;
                 }
                 stamped = stamp(&fitted(wanted, &live));
             }
             if contains(&live, &stamped) {
-                return Ok(Outcome::Unchanged);
+                return Ok(());
             }
         }
-        let params = PatchParams::apply(manager::OBJECTS).force().validation_strict();
-        self.write(api.namespace(), &what, api.patch(&name, &params, &Patch::Apply(&stamped))).await?;
-        Ok(Outcome::Written)
+        object.apply(manager::OBJECTS, &stamped).await
     }
 
     /// Applies some fields of an existing object, under a field manager of their own.
-    pub async fn apply_fields(&self, fields: &Value, manager: &str) -> Result<Outcome, Error> {
-        let (.., what) = self.api(fields)?;
-        let outcome = self.apply_to_existing(fields, manager).await?;
-        outcome.ok_or_else(|| Error::Retry(format!("{what} does not exist yet")))
+    pub async fn apply_fields(&self, fields: &Value, manager: &str) -> Result<(), Error> {
+        let exists = self.apply_to_existing(fields, manager).await?;
+        if exists { Ok(()) } else { Err(Error::Retry(format!("{} does not exist yet", self.of_manifest(fields).what))) }
     }
 
-    /// The same for an object that may be gone. `None`: it is.
-    pub async fn apply_to_existing(&self, fields: &Value, manager: &str) -> Result<Option<Outcome>, Error> {
-        let (api, name, what) = self.api(fields)?;
-        let Some(live) = self.read(api.namespace(), &what, api.get_opt(&name)).await? else { return Ok(None) };
-        let live = serde_json::to_value(&live).map_err(|error| Error::Retry(error.to_string()))?;
-        if contains(&live, fields) {
-            return Ok(Some(Outcome::Unchanged));
+    /// The same for an object that may be gone. Returns whether it exists.
+    pub async fn apply_to_existing(&self, fields: &Value, manager: &str) -> Result<bool, Error> {
+        let object = self.of_manifest(fields);
+        let Some(live) = object.json().await? else { return Ok(false) };
+        if !contains(&live, fields) {
+            object.apply(manager, fields).await?;
         }
-        let params = PatchParams::apply(manager).force().validation_strict();
-        self.write(api.namespace(), &what, api.patch(&name, &params, &Patch::Apply(fields))).await?;
-        Ok(Some(Outcome::Written))
+        Ok(true)
     }
 
     /// Data of a Secret that was created for the group to which `wanted` belongs. `None`: there is no Secret of that
     /// name. Errors: [`Error::NameTaken`] if the Secret does not belong to the group.
-    pub async fn own_secret(&self, wanted: &Value) -> Result<Option<BTreeMap<String, Vec<u8>>>, Error> {
-        let (api, name, what) = self.api(wanted)?;
-        let Some(live) = self.read(api.namespace(), &what, api.get_opt(&name)).await? else { return Ok(None) };
-        let live = serde_json::to_value(&live).map_err(|error| Error::Retry(error.to_string()))?;
-        ours(wanted, &live, &what)?;
-        self.belong(&api, &what, wanted, &live).await?;
-        let secret: Secret = serde_json::from_value(live).map_err(|error| Error::Retry(error.to_string()))?;
-        Ok(Some(secret.data.unwrap_or_default().into_iter().map(|(key, value)| (key, value.0)).collect()))
+    pub async fn own_secret(&self, wanted: &Value) -> Result<Option<Data>, Error> {
+        let live = own(&self.of_manifest(wanted), wanted).await?;
+        Ok(live.map(serde_json::from_value).transpose()?.map(data))
     }
 
     /// Creates an object that must not exist yet, such as a Job.
     pub async fn create(&self, made: &Value) -> Result<(), Error> {
-        let (api, _, what) = self.api(made)?;
-        self.post(&api, &what, made).await.map(drop)
+        let params = PostParams { field_manager: Some(manager::OBJECTS.into()), ..PostParams::default() };
+        self.of_manifest(made).create(&params, made.clone()).await
     }
 
-    /// Creates an object that is only created once, such as a generated Secret. If it exists, adds the values that it
-    /// lacks. Returns the object as it is then.
-    pub async fn create_if_absent(&self, made: &Value) -> Result<Value, Error> {
-        let (api, name, what) = self.api(made)?;
-        if let Some(live) = self.read(api.namespace(), &what, api.get_opt(&name)).await? {
-            let live = serde_json::to_value(&live).map_err(|error| Error::Retry(error.to_string()))?;
-            ours(made, &live, &what)?;
-            self.belong(&api, &what, made, &live).await?;
-            let Some(added) = lacking(&live, made) else { return Ok(live) };
-            let params = PatchParams::apply(manager::OBJECTS).force().validation_strict();
-            let live = self.write(api.namespace(), &what, api.patch(&name, &params, &Patch::Apply(&added))).await?;
-            return serde_json::to_value(&live).map_err(|error| Error::Retry(error.to_string()));
+    /// Creates an object that is only created once, such as a generated Secret. If it exists, adds the values that it lacks.
+    pub async fn create_if_absent(&self, made: &Value) -> Result<(), Error> {
+        let object = self.of_manifest(made);
+        let Some(live) = own(&object, made).await? else { return self.create(made).await };
+        let Some(added) = lacking(&live, made) else { return Ok(()) };
+        object.apply(manager::OBJECTS, &added).await
+    }
+
+    /// Deletes an object of the group that is no longer wanted. An object that does not belong to the group stays.
+    pub async fn remove(&self, unwanted: &Value) -> Result<(), Error> {
+        let object = self.of_manifest(unwanted);
+        let Some(live) = object.json().await? else { return Ok(()) };
+        if is_being_deleted(&live) || ours(unwanted, &live, &object.what).is_err() {
+            return Ok(());
         }
-        self.post(&api, &what, made).await
-    }
-
-    async fn post(&self, api: &Api<DynamicObject>, what: &str, made: &Value) -> Result<Value, Error> {
-        let object: DynamicObject =
-            serde_json::from_value(made.clone()).map_err(|error| Error::Retry(error.to_string()))?;
-        let created = self
-            .write(
-                api.namespace(),
-                what,
-                api.create(
-                    &kube::api::PostParams { field_manager: Some(manager::OBJECTS.into()), ..Default::default() },
-                    &object,
-                ),
-            )
-            .await?;
-        serde_json::to_value(&created).map_err(|error| Error::Retry(error.to_string()))
+        object.delete(text(&live, "/metadata/uid"), DeleteParams::background()).await
     }
 }
 
-impl Kube {
-    /// Corrects the owner, labels and annotations of an object that is only created once, so that they match the
-    /// current spec. The owner decides whether the object is deleted with its group. An object without an owner must
-    /// not have the instance label, because Argo CD would take it for a leftover.
-    async fn belong(&self, api: &Api<DynamicObject>, what: &str, wanted: &Value, live: &Value) -> Result<(), Error> {
-        let [owners, instance] = ["/metadata/ownerReferences", "/metadata/labels/app.kubernetes.io~1instance"];
-        let has = |field: &str| {
-            let live = live.pointer(field).unwrap_or(&Value::Null);
-            wanted.pointer(field).is_none_or(|wanted| contains(live, wanted))
-        };
-        let name = live.pointer("/metadata/name").and_then(Value::as_str).unwrap_or_default();
-        if live.pointer(owners).is_some() == wanted.pointer(owners).is_some()
-            && live.pointer(instance) == wanted.pointer(instance)
-            && has("/metadata/labels")
-            && has("/metadata/annotations")
-        {
-            return Ok(());
+fn is_being_deleted(live: &Value) -> bool {
+    text(live, "/metadata/deletionTimestamp").is_some()
+}
+
+/// Deletes a StatefulSet that has to be re-created, but not its pods and claims. Returns an error until it is gone.
+async fn replace(set: &Object<'_>, wanted: &Value, live: &Value) -> Result<(), Error> {
+    if !is_being_deleted(live) {
+        // A dry run comes first. The API server might refuse the new StatefulSet when the old one is already gone.
+        let mut next = wanted.clone();
+        if let Some(name) = next.pointer_mut("/metadata/name") {
+            *name = format!("{}-next", set.name).into();
         }
-        let mut labels = wanted.pointer("/metadata/labels").and_then(Value::as_object).cloned().unwrap_or_default();
-        labels.insert("app.kubernetes.io/instance".into(), json!(wanted.pointer(instance)));
-        let annotations = wanted.pointer("/metadata/annotations").cloned().unwrap_or_else(|| json!({}));
-        let owners = wanted.pointer(owners);
-        let patch = json!({ "metadata": { "ownerReferences": owners, "labels": labels, "annotations": annotations } });
-        self.write(api.namespace(), what, api.patch(name, &PatchParams::default(), &Patch::Merge(&patch)))
-            .await
-            .map(drop)
+        set.create(&PostParams { dry_run: true, ..PostParams::default() }, next).await?;
+        set.delete(text(live, "/metadata/uid"), DeleteParams::orphan()).await?;
     }
+    Err(Error::Retry(format!("{} is re-created for the claims that it makes; its pods stay", set.what)))
+}
+
+/// Reads an object that is only created once, and corrects its owner, labels and annotations, so that they match the
+/// current spec. The owner decides whether the object is deleted with its group. An object without an owner must
+/// not have the instance label, because Argo CD would take it for a leftover.
+async fn own(object: &Object<'_>, wanted: &Value) -> Result<Option<Value>, Error> {
+    let Some(live) = object.json().await? else { return Ok(None) };
+    ours(wanted, &live, &object.what)?;
+    let [owners, instance] = ["/metadata/ownerReferences", "/metadata/labels/app.kubernetes.io~1instance"];
+    let has = |field: &str| {
+        let live = live.pointer(field).unwrap_or(&Value::Null);
+        wanted.pointer(field).is_none_or(|wanted| contains(live, wanted))
+    };
+    if live.pointer(owners).is_some() == wanted.pointer(owners).is_some()
+        && live.pointer(instance) == wanted.pointer(instance)
+        && has("/metadata/labels")
+        && has("/metadata/annotations")
+    {
+        return Ok(Some(live));
+    }
+    let mut labels = wanted.pointer("/metadata/labels").and_then(Value::as_object).cloned().unwrap_or_default();
+    labels.insert("app.kubernetes.io/instance".into(), json!(wanted.pointer(instance)));
+    let annotations = wanted.pointer("/metadata/annotations").cloned().unwrap_or_else(|| json!({}));
+    let owners = wanted.pointer(owners);
+    let patch = json!({ "metadata": { "ownerReferences": owners, "labels": labels, "annotations": annotations } });
+    object.merge(&patch).await?;
+    Ok(Some(live))
 }
 
 /// Refuses objects that do not belong to the group. One whose owner is a deleted group of the same name is about to be
 /// deleted, too.
-pub(super) fn ours(wanted: &Value, live: &Value, what: &str) -> Result<(), Error> {
-    let text = |object: &Value, pointer: &str| object.pointer(pointer).and_then(Value::as_str).map(str::to_string);
+fn ours(wanted: &Value, live: &Value, what: &str) -> Result<(), Error> {
     let group = "/metadata/labels/quorate.dev~1group";
-    let marked = text(live, "/metadata/labels/app.kubernetes.io~1managed-by").as_deref() == Some("quorate");
+    let marked = text(live, "/metadata/labels/app.kubernetes.io~1managed-by") == Some("quorate");
     if !marked || text(live, group) != text(wanted, group) {
         return Err(Error::NameTaken(what.into()));
     }
@@ -183,7 +149,7 @@ fn stamp(wanted: &Value) -> Value {
     let mut stamped = wanted.clone();
     let hash = hash(&wanted.to_string());
     if let Some(metadata) = stamped.get_mut("metadata").and_then(Value::as_object_mut) {
-        let annotations = metadata.entry("annotations").or_insert_with(|| Value::Object(serde_json::Map::new()));
+        let annotations = metadata.entry("annotations").or_insert_with(|| json!({}));
         if let Some(annotations) = annotations.as_object_mut() {
             annotations.insert(APPLIED.into(), Value::String(hash));
         }
@@ -205,7 +171,6 @@ fn lacking(live: &Value, made: &Value) -> Option<Value> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
 
     #[test]
     fn defaults_of_the_server_are_no_difference_and_a_lost_field_is() {

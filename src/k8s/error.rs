@@ -47,3 +47,9 @@ impl Error {
         }
     }
 }
+
+impl From<serde_json::Error> for Error {
+    fn from(error: serde_json::Error) -> Self {
+        Self::Retry(error.to_string())
+    }
+}

@@ -1,17 +1,20 @@
 //! The only module that talks to Kubernetes. Every call has a deadline, every write needs a permit, and no library
 //! repeats a call by itself.
 
-pub mod apply;
+mod apply;
 mod compare;
 mod error;
-pub mod pods;
-pub mod read;
-pub mod report;
+mod object;
+mod pods;
+mod read;
+mod report;
 mod sets;
 mod slots;
 pub mod upgrade;
 
 pub use error::Error;
+pub use object::Kind;
+pub use read::Data;
 
 use crate::leader::Permits;
 use futures::{StreamExt as _, stream::FuturesUnordered};
@@ -21,7 +24,7 @@ use std::{sync::Arc, time::Duration};
 use tokio::time::{sleep, timeout};
 
 /// Longest time of a call.
-pub const CALL: Duration = Duration::from_secs(5);
+const CALL: Duration = Duration::from_secs(5);
 /// A read on which the speed of a failover depends is sent again after this time, over another connection.
 const AGAIN: Duration = Duration::from_secs(1);
 
@@ -57,11 +60,6 @@ impl Kube {
         Self { client, permits, slots: Arc::new(Slots::new()) }
     }
 
-    /// The bare client, for watches.
-    pub fn client(&self) -> Client {
-        self.client.clone()
-    }
-
     /// Waits until one more call may be open.
     async fn slot(&self, namespace: Option<&str>, what: &str) -> Result<Slot<'_>, Error> {
         let slot = timeout(CALL, self.slots.take(namespace.unwrap_or_default())).await.ok().flatten();
@@ -69,7 +67,7 @@ impl Kube {
     }
 
     /// Runs a call that reads.
-    pub async fn read<T>(
+    async fn read<T>(
         &self,
         namespace: Option<&str>,
         what: &str,
@@ -101,7 +99,7 @@ impl Kube {
     }
 
     /// Runs a call that writes. It needs a permit, which is requested at the moment of sending.
-    pub async fn write<T>(
+    async fn write<T>(
         &self,
         namespace: Option<&str>,
         what: &str,

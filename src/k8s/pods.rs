@@ -1,10 +1,10 @@
 //! Pods of a group: their labels, and the operator's readiness gate.
 
-use super::{Error, Kube, apply::Outcome, manager};
+use super::{Error, Kube, manager};
 use k8s_openapi::api::{core::v1::Pod, events::v1::Event};
 use kube::{
     Api, ResourceExt,
-    api::{DeleteParams, ListParams, Patch, PatchParams, Preconditions},
+    api::{DeleteParams, ListParams},
 };
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,12 +18,9 @@ impl Kube {
     /// Deletes a pod, so that its StatefulSet creates it again. The UID makes sure that it is the pod that was
     /// observed. If it is gone already, that is no error.
     pub async fn delete_pod(&self, namespace: &str, pod: &str, uid: &str) -> Result<(), Error> {
-        let api: Api<Pod> = Api::namespaced(self.client(), namespace);
-        let what = format!("Pod {namespace}/{pod}");
-        let preconditions = Preconditions { uid: Some(uid.into()), resource_version: None };
-        let params = DeleteParams { preconditions: Some(preconditions), ..DeleteParams::default() };
-        let Err(error) = self.write(api.namespace(), &what, api.delete(pod, &params)).await else { return Ok(()) };
-        let there = self.read(api.namespace(), &what, api.get_opt(pod)).await?;
+        let pod = self.named::<Pod>(namespace, pod);
+        let Err(error) = pod.delete(Some(uid), DeleteParams::default()).await else { return Ok(()) };
+        let there = pod.get().await?;
         if there.is_some_and(|there| there.uid().as_deref() == Some(uid)) { Err(error) } else { Ok(()) }
     }
 
@@ -34,7 +31,7 @@ impl Kube {
     }
 
     async fn last_refusal(&self, namespace: &str, kind: &str, makers: &BTreeSet<String>) -> Result<String, Error> {
-        let api: Api<Event> = Api::namespaced(self.client(), namespace);
+        let api: Api<Event> = Api::namespaced(self.client.clone(), namespace);
         let mut refusals = Vec::new();
         for maker in makers {
             let fields = format!("reason=FailedCreate,regarding.kind={kind},regarding.name={maker}");
@@ -47,27 +44,19 @@ impl Kube {
         Ok(refusals.into_iter().max().map(|(at, note)| format!("{} ({at:.0})", short(note))).unwrap_or_default())
     }
 
-    pub async fn label(&self, namespace: &str, pod: &str, labels: &BTreeMap<String, String>) -> Result<Outcome, Error> {
+    pub async fn label(&self, namespace: &str, pod: &str, labels: &BTreeMap<String, String>) -> Result<(), Error> {
         let fields = json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": pod, "namespace": namespace, "labels": labels } });
         self.apply_fields(&fields, manager::ROUTE).await
     }
 
     /// Sets the operator's readiness gate. `at` is the time of the change, as in RFC 3339.
     pub async fn gate(&self, namespace: &str, pod: &str, gate: &str, ready: bool, at: &str) -> Result<(), Error> {
-        let api: Api<Pod> = Api::namespaced(self.client(), namespace);
         let status = if ready { "True" } else { "False" };
         let patch = json!({
             "apiVersion": "v1", "kind": "Pod",
             "metadata": { "name": pod, "namespace": namespace },
             "status": { "conditions": [{ "type": gate, "status": status, "lastTransitionTime": at }] },
         });
-        let params = PatchParams::apply(manager::GATE).force().validation_strict();
-        self.write(
-            api.namespace(),
-            &format!("Pod {namespace}/{pod}"),
-            api.patch_status(pod, &params, &Patch::Apply(&patch)),
-        )
-        .await?;
-        Ok(())
+        self.named::<Pod>(namespace, pod).apply_status(manager::GATE, &patch).await.map(drop)
     }
 }

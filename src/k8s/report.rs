@@ -1,129 +1,107 @@
 //! Writes statuses, the record of elections, answers to `Failover` objects, and events.
 
-use super::{Error, Kube, compare::contains, manager};
-use crate::api::AvailabilityGroup;
+use super::{Error, Kind, Kube, compare::contains, manager};
+use crate::api::{AvailabilityGroup, RollingUpgrade};
 use k8s_openapi::{
-    api::{core::v1::ObjectReference, events::v1::Event},
+    api::events::v1::Event,
     apimachinery::pkg::apis::meta::v1::{Condition, MicroTime, ObjectMeta},
     jiff::Timestamp,
 };
 use kube::{
-    Api, Resource, ResourceExt,
+    Api, ResourceExt,
     api::{ListParams, Patch, PatchParams, PostParams},
-    core::NamespaceResourceScope,
+    core::object::HasStatus,
 };
-use serde::{Serialize, de::DeserializeOwned};
+use serde::Serialize;
 use serde_json::{Value, json};
-use std::{
-    fmt::Debug,
-    sync::atomic::{AtomicU64, Ordering},
-};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Makes the names of events unique within a process.
 static EVENTS: AtomicU64 = AtomicU64::new(0);
 
+/// The fields of statuses that are written by compare-and-swap, each under a field manager of its own.
+const RECORDS: [&str; 3] = ["election", "upgrade", "record"];
+
 impl Kube {
-    /// Writes the record by compare-and-swap: it is refused if the object changed since it was read. Returns the new object.
-    pub async fn record(&self, read: &AvailabilityGroup, record: &Value) -> Result<AvailabilityGroup, Error> {
-        let version = read.resource_version();
-        self.apply_status(read, manager::ELECTION, version, json!({ "election": record })).await
+    /// Writes the election by compare-and-swap: it is refused if the object changed since it was read. Returns the new object.
+    pub async fn record(&self, read: &AvailabilityGroup, record: &impl Serialize) -> Result<AvailabilityGroup, Error> {
+        let status = json!({ "election": serde_json::to_value(record)? });
+        self.apply_status(read, manager::ELECTION, read.resource_version(), status).await
+    }
+
+    /// The same for the record of an upgrade.
+    pub async fn upgrade_record(
+        &self,
+        read: &RollingUpgrade,
+        record: &impl Serialize,
+    ) -> Result<RollingUpgrade, Error> {
+        let status = json!({ "record": serde_json::to_value(record)? });
+        self.apply_status(read, manager::UPGRADE, read.resource_version(), status).await
     }
 
     /// Applies fields of a status under a field manager of their own. With a version, this is a compare-and-swap.
-    pub(super) async fn apply_status<K>(
+    async fn apply_status<K: Kind>(
         &self,
-        object: &K,
+        of: &K,
         manager: &str,
         version: Option<String>,
         status: Value,
-    ) -> Result<K, Error>
-    where
-        K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + Debug + DeserializeOwned,
-    {
-        let (api, name, what) = self.of(object);
-        let mut patch = json!({
-            "apiVersion": K::api_version(&()),
-            "kind": K::kind(&()),
-            "metadata": { "name": name },
-            "status": status,
-        });
-        if let Some(metadata) = patch.get_mut("metadata").and_then(Value::as_object_mut) {
-            metadata.extend(version.map(|version| ("resourceVersion".to_string(), Value::from(version))));
-        }
-        let params = PatchParams::apply(manager).force().validation_strict();
-        self.write(api.namespace(), &what, api.patch_status(&name, &params, &Patch::Apply(&patch))).await
+    ) -> Result<K, Error> {
+        let metadata = ObjectMeta { name: Some(of.name_any()), resource_version: version, ..ObjectMeta::default() };
+        self.of(of).apply_status(manager, &manifest::<K>(&metadata, status)).await
     }
 
     /// Writes which upgrade a group takes part in, by compare-and-swap. Returns the new object. This is a merge patch,
     /// because an apply would not remove a field that another field manager has written, too.
     pub async fn upgrade(&self, read: &AvailabilityGroup, upgrade: &Value) -> Result<AvailabilityGroup, Error> {
-        let (api, name, what) = self.of(read);
+        let group = self.of(read);
         let patch = json!({
             "metadata": { "resourceVersion": read.resource_version() },
             "status": { "upgrade": upgrade },
         });
         let params = PatchParams { field_manager: Some(manager::UPGRADE.into()), ..PatchParams::default() };
-        self.write(api.namespace(), &what, api.patch_status(&name, &params, &Patch::Merge(&patch))).await
+        group.write(group.api.patch_status(&group.name, &params, &Patch::Merge(&patch))).await
     }
 
-    /// Writes the status without the records, unless the object has it already. Returns whether it was written.
-    pub async fn status(&self, live: &AvailabilityGroup, status: &Value) -> Result<bool, Error> {
-        let now = serde_json::to_value(&live.status).unwrap_or_default();
-        if is_written(now, status, &["election", "upgrade"]) {
-            return Ok(false);
+    /// Writes the status of a group or an upgrade without its records, unless the object has it already.
+    pub async fn status<K: Kind + HasStatus<Status: Serialize>>(
+        &self,
+        live: &K,
+        status: &K::Status,
+    ) -> Result<(), Error> {
+        let (mut now, status) = (serde_json::to_value(live.status())?, serde_json::to_value(status)?);
+        if let Some(now) = now.as_object_mut() {
+            now.retain(|field, _| !RECORDS.contains(&field.as_str()));
         }
-        self.apply_status(live, manager::STATUS, None, status.clone()).await.map(|_| true)
+        if contains(&now, &status) && contains(&status, &now) {
+            return Ok(());
+        }
+        self.apply_status(live, manager::STATUS, None, status).await.map(drop)
     }
 
     /// Writes the status of an object that cannot be read: only these conditions. The records stay.
-    pub async fn condemn<K>(&self, about: &K, conditions: &[Condition]) -> Result<(), Error>
-    where
-        K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
-    {
-        let patch = json!({
-            "apiVersion": K::api_version(&()),
-            "kind": K::kind(&()),
-            "metadata": { "name": about.name_any(), "namespace": about.namespace() },
-            "status": { "conditions": conditions },
-        });
-        let (api, name, what) = self.api(&patch)?;
-        let params = PatchParams::apply(manager::STATUS).force();
-        self.write(api.namespace(), &what, api.patch_status(&name, &params, &Patch::Apply(&patch))).await.map(drop)
-    }
-
-    fn of<K>(&self, object: &K) -> (Api<K>, String, String)
-    where
-        K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
-    {
-        let namespace = object.namespace().unwrap_or_default();
-        let name = object.name_any();
-        let what = format!("{} {namespace}/{name}", K::kind(&()));
-        (Api::namespaced(self.client(), &namespace), name, what)
+    pub async fn condemn<K: Kind>(&self, about: &K, conditions: &[Condition]) -> Result<(), Error> {
+        let metadata =
+            ObjectMeta { name: Some(about.name_any()), namespace: about.namespace(), ..ObjectMeta::default() };
+        let patch = manifest::<K>(&metadata, json!({ "conditions": conditions }));
+        let (object, params) = (self.of_manifest(&patch), PatchParams::apply(manager::STATUS).force());
+        object.write(object.api.patch_status(&object.name, &params, &Patch::Apply(&patch))).await.map(drop)
     }
 
     /// Writes the status of a `Failover` or a `Backup`, unless another object has its name by now.
-    pub async fn answer<K>(&self, request: &K, status: &impl Serialize) -> Result<(), Error>
-    where
-        K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + Debug + DeserializeOwned,
-    {
-        let status = serde_json::to_value(status).map_err(|error| Error::Retry(error.to_string()))?;
-        let (api, name, what) = self.of(request);
-        let named = ListParams::default().fields(&format!("metadata.name={name}"));
-        let found = self.read(api.namespace(), &what, api.list(&named)).await?.items;
-        match found.iter().find(|found| found.uid() == request.uid()) {
-            Some(now) => self.apply_status(now, manager::STATUS, now.resource_version(), status).await.map(drop),
-            None => Ok(()),
-        }
+    pub async fn answer(&self, request: &impl Kind, status: &impl Serialize) -> Result<(), Error> {
+        let (object, status) = (self.of(request), serde_json::to_value(status)?);
+        let named = ListParams::default().fields(&format!("metadata.name={}", object.name));
+        let found = self.read(object.api.namespace(), &object.what, object.api.list(&named)).await?.items;
+        let Some(now) = found.iter().find(|found| found.uid() == request.uid()) else { return Ok(()) };
+        self.apply_status(now, manager::STATUS, now.resource_version(), status).await.map(drop)
     }
 
     /// Publishes an event in the background. If it is lost, nothing else is affected.
-    pub fn announce<K>(&self, about: &K, at: Timestamp, warning: bool, reason: &str, note: &str)
-    where
-        K: Resource<DynamicType = ()>,
-    {
+    pub fn announce(&self, about: &impl Kind, at: Timestamp, warning: bool, reason: &str, note: &str) {
         let id = format!("{:x}.{}", at.as_millisecond(), EVENTS.fetch_add(1, Ordering::Relaxed));
         let namespace = about.namespace().unwrap_or_default();
-        let api: Api<Event> = Api::namespaced(self.client(), &namespace);
+        let api: Api<Event> = Api::namespaced(self.client.clone(), &namespace);
         let event = Event {
             metadata: ObjectMeta {
                 name: Some(format!("{}.{id}", about.name_any())),
@@ -134,7 +112,7 @@ impl Kube {
             event_time: Some(MicroTime(Timestamp::now())),
             note: Some(note.chars().take(1_000).collect()),
             reason: Some(reason.into()),
-            regarding: Some(ObjectReference { ..about.object_ref(&()) }),
+            regarding: Some(about.object_ref(&())),
             reporting_controller: Some("quorate.dev/operator".into()),
             reporting_instance: Some("quorate".into()),
             type_: Some(if warning { "Warning" } else { "Normal" }.into()),
@@ -150,10 +128,6 @@ impl Kube {
     }
 }
 
-/// Whether a live status says everything that `status` says and nothing else, apart from the fields `of_others`.
-pub(super) fn is_written(mut live: Value, status: &Value, of_others: &[&str]) -> bool {
-    if let Some(map) = live.as_object_mut() {
-        of_others.iter().for_each(|field| drop(map.remove(*field)));
-    }
-    contains(&live, status) && contains(status, &live)
+fn manifest<K: Kind>(metadata: &ObjectMeta, status: Value) -> Value {
+    json!({ "apiVersion": K::api_version(&()), "kind": K::kind(&()), "metadata": metadata, "status": status })
 }

@@ -1,16 +1,13 @@
-//! StatefulSets and their volume claims: changes that Kubernetes does not allow in place, growing volumes, and deletion.
+//! StatefulSets and their volume claims: whose they are, and growing volumes.
 
-use super::{Error, Kube, apply::Outcome, manager};
+use super::{Error, Kube, manager};
 use crate::model::{group::Claim, quantity};
 use k8s_openapi::{
     api::{apps::v1::StatefulSet, core::v1::PersistentVolumeClaim},
     apimachinery::pkg::api::resource::Quantity,
 };
-use kube::{
-    Api, ResourceExt,
-    api::{DeleteParams, DynamicObject, Patch, PatchParams, PostParams, Preconditions},
-};
-use serde_json::{Value, json};
+use kube::ResourceExt;
+use serde_json::json;
 use std::collections::BTreeMap;
 
 impl Kube {
@@ -18,9 +15,9 @@ impl Kube {
     /// the group's pods would mount its data. A claim that does not exist yet will be created and labelled by the
     /// group's own StatefulSet.
     pub async fn claim_is_ours(&self, namespace: &str, claim: &str, (label, value): (&str, &str)) -> Result<(), Error> {
-        let api: Api<PersistentVolumeClaim> = Api::namespaced(self.client(), namespace);
-        let what = format!("PersistentVolumeClaim {namespace}/{claim}");
-        let Some(live) = self.read(api.namespace(), &what, api.get_metadata_opt(claim)).await? else { return Ok(()) };
+        let claim = self.named::<PersistentVolumeClaim>(namespace, claim);
+        let Some(live) = claim.metadata().await? else { return Ok(()) };
+        let what = claim.what;
         match live.labels().get(label).is_some_and(|there| there == value) {
             true => Ok(()),
             false => Err(Error::Refused(format!(
@@ -32,9 +29,7 @@ impl Kube {
 
     /// An annotation of a StatefulSet. `None`: there is no such StatefulSet, or it lacks the annotation.
     pub async fn annotation_of_set(&self, namespace: &str, set: &str, key: &str) -> Result<Option<String>, Error> {
-        let api: Api<StatefulSet> = Api::namespaced(self.client(), namespace);
-        let live =
-            self.read(api.namespace(), &format!("StatefulSet {namespace}/{set}"), api.get_metadata_opt(set)).await?;
+        let live = self.named::<StatefulSet>(namespace, set).metadata().await?;
         Ok(live.and_then(|live| live.annotations().get(key).cloned()))
     }
 
@@ -44,20 +39,17 @@ impl Kube {
     /// `Refused`: the volume is already larger, its storage class cannot expand it, its driver has failed, or it has
     /// another class.
     pub async fn grow(&self, namespace: &str, wanted: &Claim) -> Result<Option<String>, Error> {
-        let Claim { name: claim, size, class } = wanted;
-        let api: Api<PersistentVolumeClaim> = Api::namespaced(self.client(), namespace);
-        let what = format!("PersistentVolumeClaim {namespace}/{claim}");
-        let live = self.read(api.namespace(), &what, api.get_opt(claim)).await?;
-        let Some(live) = live else { return Ok(Some(format!("{what} does not exist yet"))) };
+        let Claim { name, size, class } = wanted;
+        let claim = self.named::<PersistentVolumeClaim>(namespace, name);
+        let what = &claim.what;
+        let Some(live) = claim.get().await? else { return Ok(Some(format!("{what} does not exist yet"))) };
         let spec = live.spec.as_ref();
         let bound = spec.is_some_and(|spec| spec.volume_name.is_some());
         let has = spec.and_then(|spec| spec.storage_class_name.as_deref());
         // Kubernetes lets a claim that has no class get one (v1.34, `validateStorageClassUpgradeFromNil`).
         let named = class.as_deref().filter(|_| has.is_none() && !bound);
         if let Some(class) = named {
-            let patch = json!({ "spec": { "storageClassName": class } });
-            self.write(api.namespace(), &what, api.patch(claim, &PatchParams::default(), &Patch::Merge(&patch)))
-                .await?;
+            claim.merge(&json!({ "spec": { "storageClassName": class } })).await?;
         }
         let has = has.or(named).filter(|class| !class.is_empty());
         let wrong = wrong_class(has, bound, class.as_deref()).map(|why| format!("{what} {why}"));
@@ -78,11 +70,10 @@ impl Kube {
             Resize::Yes => {
                 let patch = json!({
                     "apiVersion": "v1", "kind": "PersistentVolumeClaim",
-                    "metadata": { "name": claim, "namespace": namespace },
+                    "metadata": { "name": name, "namespace": namespace },
                     "spec": { "resources": { "requests": { "storage": size } } },
                 });
-                let params = PatchParams::apply(manager::OBJECTS).force().validation_strict();
-                self.write(api.namespace(), &what, api.patch(claim, &params, &Patch::Apply(&patch))).await?;
+                claim.apply(manager::OBJECTS, &patch).await?;
             }
             Resize::Waits => {}
         }
@@ -95,53 +86,6 @@ impl Kube {
             None if wrong.is_some() => Err(Error::Refused(wrong.unwrap_or_default())),
             None => Ok(Some(format!("{grows}: see kubectl describe for what it waits for"))),
         }
-    }
-
-    /// Deletes an object of the group that is no longer wanted. The UID makes sure that it is the one that was read. An
-    /// object that does not belong to the group stays.
-    pub async fn remove(&self, unwanted: &Value) -> Result<Outcome, Error> {
-        let (api, name, what) = self.api(unwanted)?;
-        let Some(live) = self.read(api.namespace(), &what, api.get_opt(&name)).await? else {
-            return Ok(Outcome::Unchanged);
-        };
-        if live.metadata.deletion_timestamp.is_some() {
-            return Ok(Outcome::Unchanged);
-        }
-        let value = serde_json::to_value(&live).map_err(|error| Error::Retry(error.to_string()))?;
-        if super::apply::ours(unwanted, &value, &what).is_err() {
-            return Ok(Outcome::Unchanged);
-        }
-        let preconditions = Preconditions { uid: live.metadata.uid, resource_version: None };
-        let params = DeleteParams { preconditions: Some(preconditions), ..DeleteParams::background() };
-        self.write(api.namespace(), &what, api.delete(&name, &params)).await?;
-        Ok(Outcome::Written)
-    }
-
-    /// Deletes a StatefulSet that has to be re-created, but not its pods and claims. Returns an error until it is gone.
-    pub(super) async fn replace(
-        &self,
-        api: &Api<DynamicObject>,
-        wanted: &Value,
-        live: &Value,
-        what: &str,
-    ) -> Result<(), Error> {
-        let text = |pointer: &str| live.pointer(pointer).and_then(Value::as_str).map(str::to_string);
-        if text("/metadata/deletionTimestamp").is_none() {
-            // A dry run comes first. The API server might refuse the new StatefulSet when the old one is already gone.
-            let mut next: DynamicObject =
-                serde_json::from_value(wanted.clone()).map_err(|error| Error::Retry(error.to_string()))?;
-            next.metadata.name = next.metadata.name.map(|name| format!("{name}-next"));
-            self.write(
-                api.namespace(),
-                what,
-                api.create(&PostParams { dry_run: true, ..PostParams::default() }, &next),
-            )
-            .await?;
-            let preconditions = Preconditions { uid: text("/metadata/uid"), resource_version: None };
-            let params = DeleteParams { preconditions: Some(preconditions), ..DeleteParams::orphan() };
-            self.write(api.namespace(), what, api.delete(&text("/metadata/name").unwrap_or_default(), &params)).await?;
-        }
-        Err(Error::Retry(format!("{what} is made again for the claims that it makes; its pods stay")))
     }
 }
 
@@ -158,7 +102,7 @@ fn wrong_class(has: Option<&str>, bound: bool, wanted: Option<&str>) -> Option<S
             let has = has.map_or_else(|| "no storage class".into(), |has| format!("storage class {has}"));
             let remedy = match bound {
                 true => "a volume keeps its class; delete claim and pod of one secondary, and of the next one only when that one is synchronized again",
-                false => "delete the claim, which has no volume yet; it is made again",
+                false => "delete the claim, which has no volume yet; it is re-created",
             };
             Some(format!("has {has}, and the spec asks for {wanted}: {remedy}"))
         }
@@ -197,6 +141,7 @@ fn resized(asked: Option<f64>, there: Option<f64>, wanted: Option<f64>) -> Resiz
 mod tests {
     use super::*;
     use crate::k8s::compare::{fitted, makes_other_claims};
+    use serde_json::Value;
 
     fn set(size: &str, prepare: &str) -> Value {
         json!({ "spec": {
@@ -250,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn a_set_is_made_is_recreated_for_another_class_or_more_labels_of_its_claims_alone() {
+    fn a_set_is_recreated_for_another_class_or_more_labels_of_its_claims_alone() {
         let with = |field: &str, value: Value| {
             let mut set = set("20Gi", "q:1");
             set["spec"]["volumeClaimTemplates"][0][field] = value;

@@ -1,8 +1,9 @@
 //! Limits how many calls to the API server are open at a time. Watches and the Lease do not count.
 
+use parking_lot::Mutex;
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, PoisonError, Weak},
+    sync::{Arc, Weak},
 };
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 
@@ -33,7 +34,7 @@ impl Slots {
     }
 
     fn of(&self, namespace: &str) -> Arc<Semaphore> {
-        let mut each = self.each.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut each = self.each.lock();
         each.get(namespace).and_then(Weak::upgrade).unwrap_or_else(|| {
             each.retain(|_, semaphore| semaphore.strong_count() > 0);
             let new = Arc::new(Semaphore::new(EACH));

@@ -1,7 +1,6 @@
-//! What a staged upgrade reads and writes: its own object, the endpoints, and the Job of its script. Updates have Jobs, too.
+//! What a staged upgrade reads: the endpoints and the Job of its script. Updates have Jobs, too.
 
-use super::{Error, Kube, manager, report::is_written};
-use crate::api::RollingUpgrade;
+use super::{Data, Error, Kube};
 use k8s_openapi::api::{
     batch::v1::Job,
     core::v1::{ConfigMap, Pod, Service},
@@ -41,43 +40,21 @@ pub enum JobView {
 }
 
 impl Kube {
-    /// An upgrade as it is now. `None`: it was deleted.
-    pub async fn rolling_upgrade(&self, namespace: &str, name: &str) -> Result<Option<RollingUpgrade>, Error> {
-        let api: Api<RollingUpgrade> = Api::namespaced(self.client(), namespace);
-        self.read(api.namespace(), &format!("RollingUpgrade {namespace}/{name}"), api.get_opt(name)).await
-    }
-
-    /// Writes the record of an upgrade by compare-and-swap. Returns the new object.
-    pub async fn upgrade_record(&self, read: &RollingUpgrade, record: &Value) -> Result<RollingUpgrade, Error> {
-        let version = read.resource_version();
-        self.apply_status(read, manager::UPGRADE, version, serde_json::json!({ "record": record })).await
-    }
-
-    /// Writes the status of an upgrade without its record, unless the object has it already. Returns whether it was written.
-    pub async fn upgrade_status(&self, live: &RollingUpgrade, status: &Value) -> Result<bool, Error> {
-        let now = serde_json::to_value(&live.status).unwrap_or_default();
-        if is_written(now, status, &["record"]) {
-            return Ok(false);
-        }
-        self.apply_status(live, manager::STATUS, None, status.clone()).await.map(|_| true)
-    }
-
     /// The Services with these names in a namespace, with their pods. Those that do not exist are left out.
     pub async fn services_with_pods(
         &self,
         namespace: &str,
         names: &[String],
     ) -> Result<BTreeMap<String, ServiceView>, Error> {
-        let api: Api<Service> = Api::namespaced(self.client(), namespace);
         let mut services = BTreeMap::new();
         for name in names {
-            let found = self.read(api.namespace(), &format!("Service {namespace}/{name}"), api.get_opt(name)).await?;
+            let found = self.get(namespace, name).await?;
             services.extend(found.map(|service| (name.clone(), view(&service))));
         }
-        let slices: Api<EndpointSlice> = Api::namespaced(self.client(), namespace);
+        let slices: Api<EndpointSlice> = Api::namespaced(self.client.clone(), namespace);
         let params = ListParams::default().labels(&format!("{SERVICE} in ({})", names.join(",")));
         for slice in
-            self.read(api.namespace(), &format!("EndpointSlices in {namespace}"), slices.list(&params)).await?.items
+            self.read(Some(namespace), &format!("EndpointSlices in {namespace}"), slices.list(&params)).await?.items
         {
             let service = slice.labels().get(SERVICE).and_then(|name| services.get_mut(name));
             let Some(service) = service else { continue };
@@ -91,9 +68,8 @@ impl Kube {
     }
 
     /// Files of a ConfigMap by name. `None`: it does not exist.
-    pub async fn files(&self, namespace: &str, name: &str) -> Result<Option<BTreeMap<String, Vec<u8>>>, Error> {
-        let api: Api<ConfigMap> = Api::namespaced(self.client(), namespace);
-        let map = self.read(api.namespace(), &format!("ConfigMap {namespace}/{name}"), api.get_opt(name)).await?;
+    pub async fn files(&self, namespace: &str, name: &str) -> Result<Option<Data>, Error> {
+        let map = self.get::<ConfigMap>(namespace, name).await?;
         Ok(map.map(|map| {
             let texts = map.data.unwrap_or_default().into_iter().map(|(name, text)| (name, text.into_bytes()));
             texts.chain(map.binary_data.unwrap_or_default().into_iter().map(|(name, bytes)| (name, bytes.0))).collect()
@@ -112,8 +88,7 @@ impl Kube {
         name: &str,
         owner: &str,
     ) -> Result<(JobView, BTreeMap<String, String>), Error> {
-        let api: Api<Job> = Api::namespaced(self.client(), namespace);
-        let found = self.read(api.namespace(), &format!("Job {namespace}/{name}"), api.get_opt(name)).await?;
+        let found = self.get(namespace, name).await?;
         let ours = |job: &Job| {
             job.metadata.deletion_timestamp.is_none()
                 && job.owner_references().iter().any(|reference| reference.uid == owner)
@@ -146,7 +121,7 @@ impl Kube {
 
     /// Some pods with these labels.
     pub async fn pods_with(&self, namespace: &str, labels: &str) -> Result<Vec<Pod>, Error> {
-        let api: Api<Pod> = Api::namespaced(self.client(), namespace);
+        let api: Api<Pod> = Api::namespaced(self.client.clone(), namespace);
         let params = ListParams::default().labels(labels).limit(50);
         Ok(self.read(api.namespace(), &format!("pods with {labels} in {namespace}"), api.list(&params)).await?.items)
     }

@@ -18,7 +18,6 @@ use crate::{
         },
     },
     k8s,
-    leader::Permits,
     model::{
         self, ActiveUpgrade, LoginName, ReplicaName,
         upgrade::{Script, ScriptOrder},
@@ -29,7 +28,6 @@ use crate::{
         statement::{PROGRAM, upgrade as statement},
         upgrade::{hashes_batch, read_hashes},
     },
-    telemetry::Health,
 };
 use serde_json::Value;
 use std::{collections::BTreeMap, time::Duration};
@@ -101,14 +99,6 @@ pub async fn collect(state: &mut State) {
 impl Executor for Actor<'_> {
     type Step = Step;
 
-    fn health(&self) -> &Health {
-        &self.shared.health
-    }
-
-    fn permits(&self) -> &Permits {
-        &self.shared.permits
-    }
-
     fn running(&mut self) -> &mut Vec<Running<Step>> {
         &mut self.state.running
     }
@@ -152,7 +142,8 @@ impl Actor<'_> {
     /// Takes the steps of a plan.
     pub async fn execute(mut self, plan: &Plan) -> Done {
         self.state.failures.retain(plan.steps(), true);
-        execute::execute(&plan.waves, &mut self).await
+        let shared = self.shared;
+        execute::execute(&plan.waves, &mut self, &shared.health, &shared.permits).await
     }
 
     async fn statements(&mut self, step: &SqlStep) -> Result<Vec<sql::Batch>, Error> {
@@ -210,7 +201,7 @@ impl Actor<'_> {
                 let ports = endpoint.map(|service| service.ports.clone()).unwrap_or_default();
                 let selector = serde_json::to_value(selector).unwrap_or_default();
                 let service = resources::upgrade::traffic_service(desired, &selector, &ports);
-                self.shared.kube.apply(&self.labelled(service)).await.map(drop)
+                self.shared.kube.apply(&self.labelled(service)).await
             }
             Step::RunScript(order) => self.run_script(order).await,
             Step::ForgetScript | Step::ForgetRehearsal => {
@@ -219,7 +210,7 @@ impl Actor<'_> {
                     self.attempt(),
                     *step == Step::ForgetRehearsal,
                 );
-                self.shared.kube.remove(&job).await.map(drop)
+                self.shared.kube.remove(&job).await
             }
             Step::EmitEvent(reason, message) => {
                 let (kube, at) = (&self.shared.kube, self.shared.wall());
@@ -231,8 +222,7 @@ impl Actor<'_> {
     }
 
     async fn record(&mut self, record: &Record) -> Result<(), k8s::Error> {
-        let value = serde_json::to_value(record).map_err(|error| k8s::Error::Retry(error.to_string()))?;
-        *self.object = self.shared.kube.upgrade_record(self.object, &value).await?;
+        *self.object = self.shared.kube.upgrade_record(self.object, record).await?;
         Ok(())
     }
 
@@ -273,6 +263,6 @@ impl Actor<'_> {
             Script::Files { config_map, .. } => resources::upgrade::script_job(&run, config_map),
             Script::Job(template) => resources::upgrade::own_job(&run, template),
         };
-        self.shared.kube.create_if_absent(&self.labelled(job)).await.map(|_: Value| ())
+        self.shared.kube.create_if_absent(&self.labelled(job)).await
     }
 }

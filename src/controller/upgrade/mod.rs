@@ -68,7 +68,7 @@ pub async fn run(shared: &Shared, key: &Key, wakeup: &Wakeup) {
 async fn object(shared: &Shared, key: &Key, state: &mut State) -> Result<RollingUpgrade, Undecided> {
     let watched = shared.stores.upgrade(key).ok_or(Undecided::Gone)?;
     shared.permits.permit().ok_or(Undecided::Retry(AGAIN))?;
-    let object = match shared.kube.rolling_upgrade(&key.0, &key.1).await {
+    let object = match shared.kube.get::<RollingUpgrade>(&key.0, &key.1).await {
         Ok(object) => object.filter(|it| it.metadata.deletion_timestamp.is_none()).ok_or(Undecided::Retry(AGAIN))?,
         Err(error) => {
             if let k8s::Error::Unreadable(why) = &error {

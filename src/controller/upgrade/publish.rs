@@ -56,7 +56,7 @@ pub async fn refused(shared: &Shared, object: &RollingUpgrade, reason: Reason, w
 
 /// Reports a panic.
 pub async fn fault(shared: &Shared, key: &Key, why: &str) {
-    let Ok(Some(object)) = shared.kube.rolling_upgrade(&key.0, &key.1).await else { return };
+    let Ok(Some(object)) = shared.kube.get(&key.0, &key.1).await else { return };
     refused(shared, &object, Reason::OperatorFault, why, &mut State::default()).await;
     shared.kube.announce(&object, shared.wall(), true, Reason::OperatorFault.as_str(), why);
 }
@@ -65,7 +65,7 @@ async fn write(shared: &Shared, object: &RollingUpgrade, status: RollingUpgradeS
     if state.last_status.as_ref() == Some(&status) {
         return;
     }
-    let written = shared.kube.upgrade_status(object, &serde_json::to_value(&status).unwrap_or_default()).await;
+    let written = shared.kube.status(object, &status).await;
     if let Err(error) = &written {
         state.errors.failed(shared, object, UNWRITTEN, error);
     }

@@ -33,8 +33,8 @@ async fn nobody_is_notified_of_an_object_before_the_store_has_it() {
         let found = inside.get().unwrap().get("shop", &change.key.1).is_some();
         list.lock().unwrap().push((change.key.1.clone(), found));
     };
-    let (client, again, unwatched) = (&two_pages(|| {}), Arc::default(), Unwatched::default());
-    let mut watches = Watches { client, namespace: Some("shop"), again, unwatched, work: Vec::new() };
+    let client = &two_pages(|| {});
+    let mut watches = Watches::new(client, Some("shop"));
     reader.set(watches.namespaced(&watcher::Config::default(), WatchedPod::new, on_change)).ok().unwrap();
     let _ = timeout(Duration::from_secs(1), watches.work.remove(0)).await;
     let mut changes = changes.lock().unwrap().clone();
@@ -47,19 +47,12 @@ async fn loops_that_keep_asking_for_lists_get_them_ever_more_seldom() {
     let (began, lists) = (Instant::now(), Arc::<Mutex<Vec<u64>>>::default());
     let counted = lists.clone();
     let client = &two_pages(move || counted.lock().unwrap().push(began.elapsed().as_secs()));
-    let again = Arc::<Notify>::default();
-    let mut watches = Watches {
-        client,
-        namespace: Some("shop"),
-        again: again.clone(),
-        unwatched: Unwatched::default(),
-        work: vec![],
-    };
+    let mut watches = Watches::new(client, Some("shop"));
     watches.namespaced(&watcher::Config::default(), WatchedPod::new, |_| {});
     tokio::spawn(watches.work.remove(0));
     for _ in 0..120 {
         sleep(Duration::from_secs(1)).await;
-        again.notify_waiters();
+        watches.again.notify_waiters();
     }
     assert_eq!(*lists.lock().unwrap(), [0, 5, 15, 35, 75, 115]);
 }

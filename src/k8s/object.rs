@@ -1,0 +1,102 @@
+//! The calls about one object. Their errors name it.
+
+use super::{Error, Kube};
+use kube::{
+    Api, Resource, ResourceExt as _,
+    api::{ApiResource, DeleteParams, DynamicObject, Patch, PatchParams, PostParams, Preconditions},
+    core::{GroupVersionKind, NamespaceResourceScope, PartialObjectMeta},
+};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use std::fmt::Debug;
+
+/// A kind whose objects are in namespaces, and have a type of their own.
+pub trait Kind: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + Debug + DeserializeOwned {}
+impl<K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + Debug + DeserializeOwned> Kind for K {}
+
+/// The address of an object, which need not exist.
+pub(super) struct Object<'a, K = DynamicObject> {
+    kube: &'a Kube,
+    pub api: Api<K>,
+    pub name: String,
+    /// Kind, namespace and name, for messages.
+    pub what: String,
+}
+
+impl Kube {
+    pub(super) fn named<K: Kind>(&self, namespace: &str, name: &str) -> Object<'_, K> {
+        let what = format!("{} {namespace}/{name}", K::kind(&()));
+        Object { kube: self, api: Api::namespaced(self.client.clone(), namespace), name: name.into(), what }
+    }
+
+    pub(super) fn of<K: Kind>(&self, object: &K) -> Object<'_, K> {
+        self.named(&object.namespace().unwrap_or_default(), &object.name_any())
+    }
+
+    pub(super) fn of_manifest(&self, manifest: &Value) -> Object<'_> {
+        let [version, kind, name, namespace] = ["/apiVersion", "/kind", "/metadata/name", "/metadata/namespace"]
+            .map(|pointer| text(manifest, pointer).unwrap_or_default());
+        let (group, version) = version.split_once('/').unwrap_or(("", version));
+        let resource = ApiResource::from_gvk(&GroupVersionKind::gvk(group, version, kind));
+        let api = Api::namespaced_with(self.client.clone(), namespace, &resource);
+        Object { kube: self, api, name: name.into(), what: format!("{kind} {namespace}/{name}") }
+    }
+
+    /// An object as it is now. `None`: it does not exist.
+    pub async fn get<K: Kind>(&self, namespace: &str, name: &str) -> Result<Option<K>, Error> {
+        self.named(namespace, name).get().await
+    }
+}
+
+impl<K: Resource + Clone + Debug + DeserializeOwned> Object<'_, K> {
+    pub async fn write<T>(&self, call: impl Future<Output = kube::Result<T>>) -> Result<T, Error> {
+        self.kube.write(self.api.namespace(), &self.what, call).await
+    }
+
+    pub async fn get(&self) -> Result<Option<K>, Error> {
+        self.kube.read(self.api.namespace(), &self.what, self.api.get_opt(&self.name)).await
+    }
+
+    pub async fn metadata(&self) -> Result<Option<PartialObjectMeta<K>>, Error> {
+        self.kube.read(self.api.namespace(), &self.what, self.api.get_metadata_opt(&self.name)).await
+    }
+
+    /// Server-side apply, which takes fields from other managers.
+    pub async fn apply(&self, manager: &str, fields: &Value) -> Result<(), Error> {
+        self.write(self.api.patch(&self.name, &strict(manager), &Patch::Apply(fields))).await.map(drop)
+    }
+
+    /// The same for the status. Returns the new object.
+    pub async fn apply_status(&self, manager: &str, fields: &Value) -> Result<K, Error> {
+        self.write(self.api.patch_status(&self.name, &strict(manager), &Patch::Apply(fields))).await
+    }
+
+    pub async fn merge(&self, patch: &Value) -> Result<(), Error> {
+        self.write(self.api.patch(&self.name, &PatchParams::default(), &Patch::Merge(patch))).await.map(drop)
+    }
+
+    /// The UID makes sure that it is the object that was read.
+    pub async fn delete(&self, uid: Option<&str>, params: DeleteParams) -> Result<(), Error> {
+        let params = params.preconditions(Preconditions { uid: uid.map(Into::into), resource_version: None });
+        self.write(self.api.delete(&self.name, &params)).await.map(drop)
+    }
+}
+
+impl Object<'_> {
+    pub async fn json(&self) -> Result<Option<Value>, Error> {
+        Ok(self.get().await?.map(serde_json::to_value).transpose()?)
+    }
+
+    pub async fn create(&self, params: &PostParams, manifest: Value) -> Result<(), Error> {
+        self.write(self.api.create(params, &serde_json::from_value(manifest)?)).await.map(drop)
+    }
+}
+
+fn strict(manager: &str) -> PatchParams {
+    PatchParams::apply(manager).force().validation_strict()
+}
+
+/// The text at a JSON pointer.
+pub(super) fn text<'a>(object: &'a Value, pointer: &str) -> Option<&'a str> {
+    object.pointer(pointer)?.as_str()
+}
