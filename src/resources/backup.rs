@@ -3,11 +3,11 @@
 //! The pods have no label of the group, because Services and the disruption budget select by it, and no token for Kubernetes.
 
 use super::{
-    PASSWORD, object, own_secret, read_write_service,
+    PASSWORD, merged, object, own_secret, read_write_service,
     secrets::password,
     upgrade::stays,
     with,
-    workload::{LAST_WORDS, confined_pod, names, node_selector, prepare, server, tls_volume},
+    workload::{LAST_WORDS, claim_spec, confined, node_selector, pod_spec, prepare, secret_volume, server, tls_volume},
 };
 use crate::model::{
     Group, Mode, ReplicaName,
@@ -65,22 +65,19 @@ pub fn unwanted_deployment(group: &Group) -> Value {
 /// The Deployment of the pod that takes backups. It has no probes: no client waits for it, and the operator reports a pod
 /// that has fallen silent.
 pub fn deployment(group: &Group, backup: &Backup, runs: bool) -> Value {
-    let mut template = template(group, STREAM, &backup.store, &Task::Stream(backup.policy.clone()));
-    let ports = json!([{ "name": "metrics", "containerPort": METRICS_PORT, "protocol": "TCP" }]);
-    set(&mut template, "/spec/containers/0", "ports", ports);
     let spec = json!({
         "replicas": u8::from(runs),
         "revisionHistoryLimit": 0,
         "selector": { "matchLabels": { BACKUP: group.name, COMPONENT: STREAM } },
         // A pod with old settings must not go on when the new one cannot start: its reports would hide that.
         "strategy": { "type": "RollingUpdate", "rollingUpdate": { "maxSurge": 0, "maxUnavailable": 1 } },
-        "template": template,
+        "template": template(group, STREAM, &backup.store, &Task::Stream(backup.policy.clone())),
     });
     with(unwanted_deployment(group), "spec", spec)
 }
 
 pub fn job_name(group: &Group, kind: JobKind) -> String {
-    format!("{}-{}", group.name, kind.name())
+    format!("{}-{kind}", group.name)
 }
 
 /// A Job, with just enough fields to delete it.
@@ -90,27 +87,19 @@ pub fn unwanted_job(group: &Group, kind: JobKind) -> Value {
 
 /// A Job that is tried once. The operator deletes it when its outcome is in a status.
 pub fn job(group: &Group, job: &Job) -> Value {
-    let mut template = template(group, job.kind.name(), &job.store, &job.task);
-    set(&mut template, "/spec", "restartPolicy", json!("Never"));
-    for (name, value) in stays() {
-        set(&mut template, "/metadata/annotations", &name, json!(value));
-    }
-    // A pod that is evicted says nothing about the backups, and is made again.
+    let mut template = merged(
+        template(group, &job.kind.to_string(), &job.store, &job.task),
+        json!({ "metadata": { "annotations": stays() }, "spec": { "restartPolicy": "Never" } }),
+    );
+    // A pod that is evicted says nothing about the backups, and is re-created.
     let evicted = json!({ "action": "Ignore", "onPodConditions": [{ "type": "DisruptionTarget", "status": "True" }] });
     let mut spec = json!({ "backoffLimit": 0, "podFailurePolicy": { "rules": [evicted] } });
     if job.kind == JobKind::Drill {
-        add_server(group, job.bytes, &mut template);
+        template = with_server(group, job.bytes, template);
         spec = with(spec, "activeDeadlineSeconds", json!(LONGEST_DRILL));
     }
-    let mut made = with(unwanted_job(group, job.kind), "spec", with(spec, "template", template));
-    set(&mut made, "/metadata", "annotations", with(json!(group.pods.annotations), ID, json!(job.id)));
-    made
-}
-
-fn set(object: &mut Value, pointer: &str, field: &str, value: Value) {
-    if let Some(map) = object.pointer_mut(pointer).and_then(Value::as_object_mut) {
-        map.insert(field.into(), value);
-    }
+    let spec = with(spec, "template", template);
+    merged(unwanted_job(group, job.kind), json!({ "metadata": { "annotations": { ID: job.id } }, "spec": spec }))
 }
 
 fn settings(group: &Group) -> PodSettings {
@@ -143,12 +132,7 @@ fn order(group: &Group, store: &Store, task: &Task) -> (Order, Value) {
         authorities_file: format!("{AUTHORITIES}/ca.crt"),
         task: task.clone(),
     };
-    (order, volume("passwords", &secret, &keys))
-}
-
-fn volume(name: &str, secret: &str, keys: &[&str]) -> Value {
-    let items: Vec<_> = keys.iter().map(|key| json!({ "key": key, "path": key })).collect();
-    json!({ "name": name, "secret": { "secretName": secret, "items": items, "defaultMode": 288 } })
+    (order, secret_volume("passwords", &secret, &keys))
 }
 
 fn template(group: &Group, component: &str, store: &Store, task: &Task) -> Value {
@@ -158,65 +142,57 @@ fn template(group: &Group, component: &str, store: &Store, task: &Task) -> Value
         Task::Restore(_) | Task::Drill { .. } => &["pod", "restore"],
     };
     let mount = |name: &str, path: &str| json!({ "name": name, "mountPath": path, "readOnly": true });
-    let container = json!({
+    let mut container = json!({
         "name": component,
         "image": group.pods.prepare_image,
         "args": arguments,
         // Kubernetes would take a dollar sign in a name or a query for the beginning of a variable.
         "env": [{ "name": ORDER, "value": json!(order).to_string().replace('$', "\\u0024") }],
-        "securityContext": {
-            "allowPrivilegeEscalation": false, "readOnlyRootFilesystem": true, "capabilities": { "drop": ["ALL"] },
-        },
+        "securityContext": confined(),
         // The data goes between SQL Server and the store. This container only holds the list of the backups.
         "resources": { "requests": { "cpu": "10m", "memory": "32Mi" }, "limits": { "cpu": "1", "memory": "512Mi" } },
         "terminationMessagePolicy": LAST_WORDS,
         "volumeMounts": [mount("store", STORE_FOLDER), mount("passwords", PASSWORDS), mount("authorities", AUTHORITIES)],
     });
+    if let Task::Stream(_) = task {
+        let metrics = json!({ "name": "metrics", "containerPort": METRICS_PORT, "protocol": "TCP" });
+        container = with(container, "ports", json!([metrics]));
+    }
     let leaves = ["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"]
         .map(|key| json!({ "key": key, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": LOST_NODE }));
     let theirs = settings.pod.get("tolerations").and_then(Value::as_array).into_iter().flatten();
-    let mut pod = json!({
-        "automountServiceAccountToken": false,
-        "enableServiceLinks": false,
-        "securityContext": confined_pod(group),
+    let pod = json!({
         "nodeSelector": node_selector(&settings),
         "tolerations": leaves.iter().chain(theirs).collect::<Vec<_>>(),
         "containers": [container],
         "volumes": [
             { "name": "store", "secret": { "secretName": store.secret, "defaultMode": 288 } },
             passwords,
-            volume("authorities", &access_name(group), &["ca.crt"]),
+            secret_volume("authorities", &access_name(group), &["ca.crt"]),
         ],
     });
-    if let Some(secrets) = settings.pod.get("imagePullSecrets") {
-        pod = with(pod, "imagePullSecrets", names(secrets.clone()));
-    }
-    let labels = with(with(json!(group.pods.labels), BACKUP, json!(group.name)), COMPONENT, json!(component));
-    json!({ "metadata": { "labels": labels, "annotations": group.pods.annotations }, "spec": pod })
+    let labels = merged(json!(group.pods.labels), json!({ BACKUP: group.name, COMPONENT: component }));
+    let metadata = json!({ "labels": labels, "annotations": group.pods.annotations });
+    json!({ "metadata": metadata, "spec": pod_spec(group, &settings, pod) })
 }
 
 /// Adds the instance of a drill: like a synchronous replica, but on a volume that goes with the pod, and reachable from
 /// that pod only.
-fn add_server(group: &Group, bytes: u64, template: &mut Value) {
+fn with_server(group: &Group, bytes: u64, mut template: Value) -> Value {
     let (mut group, settings) = (group.clone(), PodSettings { log_size: None, ..settings(group) });
-    (group.pods.admin_generated, group.pods.admin_secret) = (false, (login_secret(&group.name), DRILL.into()));
+    group.pods.admin_secret = (login_secret(&group.name), DRILL.into());
     group.pods.configuration.insert("network.ipaddress".into(), "127.0.0.1".into());
     let mut server = with(server(&group, Mode::Synchronous, &settings), "restartPolicy", json!("Always"));
     if let Some(map) = server.as_object_mut() {
         map.retain(|field, _| !["ports", "readinessProbe", "startupProbe", "lifecycle"].contains(&field.as_str()));
     }
-    set(template, "/spec", "initContainers", json!([prepare(&group), server]));
-    if let Some(nodes) = settings.pod.get("affinity").and_then(|all| all.get("nodeAffinity")) {
-        set(template, "/spec", "affinity", json!({ "nodeAffinity": nodes }));
-    }
     // A quarter more for the work of DBCC CHECKDB in tempdb, and 1 GiB for the system databases.
     let size = format!("{}Gi", (bytes / 4).saturating_mul(5).div_ceil(1 << 30) + 1);
-    let mut claim = json!({ "accessModes": ["ReadWriteOnce"], "resources": { "requests": { "storage": size } } });
-    if let Some(class) = &settings.storage_class {
-        claim = with(claim, "storageClassName", json!(class));
-    }
-    let claim = json!({ "metadata": { "labels": group.pods.labels }, "spec": claim });
+    let claim = json!({ "metadata": { "labels": group.pods.labels }, "spec": claim_spec(&size, &settings) });
     if let Some(volumes) = template.pointer_mut("/spec/volumes").and_then(Value::as_array_mut) {
         volumes.extend([json!({ "name": "data", "ephemeral": { "volumeClaimTemplate": claim } }), tls_volume(&group)]);
     }
+    let nodes = settings.pod.get("affinity").and_then(|all| all.get("nodeAffinity"));
+    let affinity = nodes.map(|nodes| json!({ "nodeAffinity": nodes }));
+    merged(template, json!({ "spec": { "initContainers": [prepare(&group), server], "affinity": affinity } }))
 }

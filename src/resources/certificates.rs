@@ -16,12 +16,10 @@ use rcgen::{
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-/// A CA: certificate and key, PEM.
+/// A CA: certificate and private key, PEM.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Authority {
-    /// Certificate, PEM.
     pub certificate: String,
-    /// Private key, PEM.
     pub key: String,
 }
 
@@ -80,18 +78,10 @@ pub fn authority(group: &Group, key: &KeyPair) -> Result<(Authority, [Value; 2])
     lasts(&mut params);
     let certificate = params.self_signed(key)?;
     let authority = Authority { certificate: certificate.pem(), key: key.serialize_pem() };
-    let objects = authority_objects(group, &authority);
-    Ok((authority, objects))
-}
-
-/// The objects of an existing CA.
-fn authority_objects(group: &Group, authority: &Authority) -> [Value; 2] {
-    let secret = with(
-        object(group, "v1", "Secret", &authority_secret_name(group), group.pods.delete_volumes),
-        "stringData",
-        json!({ "ca.crt": authority.certificate, "ca.key": authority.key, NAMES: more_hosts(group) }),
-    );
-    [secret, published_authority(group, &authority.certificate)]
+    let data = json!({ "ca.crt": authority.certificate, "ca.key": authority.key, NAMES: more_hosts(group) });
+    let secret = with(own_secret(group, &authority_secret_name(group)), "stringData", data);
+    let published = published_authority(group, &authority.certificate);
+    Ok((authority, [secret, published]))
 }
 
 /// The ConfigMap that publishes the certificate of a CA, PEM.
@@ -100,7 +90,7 @@ pub fn published_authority(group: &Group, certificate: &str) -> Value {
     with(map, "data", json!({ "ca.crt": certificate }))
 }
 
-/// Whether a server certificate has to be made again, because an older operator signed it with this CA for an elliptic-curve key.
+/// Whether a server certificate has to be re-created, because an older operator signed it with this CA for an elliptic-curve key.
 ///
 /// The new one is made when the objects of the group are applied, which every operator does when it starts. Clients see
 /// no difference, since they trust the CA. A running instance keeps its old certificate until its pod is re-created.
@@ -118,15 +108,11 @@ pub fn server_certificate(group: &Group, authority: &Authority, key: &KeyPair) -
     params.distinguished_name.push(DnType::CommonName, group.name.as_str());
     lasts(&mut params);
     let certificate = params.signed_by(key, &issuer)?;
-    let secret = object(group, "v1", "Secret", &server_secret_name(group), group.pods.delete_volumes);
-    let secret = with(secret, "type", json!("kubernetes.io/tls"));
-    Ok(with(
-        secret,
-        "stringData",
-        json!({
-            "tls.crt": certificate.pem(), "tls.key": key.serialize_pem(), "ca.crt": authority.certificate, NAMES: more_hosts(group),
-        }),
-    ))
+    let data = json!({
+        "tls.crt": certificate.pem(), "tls.key": key.serialize_pem(), "ca.crt": authority.certificate, NAMES: more_hosts(group),
+    });
+    let secret = with(own_secret(group, &server_secret_name(group)), "type", json!("kubernetes.io/tls"));
+    Ok(with(secret, "stringData", data))
 }
 
 /// The Secret with the public certificates of instances, lower-case hex by replica. They are not confidential. They

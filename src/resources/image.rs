@@ -1,17 +1,17 @@
 //! The Job that tries an image on a node before a pod of the group restarts with it.
 
 use super::{
-    CONTAINER, object, with,
-    workload::{LAST_WORDS, SERVER, confined_pod, confined_server, names},
+    CONTAINER, merged, object, with,
+    workload::{LAST_WORDS, SERVER, confined_server, pod_fields, pod_spec},
 };
 use crate::model::{Group, GroupName, Mode, name::hash};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 /// Seconds after which a check without an answer ends. Kubernetes pulls the image again and again until then.
 const LONGEST: u32 = 3_600;
 /// Seconds for which a finished Job stays, for people to look at. An image that has failed is tried again after that.
 const KEPT: u32 = 600;
-/// Fields of a pod that it needs to get its image, and to run on the node of the replica.
+/// Fields of a pod that it needs to run on the node of the replica.
 const KEPT_FIELDS: [&str; 2] = ["tolerations", "priorityClassName"];
 
 /// Name of the Job for a node. Another image, and another word in `spec.update.restart`, has another one.
@@ -40,28 +40,11 @@ pub fn image_check(group: &Group, mode: Mode, node: &str) -> Value {
         "terminationMessagePolicy": LAST_WORDS,
         "securityContext": confined_server(),
     });
-    let mut pod = Map::from_iter([
-        ("restartPolicy".to_string(), json!("Never")),
-        ("nodeName".to_string(), json!(node)),
-        ("enableServiceLinks".to_string(), json!(false)),
-        ("automountServiceAccountToken".to_string(), json!(false)),
-        ("securityContext".to_string(), confined_pod(group)),
-        ("containers".to_string(), json!([container])),
-    ]);
-    pod.extend(
-        settings
-            .pod
-            .iter()
-            .filter(|(field, _)| KEPT_FIELDS.contains(&field.as_str()))
-            .map(|(k, v)| (k.clone(), v.clone())),
-    );
-    pod.extend(settings.pod.get("imagePullSecrets").map(|secrets| ("imagePullSecrets".into(), names(secrets.clone()))));
+    let pod = json!({ "restartPolicy": "Never", "nodeName": node, "containers": [container] });
+    let pod = pod_spec(group, &settings, merged(pod, pod_fields(&settings, &KEPT_FIELDS)));
     // The pod has no label of the group: Services, the disruption budget and the NetworkPolicy select by those. Nothing
     // connects to it.
-    let mut labels = json!(group.pods.labels);
-    if let Some(labels) = labels.as_object_mut() {
-        labels.insert("sidecar.istio.io/inject".into(), json!("false"));
-    }
+    let labels = with(json!(group.pods.labels), "sidecar.istio.io/inject", json!("false"));
     let spec = json!({
         "backoffLimit": 0,
         "activeDeadlineSeconds": LONGEST,

@@ -28,26 +28,18 @@ pub use workload::{claims, disruption_budget, former, node_selector, pod_metadat
 
 use crate::model::Group;
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 
 /// An object with namespace, labels and, if `owned`, an owner. Without an owner it has no label [`INSTANCE`].
 fn object(group: &Group, api_version: &str, kind: &str, name: &str, owned: bool) -> Value {
-    let mut metadata = json!({
-        "name": name,
-        "namespace": group.namespace,
-        "labels": labels(group),
-    });
-    if !group.pods.annotations.is_empty()
-        && let Some(metadata) = metadata.as_object_mut()
-    {
-        metadata.insert("annotations".into(), json!(group.pods.annotations));
-    }
-    if owned {
-        if let Some(metadata) = metadata.as_object_mut() {
-            metadata.insert("ownerReferences".into(), json!([owner(group)]));
-        }
-    } else if let Some(labels) = metadata.get_mut("labels").and_then(Value::as_object_mut) {
+    let mut labels = labels(group);
+    if !owned {
         labels.remove(INSTANCE);
     }
+    let metadata = merged(
+        json!({ "name": name, "namespace": group.namespace, "labels": labels }),
+        json!({ "annotations": unless_empty(&group.pods.annotations), "ownerReferences": owned.then(|| [owner(group)]) }),
+    );
     json!({ "apiVersion": api_version, "kind": kind, "metadata": metadata })
 }
 
@@ -67,6 +59,25 @@ fn with(mut object: Value, field: &str, value: Value) -> Value {
         map.insert(field.into(), value);
     }
     object
+}
+
+/// Adds the fields of `more` that are not null. Two objects in the same place are merged in the same way, and any other
+/// value is replaced.
+fn merged(own: Value, more: Value) -> Value {
+    match (own, more) {
+        (Value::Object(mut own), Value::Object(more)) => {
+            for (field, value) in more.into_iter().filter(|(_, value)| !value.is_null()) {
+                let before = own.remove(&field).unwrap_or_default();
+                own.insert(field, merged(before, value));
+            }
+            Value::Object(own)
+        }
+        (_, more) => more,
+    }
+}
+
+fn unless_empty(all: &BTreeMap<String, String>) -> Option<&BTreeMap<String, String>> {
+    (!all.is_empty()).then_some(all)
 }
 
 #[cfg(test)]

@@ -72,10 +72,7 @@ pub fn authority_secret_name(group: &Group) -> String {
 
 /// Secret with the servers' certificate, unless the spec names one.
 pub fn server_secret_name(group: &Group) -> String {
-    match &group.pods.tls_secret {
-        Some(name) => name.clone(),
-        None => group.name.tls_secret(),
-    }
+    group.pods.tls_secret.clone().unwrap_or_else(|| group.name.tls_secret())
 }
 
 /// ConfigMap with the certificate of the CA.

@@ -25,11 +25,9 @@ pub fn network_policy(group: &Group, operator: &str) -> Option<Value> {
     });
     let scripts = json!({ "podSelector": labelled(UPGRADE) });
     let backups = json!({ "podSelector": { "matchLabels": { BACKUP: group.name.as_str() } } });
-    let clients: Vec<_> = [&quorate, &scripts]
-        .into_iter()
-        .chain(group.protection.is_asked_for().then_some(&backups))
-        .chain(allowed)
-        .collect();
+    let mut clients = vec![quorate, scripts];
+    clients.extend(group.protection.is_asked_for().then_some(backups));
+    clients.extend_from_slice(allowed);
     let replicas = json!({ "podSelector": labelled(GROUP) });
     // Only users know from which addresses a twin connects.
     let replicas: Vec<_> = [&replicas].into_iter().chain(allowed.iter().filter(|_| group.twin.is_some())).collect();

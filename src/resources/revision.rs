@@ -30,16 +30,15 @@ pub fn revision(pods: &Pods, mode: Mode) -> String {
 fn plain(value: Value) -> Option<Value> {
     match value {
         Value::Object(fields) => {
-            let fields = fields.into_iter().filter_map(|(name, value)| Some((name, plain(value)?)));
-            Some(Value::Object(fields.collect::<Map<_, _>>()))
-                .filter(|all| all.as_object().is_some_and(|all| !all.is_empty()))
+            let fields: Map<_, _> =
+                fields.into_iter().filter_map(|(name, value)| Some((name, plain(value)?))).collect();
+            (!fields.is_empty()).then(|| fields.into())
         }
-        Value::Array(items) => Some(Value::Array(items.into_iter().filter_map(plain).collect()))
-            .filter(|all| all.as_array().is_some_and(|all| !all.is_empty())),
-        Value::String(text) => match quantity::parse(&text) {
-            Some(number) => Some(json!(number)),
-            None => Some(Value::String(text)),
-        },
+        Value::Array(items) => {
+            let items: Vec<_> = items.into_iter().filter_map(plain).collect();
+            (!items.is_empty()).then(|| items.into())
+        }
+        Value::String(text) => Some(quantity::parse(&text).map_or(Value::String(text), Value::from)),
         Value::Null | Value::Bool(false) => None,
         other => Some(other),
     }

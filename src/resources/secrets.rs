@@ -23,14 +23,13 @@ pub(super) fn password(random: &[u8; 24]) -> String {
 
 /// Secret with a generated password for `sa`.
 pub fn admin_secret(group: &Group, random: &[u8; 24]) -> Value {
-    let secret = object(group, "v1", "Secret", &group.name.admin_secret(), group.pods.delete_volumes);
-    with(secret, "stringData", json!({ PASSWORD: password(random) }))
+    with(own_secret(group, &group.name.admin_secret()), "stringData", json!({ PASSWORD: password(random) }))
 }
 
 /// Secret with the passwords of `quorate_look` and `quorate_act`, and with the text from which those of `quorate_admin`
 /// are derived.
 pub fn operator_secret(group: &Group, random: [[u8; 24]; 3]) -> Value {
-    let secret = object(group, "v1", "Secret", &operator_secret_name(group), group.pods.delete_volumes);
+    let secret = own_secret(group, &operator_secret_name(group));
     let [look, act, admin] = random.map(|random| password(&random));
     with(secret, "stringData", json!({ "look": look, "act": act, "admin": admin }))
 }

@@ -1,8 +1,8 @@
 //! Services. `-rw` and `-primary` select one pod by name. [`route`] sets their selectors, not the apply of these objects.
 
 use super::{
-    GROUP, NOBODY, POD_NAME, READABLE, object, read_only_service, read_write_service, replicas_service, twin_service,
-    with,
+    GROUP, NOBODY, POD_NAME, READABLE, merged, object, read_only_service, read_write_service, replicas_service,
+    twin_service, unless_empty, with,
 };
 use crate::model::{
     Group, ReplicaName, Writers,
@@ -13,11 +13,13 @@ use serde_json::{Value, json};
 /// All Services. `-rw` and `-primary` have no selector here, because [`route`] sets it.
 pub fn services(group: &Group) -> Vec<Value> {
     let name = group.name.as_str();
+    let service = |name: String| object(group, "v1", "Service", &name, true);
+    let both_ports = [port("sql", SQL_PORT), port("mirroring", ENDPOINT_PORT)];
     let replicas = json!({
         "clusterIP": "None",
         "publishNotReadyAddresses": true,
         "selector": { GROUP: name },
-        "ports": [port("sql", SQL_PORT), port("mirroring", ENDPOINT_PORT)],
+        "ports": both_ports,
     });
     // This Service and `-rw` lead to a single pod, and the operator knows better than its kubelet whether that pod serves.
     // A kubelet that is silent for a while must not cut off clients, so addresses that are not ready are published, too.
@@ -26,26 +28,19 @@ pub fn services(group: &Group) -> Vec<Value> {
         "publishNotReadyAddresses": true,
         "ports": [port("mirroring", ENDPOINT_PORT)],
     });
-    let read_write = with(spec(&group.pods.read_write, None), "publishNotReadyAddresses", json!(true));
+    let read_write = json!({ "publishNotReadyAddresses": true });
     // No template has this label. The operator gives it to the pods of synchronized, readable secondaries.
-    let read_only = spec(&group.pods.read_only, Some(json!({ GROUP: name, READABLE: "true" })));
+    let read_only = json!({ "selector": { GROUP: name, READABLE: "true" } });
     let mut services = vec![
-        with(object(group, "v1", "Service", &replicas_service(group), true), "spec", replicas),
-        with(object(group, "v1", "Service", &group.name.primary_service(), true), "spec", primary),
-        annotated(
-            with(object(group, "v1", "Service", &read_write_service(group), true), "spec", read_write),
-            &group.pods.read_write,
-        ),
-        annotated(
-            with(object(group, "v1", "Service", &read_only_service(group), true), "spec", read_only),
-            &group.pods.read_only,
-        ),
+        with(service(replicas_service(group)), "spec", replicas),
+        with(service(group.name.primary_service()), "spec", primary),
+        configured(service(read_write_service(group)), &group.pods.read_write, read_write),
+        configured(service(read_only_service(group)), &group.pods.read_only, read_only),
     ];
-    services.extend(group.twin.as_ref().map(|twin| {
-        let spec = with(spec(&twin.service, None), "publishNotReadyAddresses", json!(true));
-        let spec = with(spec, "ports", json!([port("sql", SQL_PORT), port("mirroring", ENDPOINT_PORT)]));
-        annotated(with(unwanted_twin_service(group), "spec", spec), &twin.service)
-    }));
+    if let Some(twin) = &group.twin {
+        let spec = json!({ "publishNotReadyAddresses": true, "ports": both_ports });
+        services.push(configured(unwanted_twin_service(group), &twin.service, spec));
+    }
     services
 }
 
@@ -83,22 +78,10 @@ fn port(name: &str, port: u16) -> Value {
     json!({ "name": name, "port": port, "targetPort": name, "protocol": "TCP", "appProtocol": "tcp" })
 }
 
-fn spec(settings: &ServiceSettings, selector: Option<Value>) -> Value {
+/// A Service with the user's settings. The fields in `ours` go into its spec last.
+fn configured(service: Value, settings: &ServiceSettings, ours: Value) -> Value {
     let kind = settings.kind.as_deref().unwrap_or("ClusterIP");
-    let mut spec = json!({ "type": kind, "ports": [port("sql", settings.port())] });
-    if let Some(map) = spec.as_object_mut() {
-        map.extend(selector.map(|selector| ("selector".to_string(), selector)));
-        map.extend(settings.more.clone());
-    }
-    spec
-}
-
-fn annotated(mut service: Value, settings: &ServiceSettings) -> Value {
-    if !settings.annotations.is_empty()
-        && let Some(Value::Object(metadata)) = service.get_mut("metadata")
-        && let Some(all) = metadata.entry("annotations").or_insert_with(|| json!({})).as_object_mut()
-    {
-        all.extend(settings.annotations.iter().map(|(key, value)| (key.clone(), json!(value))));
-    }
-    service
+    let spec = merged(json!({ "type": kind, "ports": [port("sql", settings.port())] }), json!(settings.more));
+    let metadata = json!({ "annotations": unless_empty(&settings.annotations) });
+    merged(service, json!({ "metadata": metadata, "spec": merged(spec, ours) }))
 }

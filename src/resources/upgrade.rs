@@ -1,7 +1,10 @@
 //! The objects of a staged upgrade: traffic Service, and the Job and Secret of its script. The `RollingUpgrade` owns the last two.
 
 use super::{
-    INSTANCE, PASSWORD, read_write_service, secrets::password, server_secret_name, with, workload::confined_pod,
+    INSTANCE, PASSWORD, read_write_service,
+    secrets::password,
+    server_secret_name, with,
+    workload::{LAST_WORDS, confined, confined_pod, secret_volume},
 };
 use crate::model::{
     Group,
@@ -157,12 +160,10 @@ pub fn script_job(run: &ScriptRun<'_>, config_map: &str) -> Value {
         "args": arguments,
         // This hides the system's certificates, so that the script only trusts the stage's authority.
         "env": [{ "name": "SSL_CERT_FILE", "value": "/dev/null" }],
-        "securityContext": {
-            "allowPrivilegeEscalation": false, "readOnlyRootFilesystem": true, "capabilities": { "drop": ["ALL"] },
-        },
+        "securityContext": confined(),
         // The requests are small, so that the pod soon finds a node: production is read-only meanwhile.
         "resources": { "requests": { "cpu": "10m", "memory": "32Mi" }, "limits": { "cpu": "1", "memory": "128Mi" } },
-        "terminationMessagePolicy": "FallbackToLogsOnError",
+        "terminationMessagePolicy": LAST_WORDS,
         "volumeMounts": [
             { "name": "script", "mountPath": SCRIPT, "readOnly": true },
             { "name": "credentials", "mountPath": CREDENTIALS, "readOnly": true },
@@ -251,10 +252,5 @@ fn credentials(run: &ScriptRun<'_>) -> Value {
 
 /// The authority comes from a Secret, because a user who may only change ConfigMaps must not decide whom a script trusts.
 fn authorities(stage: &Group) -> Value {
-    json!({
-        "name": "authorities",
-        "secret": {
-            "secretName": server_secret_name(stage), "items": [{ "key": "ca.crt", "path": "ca.crt" }], "defaultMode": 288,
-        },
-    })
+    secret_volume("authorities", &server_secret_name(stage), &["ca.crt"])
 }

@@ -1,15 +1,15 @@
 //! StatefulSets and the disruption budget.
 
 use super::{
-    CONTAINER, FORMER, GATE, GROUP, MODE, REVISION, labels, object, replicas_service, revision, server_secret_name,
-    with,
+    CONTAINER, FORMER, GATE, GROUP, MODE, REVISION, labels, merged, object, replicas_service, revision,
+    server_secret_name, unless_empty, with,
 };
 use crate::model::{
     Group, Mode, ReplicaName,
     group::{Claim, ENDPOINT_PORT, PodSettings, SQL_PORT},
 };
 use serde_json::{Map, Value, json};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// The user and the group of SQL Server's image, and of Quorate's own.
 const USER: i64 = 10_001;
@@ -125,74 +125,81 @@ fn word(mode: Mode) -> &'static str {
 }
 
 fn claim(group: &Group, name: &str, size: &str, settings: &PodSettings) -> Value {
-    let mut spec = json!({ "accessModes": ["ReadWriteOnce"], "resources": { "requests": { "storage": size } } });
-    if let (Some(class), Some(map)) = (&settings.storage_class, spec.as_object_mut()) {
-        map.insert("storageClassName".into(), json!(class));
-    }
-    let mut metadata = json!({ "name": name });
-    if let Some(map) = metadata.as_object_mut() {
-        let more = [("labels", &group.pods.labels), ("annotations", &group.pods.annotations)];
-        map.extend(more.into_iter().filter(|(_, all)| !all.is_empty()).map(|(field, all)| (field.into(), json!(all))));
-    }
-    json!({ "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata, "spec": spec })
+    let pods = &group.pods;
+    let theirs = json!({ "labels": unless_empty(&pods.labels), "annotations": unless_empty(&pods.annotations) });
+    let metadata = merged(json!({ "name": name }), theirs);
+    json!({ "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata, "spec": claim_spec(size, settings) })
+}
+
+pub(super) fn claim_spec(size: &str, settings: &PodSettings) -> Value {
+    let spec = json!({ "accessModes": ["ReadWriteOnce"], "resources": { "requests": { "storage": size } } });
+    merged(spec, json!({ "storageClassName": settings.storage_class }))
 }
 
 /// The labels and annotations that the spec asks for on a pod, for one that runs already. With its UID, they reach no other
 /// pod of that name.
 pub fn pod_metadata(group: &Group, mode: Mode, name: &ReplicaName, uid: &str) -> Value {
-    let settings = group.pods.by_mode.get(&mode);
-    let theirs = |field: &str, all: &BTreeMap<String, String>| {
-        let mut all = json!(all).as_object().cloned().unwrap_or_default();
-        merge(&mut all, settings.and_then(|settings| settings.pod.get(field).cloned()));
-        all
-    };
-    let (labels, annotations) = (theirs("labels", &group.pods.labels), theirs("annotations", &group.pods.annotations));
-    json!({ "apiVersion": "v1", "kind": "Pod", "metadata": {
-        "name": name, "namespace": group.namespace, "uid": uid, "labels": labels, "annotations": annotations,
-    } })
+    let mut metadata = json!({
+        "name": name, "namespace": group.namespace, "uid": uid,
+        "labels": group.pods.labels, "annotations": group.pods.annotations,
+    });
+    if let Some(settings) = group.pods.by_mode.get(&mode) {
+        metadata = merged(metadata, pod_fields(settings, &["labels", "annotations"]));
+    }
+    json!({ "apiVersion": "v1", "kind": "Pod", "metadata": metadata })
+}
+
+/// Those of these fields that the spec sets for the pods.
+pub(super) fn pod_fields(settings: &PodSettings, fields: &[&str]) -> Value {
+    fields.iter().filter_map(|field| Some((*field, settings.pod.get(*field)?.clone()))).collect()
+}
+
+/// The spec of a pod: its `own` fields, and those that every pod of a group has.
+pub(super) fn pod_spec(group: &Group, settings: &PodSettings, own: Value) -> Value {
+    let common = json!({
+        "enableServiceLinks": false,
+        "automountServiceAccountToken": false,
+        "securityContext": confined_pod(group),
+        "imagePullSecrets": settings.pod.get("imagePullSecrets"),
+    });
+    merged(own, common)
 }
 
 /// The template of the pods. No container has an `imagePullPolicy`: a node that has the image needs no registry.
 /// Ephemeral storage has no limit unless `spec.resources` sets one, because Kubernetes evicts a pod that exceeds it.
 fn template(group: &Group, mode: Mode, settings: &PodSettings) -> Value {
-    let mut own = labels(group);
-    own.insert(MODE.into(), json!(word(mode)));
-    own.insert(REVISION.into(), json!(revision(&group.pods, mode)));
-    let mut pod = settings.pod.clone();
-    merge(&mut own, pod.remove("labels"));
-    let mut annotations = Map::from_iter([(ISTIO.0.to_string(), json!(ISTIO.1))]);
-    merge(&mut annotations, Some(json!(group.pods.annotations)));
-    merge(&mut annotations, pod.remove("annotations"));
-    let pull_secrets = pod.remove("imagePullSecrets").map(names);
-    pod.remove("nodeSelector");
-    let affinity = affinity(group, settings, pod.remove("affinity"));
-    let mut spec = json!({
+    let mut labels = labels(group);
+    labels.insert(MODE.into(), json!(word(mode)));
+    labels.insert(REVISION.into(), json!(revision(&group.pods, mode)));
+    let annotations = merged(json!({ ISTIO.0: ISTIO.1 }), json!(group.pods.annotations));
+    let metadata = json!({ "labels": labels, "annotations": annotations });
+    let spec = json!({
         "terminationGracePeriodSeconds": GRACE,
-        "enableServiceLinks": false,
-        "automountServiceAccountToken": false,
-        "securityContext": confined_pod(group),
         "readinessGates": [{ "conditionType": GATE }],
         "nodeSelector": node_selector(settings),
-        "affinity": affinity,
+        "affinity": affinity(group, settings),
         "topologySpreadConstraints": [zones(group)],
         "initContainers": [prepare(group)],
         "containers": [server(group, mode, settings)],
         "volumes": [tls_volume(group)],
     });
-    if let Some(map) = spec.as_object_mut() {
-        map.extend(pull_secrets.map(|value| ("imagePullSecrets".to_string(), value)));
-        map.extend(pod);
-    }
-    json!({ "metadata": { "labels": own, "annotations": annotations }, "spec": spec })
+    let mut others = settings.pod.clone();
+    others.retain(|field, _| !["labels", "annotations", "nodeSelector", "affinity"].contains(&field.as_str()));
+    json!({
+        "metadata": merged(metadata, pod_fields(settings, &["labels", "annotations"])),
+        "spec": pod_spec(group, settings, merged(spec, others.into())),
+    })
 }
 
 /// The volume with the certificate of SQL Server.
 pub(super) fn tls_volume(group: &Group) -> Value {
-    json!({ "name": "tls", "secret": {
-        "secretName": server_secret_name(group),
-        "items": [{ "key": "tls.crt", "path": "tls.crt" }, { "key": "tls.key", "path": "tls.key" }],
-        "defaultMode": 288,
-    } })
+    secret_volume("tls", &server_secret_name(group), &["tls.crt", "tls.key"])
+}
+
+/// A volume with these keys of a Secret, which only the user and the group of the pod may read (mode 440).
+pub(super) fn secret_volume(name: &str, secret: &str, keys: &[&str]) -> Value {
+    let items: Vec<_> = keys.iter().map(|key| json!({ "key": key, "path": key })).collect();
+    json!({ "name": name, "secret": { "secretName": secret, "items": items, "defaultMode": 288 } })
 }
 
 /// Labels of the nodes on which pods may run. SQL Server only exists for x86-64. A user who emulates it on other nodes
@@ -202,40 +209,24 @@ pub fn node_selector(settings: &PodSettings) -> Map<String, Value> {
         ("kubernetes.io/arch".to_string(), json!("amd64")),
         ("kubernetes.io/os".to_string(), json!("linux")),
     ]);
-    merge(&mut nodes, settings.pod.get("nodeSelector").cloned());
+    nodes.extend(settings.pod.get("nodeSelector").and_then(Value::as_object).cloned().unwrap_or_default());
     nodes
-}
-
-/// Names of pull secrets, in the form that pods need.
-pub(super) fn names(list: Value) -> Value {
-    let named = |item: &Value| item.as_str().map_or_else(|| item.clone(), |name| json!({ "name": name }));
-    list.as_array().map(|items| items.iter().map(named).collect()).unwrap_or_default()
-}
-
-fn merge(own: &mut Map<String, Value>, theirs: Option<Value>) {
-    if let Some(Value::Object(theirs)) = theirs {
-        own.extend(theirs);
-    }
 }
 
 /// Keeps replicas on different nodes. With `requireSpread` this is required, in addition to the affinity of the spec.
 /// Otherwise it is preferred, unless the spec has an affinity of its own.
-fn affinity(group: &Group, settings: &PodSettings, theirs: Option<Value>) -> Value {
+fn affinity(group: &Group, settings: &PodSettings) -> Value {
+    let theirs = settings.pod.get("affinity").cloned();
     let term = json!({ "topologyKey": "kubernetes.io/hostname", "labelSelector": { "matchLabels": { GROUP: group.name.as_str() } } });
     if !settings.require_spread {
         let apart =
             json!({ "preferredDuringSchedulingIgnoredDuringExecution": [{ "weight": 100, "podAffinityTerm": term }] });
         return theirs.unwrap_or_else(|| json!({ "podAntiAffinity": apart }));
     }
-    let mut all = theirs.unwrap_or_else(|| json!({}));
-    let apart = all.as_object_mut().map(|all| all.entry("podAntiAffinity").or_insert_with(|| json!({})));
     let required = "requiredDuringSchedulingIgnoredDuringExecution";
-    if let Some(apart) = apart.and_then(Value::as_object_mut)
-        && let Some(terms) = apart.entry(required).or_insert_with(|| json!([])).as_array_mut()
-    {
-        terms.push(term);
-    }
-    all
+    let their_terms = theirs.as_ref().and_then(|all| all.get("podAntiAffinity")?.get(required)?.as_array());
+    let terms: Vec<_> = their_terms.into_iter().flatten().cloned().chain([term]).collect();
+    merged(theirs.unwrap_or_default(), json!({ "podAntiAffinity": { required: terms } }))
 }
 
 /// Spreads replicas over zones if possible. A volume belongs to a zone, so the first choice cannot be changed later.
@@ -250,41 +241,29 @@ fn zones(group: &Group) -> Value {
 
 /// The security context of every pod that Quorate makes. If the cluster chooses the user, it also chooses the groups.
 pub(super) fn confined_pod(group: &Group) -> Value {
-    let mut context = json!({
+    let context = json!({
         "runAsNonRoot": true,
         "fsGroupChangePolicy": "OnRootMismatch",
         "seccompProfile": { "type": "RuntimeDefault" },
     });
-    if let Some(map) = context.as_object_mut().filter(|_| !group.pods.cluster_chooses_user) {
-        map.extend(["runAsUser", "runAsGroup", "fsGroup"].map(|field| (field.to_string(), json!(USER))));
-    }
-    context
+    let user = (!group.pods.cluster_chooses_user).then_some(USER);
+    merged(context, json!({ "runAsUser": user, "runAsGroup": user, "fsGroup": user }))
 }
 
 /// The security context of the container with SQL Server. The real binary has this file capability and does not start
 /// without it. The root filesystem is writable, because nothing says that SQL Server runs with a read-only one.
 pub(super) fn confined_server() -> Value {
-    let mut context = confined();
-    if let Some(capabilities) = context.get_mut("capabilities").and_then(Value::as_object_mut) {
-        capabilities.insert("add".into(), json!(["NET_BIND_SERVICE"]));
-    }
-    context
+    json!({ "allowPrivilegeEscalation": false, "capabilities": { "drop": ["ALL"], "add": ["NET_BIND_SERVICE"] } })
 }
 
-fn confined() -> Value {
-    json!({
-        "allowPrivilegeEscalation": false,
-        "capabilities": { "drop": ["ALL"] },
-    })
+/// The security context of a container with Quorate's own image.
+pub(super) fn confined() -> Value {
+    json!({ "allowPrivilegeEscalation": false, "readOnlyRootFilesystem": true, "capabilities": { "drop": ["ALL"] } })
 }
 
 /// The init container that writes `mssql.conf`. Settings that follow from other fields of the spec come last and
 /// override the others.
 pub(super) fn prepare(group: &Group) -> Value {
-    let mut context = confined();
-    if let Some(map) = context.as_object_mut() {
-        map.insert("readOnlyRootFilesystem".into(), json!(true));
-    }
     let wanted = group.pods.configuration.iter().map(|(key, value)| format!("{key}={value}"));
     let ours = [
         format!("network.tlscert={TLS}/tls.crt"),
@@ -300,7 +279,7 @@ pub(super) fn prepare(group: &Group) -> Value {
         "name": "prepare",
         "image": group.pods.prepare_image,
         "args": arguments,
-        "securityContext": context,
+        "securityContext": confined(),
         // Limits and requests are equal, because a pod is only Guaranteed if this is so for all its containers.
         "resources": { "requests": resources, "limits": resources },
         "terminationMessagePolicy": LAST_WORDS,
@@ -311,18 +290,11 @@ pub(super) fn prepare(group: &Group) -> Value {
 pub(super) fn server(group: &Group, mode: Mode, settings: &PodSettings) -> Value {
     let pods = &group.pods;
     let edition = if mode.holds_data() { &pods.edition } else { &pods.configuration_only_edition };
-    let (secret, key) = if pods.admin_generated {
-        (group.name.admin_secret(), super::PASSWORD.to_string())
-    } else {
-        pods.admin_secret.clone()
-    };
+    let (secret, key) = &pods.admin_secret;
     let mut mounts = vec![
         json!({ "name": "data", "mountPath": "/var/opt/mssql" }),
         json!({ "name": "tls", "mountPath": TLS, "readOnly": true }),
     ];
-    if settings.log_size.is_some() {
-        mounts.push(json!({ "name": "log", "mountPath": "/var/opt/mssql-log" }));
-    }
     let mut env = vec![
         json!({ "name": "ACCEPT_EULA", "value": "Y" }),
         json!({ "name": "MSSQL_PID", "value": edition }),
@@ -332,6 +304,7 @@ pub(super) fn server(group: &Group, mode: Mode, settings: &PodSettings) -> Value
         json!({ "name": "MSSQL_SA_PASSWORD", "valueFrom": { "secretKeyRef": { "name": secret, "key": key } } }),
     ];
     if settings.log_size.is_some() {
+        mounts.push(json!({ "name": "log", "mountPath": "/var/opt/mssql-log" }));
         env.push(json!({ "name": "MSSQL_LOG_DIR", "value": "/var/opt/mssql-log" }));
     }
     json!({
