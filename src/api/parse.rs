@@ -12,24 +12,19 @@ pub use names::LONGEST_NAME;
 pub use upgrade::parse_upgrade;
 pub use validator::{FieldError, FieldErrors};
 
-use super::v1alpha1::{AvailabilityGroup, AvailabilityGroupSpec, status::Effective};
+use super::v1alpha1::{AvailabilityGroup, AvailabilityGroupSpec, pods::DeletionPolicy, status::Effective};
 use crate::model::{
     Database, Group, GroupName, Mode, ReplicaName, SecondaryConnections,
     group::{Failover, Pods},
     name::is_same,
     quorum,
 };
-use pods::counts;
 use services::is_standard;
 use std::{collections::BTreeMap, time::Duration};
 use validator::Validator;
 
 /// Default collation of the instances, which is SQL Server's own default on Linux.
 pub const DEFAULT_COLLATION: &str = "SQL_Latin1_General_CP1_CI_AS";
-/// Default of `spec.failover.suspectAfterSeconds`.
-pub const SUSPECT_AFTER_SECONDS: i32 = 3;
-/// Default of `spec.failover.minimumIntervalSeconds`.
-pub const MINIMUM_INTERVAL_SECONDS: i32 = 60;
 /// Most replicas with data that SQL Server allows.
 const MOST_DATA_REPLICAS: i64 = 9;
 
@@ -103,6 +98,13 @@ pub fn effective(group: &Group) -> Effective {
             .collect(),
         deletion_policy: if pods.delete_volumes { "Delete" } else { "Retain" }.into(),
     }
+}
+
+/// Numbers of replicas that the spec asks for: synchronous, asynchronous, configuration-only.
+fn counts(spec: &AvailabilityGroupSpec) -> (i64, i64, i64) {
+    let asynchronous = spec.asynchronous.as_ref().map_or(0, |block| block.replicas);
+    let configuration_only = spec.configuration_only.as_ref().map_or(0, |block| block.replicas);
+    (spec.synchronous.replicas.into(), asynchronous.into(), configuration_only.into())
 }
 
 fn check_counts(validator: &mut Validator, spec: &AvailabilityGroupSpec) {
@@ -202,25 +204,13 @@ fn databases(validator: &mut Validator, spec: &AvailabilityGroupSpec) -> Vec<Dat
 
 fn failover(validator: &mut Validator, spec: &AvailabilityGroupSpec) -> Failover {
     let policy = spec.failover.clone().unwrap_or_default();
-    let suspect = policy.suspect_after_seconds.unwrap_or(SUSPECT_AFTER_SECONDS);
-    let interval = policy.minimum_interval_seconds.unwrap_or(MINIMUM_INTERVAL_SECONDS);
-    validator.require(
-        (1..=600).contains(&suspect),
-        "spec.failover.suspectAfterSeconds",
-        "must be from 1 to 600",
-        "leave it out for 3",
-    );
-    validator.require(
-        (0..=86_400).contains(&interval),
-        "spec.failover.minimumIntervalSeconds",
-        "must be from 0 to 86400",
-        "leave it out for 60",
-    );
-    let seconds = |value: i32| Duration::from_secs(u64::try_from(value).unwrap_or(0));
+    let suspect = validator.number("spec.failover.suspectAfterSeconds", policy.suspect_after_seconds, 1..=600, 3);
+    let interval =
+        validator.number("spec.failover.minimumIntervalSeconds", policy.minimum_interval_seconds, 0..=86_400, 60);
     Failover {
         mode: policy.mode.unwrap_or_default(),
-        suspect_after: seconds(suspect),
-        minimum_interval: seconds(interval),
+        suspect_after: Duration::from_secs(suspect.into()),
+        minimum_interval: Duration::from_secs(interval.into()),
     }
 }
 
@@ -243,10 +233,7 @@ fn pods(validator: &mut Validator, spec: &AvailabilityGroupSpec, name: &GroupNam
     );
     let services = spec.services.clone().unwrap_or_default();
     let metadata = spec.metadata.clone().unwrap_or_default();
-    for key in metadata.labels.keys() {
-        let ours = key.starts_with("app.kubernetes.io/") || key.starts_with("quorate.dev/");
-        validator.require(!ours, &format!("spec.metadata.labels[{key:?}]"), "is set by the operator", "remove it");
-    }
+    names::labels(validator, "spec.metadata.labels", &metadata.labels);
     let tls_secret = spec.tls.as_ref().and_then(|tls| tls.secret_name.clone()).filter(|name| !name.is_empty());
     if let Some(name) = &tls_secret {
         names::object(validator, "spec.tls.secretName", name);
@@ -256,8 +243,8 @@ fn pods(validator: &mut Validator, spec: &AvailabilityGroupSpec, name: &GroupNam
         image: image.to_owned(),
         prepare_image: prepare_image.to_owned(),
         cluster_chooses_user: false,
-        edition: spec.edition.unwrap_or_default().as_str().to_owned(),
-        configuration_only_edition: edition.as_str().to_owned(),
+        edition: spec.edition.unwrap_or_default().to_string(),
+        configuration_only_edition: edition.to_string(),
         collation: names::collation(validator, spec.collation.as_deref().unwrap_or(DEFAULT_COLLATION)),
         configuration: names::configuration(validator, &spec.configuration),
         restart: spec.update.as_ref().and_then(|update| update.restart.clone()),
@@ -272,8 +259,7 @@ fn pods(validator: &mut Validator, spec: &AvailabilityGroupSpec, name: &GroupNam
         labels: metadata.labels,
         annotations: metadata.annotations,
         by_mode: pods::by_mode(validator, spec),
-        delete_volumes: spec.storage.deletion_policy.unwrap_or_default()
-            == super::v1alpha1::pods::DeletionPolicy::Delete,
+        delete_volumes: spec.storage.deletion_policy.unwrap_or_default() == DeletionPolicy::Delete,
         read_write: services::service(services.read_write),
         read_only: services::service(services.read_only),
         allow_from: services
@@ -283,5 +269,4 @@ fn pods(validator: &mut Validator, spec: &AvailabilityGroupSpec, name: &GroupNam
 }
 
 #[cfg(test)]
-#[path = "parse/tests.rs"]
 mod tests;

@@ -10,16 +10,9 @@ use std::fmt;
 pub struct Lsn(u128);
 
 /// The error for a text that is not a decimal number.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("must be a decimal number")]
 pub struct NotAnLsn;
-
-impl fmt::Display for NotAnLsn {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("must be a decimal number")
-    }
-}
-
-impl std::error::Error for NotAnLsn {}
 
 impl Lsn {
     /// Reads a decimal number. Every other text is an error.

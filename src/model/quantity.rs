@@ -7,9 +7,6 @@ pub fn parse(text: &str) -> Option<f64> {
     let text = text.strip_prefix('+').unwrap_or(text);
     let end = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
     let (number, suffix) = text.split_at_checked(end)?;
-    if number.is_empty() || number == "." {
-        return None;
-    }
     let number: f64 = number.parse().ok()?;
     let factor = match suffix {
         "" => 1.0,

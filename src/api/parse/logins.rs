@@ -43,19 +43,13 @@ fn login_databases(
             "add it there, or remove it here",
         );
         let Some(name) = names::database(validator, &format!("{field}.name"), &database.name) else { continue };
-        let roles: Vec<String> = database
-            .roles
-            .iter()
-            .filter_map(|role| LoginName::new(role.clone()).ok())
-            .map(|role| role.as_str().to_owned())
-            .collect();
         validator.require(
-            roles.len() == database.roles.len(),
+            database.roles.iter().all(|role| LoginName::new(role).is_ok()),
             &format!("{field}.roles"),
             "must be names of 1 to 128 characters without control characters",
             "correct them",
         );
-        found.insert(name, roles);
+        found.insert(name, database.roles.clone());
     }
     found
 }

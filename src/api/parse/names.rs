@@ -108,6 +108,13 @@ pub(super) fn collation(validator: &mut Validator, text: &str) -> String {
     text.to_owned()
 }
 
+/// Refuses the labels that the operator sets itself.
+pub(super) fn labels(validator: &mut Validator, field: &str, labels: &BTreeMap<String, String>) {
+    for key in labels.keys().filter(|key| key.starts_with("app.kubernetes.io/") || key.starts_with("quorate.dev/")) {
+        validator.reject(format!("{field}[{key:?}]"), "is set by the operator", "remove it");
+    }
+}
+
 /// Whether a key of `mssql.conf` follows from other fields of the spec.
 fn is_ours(key: &str) -> bool {
     let key = key.to_ascii_lowercase();

@@ -1,10 +1,10 @@
 //! Reads the volumes, resources and pod fields of a spec, by mode.
 
-use super::validator::Validator;
+use super::{names, validator::Validator};
 use crate::{
     api::v1alpha1::{
         AvailabilityGroupSpec,
-        pods::{PodTemplate, Resources, Storage},
+        pods::{ConfigurationOnlyReplicas, DataReplicas, PodTemplate, Resources},
     },
     model::{
         Mode,
@@ -14,19 +14,11 @@ use crate::{
     },
 };
 use k8s_openapi::jiff::Timestamp;
-use serde_json::Value;
+use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 
 /// Least memory with which SQL Server starts, in MiB.
 const LEAST_MEMORY_MIB: u64 = 2048;
-
-/// The settings for one mode. Each is the mode's own, or else that of the group.
-struct Block<'a> {
-    at: &'a str,
-    storage: &'a Storage,
-    resources: &'a Resources,
-    pod: Option<&'a PodTemplate>,
-}
 
 /// Reads how pods get the settings of a changed spec.
 pub(super) fn update(validator: &mut Validator, spec: &AvailabilityGroupSpec) -> Update {
@@ -43,69 +35,42 @@ pub(super) fn update(validator: &mut Validator, spec: &AvailabilityGroupSpec) ->
 }
 
 pub(super) fn by_mode(validator: &mut Validator, spec: &AvailabilityGroupSpec) -> BTreeMap<Mode, PodSettings> {
-    let (s, a, c) = counts(spec);
-    let mut found = BTreeMap::new();
-    let mut add = |mode, count: i64, at, storage: Option<_>, resources: Option<_>, pod: Option<_>| {
-        let block = Block {
-            at,
-            storage: storage.unwrap_or(&spec.storage),
-            resources: resources.unwrap_or(&spec.resources),
-            pod: pod.or(spec.pod.as_ref()),
-        };
-        if count > 0 {
-            found.insert(mode, settings(validator, mode, &block));
-        }
-    };
-    let block = &spec.synchronous;
-    let at = |own: bool, path| if own { path } else { "spec" };
-    add(
-        Mode::Synchronous,
-        s,
-        at(block.storage.is_some() || block.resources.is_some(), "spec.synchronous"),
-        block.storage.as_ref(),
-        block.resources.as_ref(),
-        block.pod.as_ref(),
-    );
-    if let Some(block) = &spec.asynchronous {
-        add(
-            Mode::Asynchronous,
-            a,
-            at(block.storage.is_some() || block.resources.is_some(), "spec.asynchronous"),
-            block.storage.as_ref(),
-            block.resources.as_ref(),
-            block.pod.as_ref(),
-        );
-    }
-    if let Some(block) = &spec.configuration_only {
-        add(
-            Mode::ConfigurationOnly,
-            c,
-            at(block.storage.is_some() || block.resources.is_some(), "spec.configurationOnly"),
-            block.storage.as_ref(),
-            block.resources.as_ref(),
-            block.pod.as_ref(),
-        );
-    }
-    found
+    let ConfigurationOnlyReplicas { replicas, storage, resources, pod, .. } =
+        spec.configuration_only.clone().unwrap_or_default();
+    let blocks = [
+        (Mode::Synchronous, "spec.synchronous", spec.synchronous.clone()),
+        (Mode::Asynchronous, "spec.asynchronous", spec.asynchronous.clone().unwrap_or_default()),
+        (Mode::ConfigurationOnly, "spec.configurationOnly", DataReplicas { replicas, storage, resources, pod }),
+    ];
+    let wanted = blocks.into_iter().filter(|(_, _, own)| own.replicas > 0);
+    wanted.map(|(mode, at, own)| (mode, settings(validator, spec, mode, at, &own))).collect()
 }
 
-fn settings(validator: &mut Validator, mode: Mode, block: &Block<'_>) -> PodSettings {
-    let at = block.at;
-    size(validator, &format!("{at}.storage.size"), &block.storage.size);
-    if let Some(log) = &block.storage.log {
+/// The settings for one mode. Each is the mode's `own`, which the spec has `at` this field, or else that of the group.
+fn settings(
+    validator: &mut Validator,
+    spec: &AvailabilityGroupSpec,
+    mode: Mode,
+    at: &str,
+    own: &DataReplicas,
+) -> PodSettings {
+    let at = if own.storage.is_some() || own.resources.is_some() { at } else { "spec" };
+    let storage = own.storage.as_ref().unwrap_or(&spec.storage);
+    let resources = own.resources.as_ref().unwrap_or(&spec.resources);
+    let template = own.pod.as_ref().or(spec.pod.as_ref());
+    size(validator, &format!("{at}.storage.size"), &storage.size);
+    if let Some(log) = &storage.log {
         size(validator, &format!("{at}.storage.log.size"), &log.size);
     }
-    let memory_limit_mib = memory(validator, at, block.resources);
-    let resources = serde_json::to_value(block.resources).unwrap_or_default();
     PodSettings {
-        storage_size: block.storage.size.clone(),
-        storage_class: block.storage.storage_class_name.clone(),
+        storage_size: storage.size.clone(),
+        storage_class: storage.storage_class_name.clone(),
         // A configuration-only replica has no databases, and therefore no logs that need a volume.
-        log_size: block.storage.log.as_ref().filter(|_| mode.holds_data()).map(|log| log.size.clone()),
-        resources,
-        memory_limit_mib,
-        pod: pod(validator, at, block.pod),
-        require_spread: block.pod.and_then(|pod| pod.require_spread).unwrap_or_default(),
+        log_size: storage.log.as_ref().filter(|_| mode.holds_data()).map(|log| log.size.clone()),
+        resources: json!(resources),
+        memory_limit_mib: memory(validator, at, resources),
+        pod: template.map(|template| pod(validator, at, template)).unwrap_or_default(),
+        require_spread: template.and_then(|pod| pod.require_spread).unwrap_or_default(),
     }
 }
 
@@ -116,23 +81,20 @@ fn size(validator: &mut Validator, field: &str, text: &str) {
 
 /// `limits.memory` in MiB. Refuses amounts that are no quantities, too little memory, and requests above their limit.
 fn memory(validator: &mut Validator, at: &str, resources: &Resources) -> u64 {
+    let limit = |name: &str| quantity::parse(&resources.limits.get(name)?.0);
     for (kind, amounts) in [("limits", &resources.limits), ("requests", &resources.requests)] {
         for (name, amount) in amounts {
             let field = format!("{at}.resources.{kind}.{name}");
-            validator.require(
-                quantity::parse(&amount.0).is_some(),
-                &field,
-                "is not a quantity",
-                "write it as in 4Gi or 500m",
-            );
-            let limit = resources.limits.get(name).and_then(|limit| quantity::parse(&limit.0));
-            let above = kind == "requests"
-                && limit.zip(quantity::parse(&amount.0)).is_some_and(|(limit, request)| request > limit);
-            validator.require(!above, &field, "is more than the limit", "lower it, or raise the limit");
+            match quantity::parse(&amount.0) {
+                None => validator.reject(field, "is not a quantity", "write it as in 4Gi or 500m"),
+                Some(amount) if limit(name).is_some_and(|limit| amount > limit) => {
+                    validator.reject(field, "is more than the limit", "lower it, or raise the limit")
+                }
+                Some(_) => {}
+            }
         }
     }
-    let bytes = resources.limits.get("memory").and_then(|limit| quantity::parse(&limit.0)).unwrap_or(0.0);
-    let mib = (bytes / 1024.0 / 1024.0) as u64;
+    let mib = (limit("memory").unwrap_or(0.0) / 1024.0 / 1024.0) as u64;
     validator.require(
         mib >= LEAST_MEMORY_MIB,
         &format!("{at}.resources.limits.memory"),
@@ -143,25 +105,9 @@ fn memory(validator: &mut Validator, at: &str, resources: &Resources) -> u64 {
 }
 
 /// Pod fields in the form that Kubernetes objects need.
-fn pod(validator: &mut Validator, at: &str, pod: Option<&PodTemplate>) -> serde_json::Map<String, Value> {
-    let Some(pod) = pod else { return serde_json::Map::new() };
-    for key in pod.labels.keys() {
-        let ours = key.starts_with("app.kubernetes.io/") || key.starts_with("quorate.dev/");
-        validator.require(!ours, &format!("{at}.pod.labels[{key:?}]"), "is set by the operator", "remove it");
-    }
-    match serde_json::to_value(pod) {
-        Ok(Value::Object(mut map)) => {
-            map.remove("requireSpread");
-            map.retain(|_, value| value.as_str() != Some(""));
-            map
-        }
-        _ => serde_json::Map::new(),
-    }
-}
-
-/// Numbers of replicas that the spec asks for: synchronous, asynchronous, configuration-only.
-pub(super) fn counts(spec: &AvailabilityGroupSpec) -> (i64, i64, i64) {
-    let asynchronous = spec.asynchronous.as_ref().map_or(0, |block| block.replicas);
-    let configuration_only = spec.configuration_only.as_ref().map_or(0, |block| block.replicas);
-    (spec.synchronous.replicas.into(), asynchronous.into(), configuration_only.into())
+fn pod(validator: &mut Validator, at: &str, pod: &PodTemplate) -> Map<String, Value> {
+    names::labels(validator, &format!("{at}.pod.labels"), &pod.labels);
+    let mut fields = json!(pod).as_object().cloned().unwrap_or_default();
+    fields.retain(|field, value| field != "requireSpread" && value.as_str() != Some(""));
+    fields
 }

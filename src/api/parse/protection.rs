@@ -1,17 +1,17 @@
 //! `spec.backup`, `spec.restoreFrom`, and `restoreFrom` of databases.
 
-use super::{names, validator::Validator};
+use super::{names, upgrade::verifications, validator::Validator};
 use crate::{
     api::{AvailabilityGroup, v1alpha1::backup as spec},
     model::{
         DatabaseName, GroupName,
-        backup::{Policy, Source, Store, Verification},
+        backup::{Policy, Source, Store},
         protection::{Backup, Drill, Protection, RestoreFrom},
         schedule::Schedule,
     },
 };
 use jiff::{Timestamp, tz::TimeZone};
-use std::{ops::RangeInclusive, time::Duration};
+use std::time::Duration;
 
 /// SQL Server takes URLs of 259 characters. The names of group, database and file need the rest.
 const LONGEST_PLACE: usize = 120;
@@ -46,21 +46,11 @@ pub(super) fn protection(validator: &mut Validator, object: &AvailabilityGroup, 
 
 fn backup(validator: &mut Validator, spec: &spec::BackupPolicy, namespace: &str) -> Option<Backup> {
     let store = store(validator, "spec.backup.store", &spec.store, namespace);
-    let mut number = |field: &str, value: Option<i32>, range: RangeInclusive<i32>, default: i32| {
-        let (value, message) = (value.unwrap_or(default), format!("must be from {} to {}", range.start(), range.end()));
-        validator.require(range.contains(&value), field, &message, &format!("leave it out for {default}"));
-        value.unsigned_abs()
-    };
-    let seconds = number("spec.backup.logIntervalSeconds", spec.log_interval_seconds, 30..=3_600, 300);
-    let retention_days = number("spec.backup.retentionDays", spec.retention_days, 1..=3_650, 14);
+    let seconds = validator.number("spec.backup.logIntervalSeconds", spec.log_interval_seconds, 30..=3_600, 300);
+    let retention_days = validator.number("spec.backup.retentionDays", spec.retention_days, 1..=3_650, 14);
     let drill = spec.drill.as_ref().and_then(|drill| {
         let schedule = schedule(validator, "spec.backup.drill.schedule", &drill.schedule)?;
-        let verify = drill.verify.iter().enumerate().filter_map(|(i, check)| {
-            let database =
-                names::database(validator, &format!("spec.backup.drill.verify[{i}].database"), &check.database)?;
-            Some(Verification { database, query: check.query.clone(), expect: check.expect.clone() })
-        });
-        Some(Drill { schedule, verify: verify.collect() })
+        Some(Drill { schedule, verify: verifications(validator, "spec.backup.drill.verify", &drill.verify) })
     });
     let schedule = schedule(validator, "spec.backup.schedule", spec.schedule.as_deref().unwrap_or("0 2 * * *"))?;
     let policy = Policy { log_interval: Duration::from_secs(seconds.into()), schedule, retention_days };

@@ -13,19 +13,13 @@ use serde_json::json;
 
 pub(super) fn service(settings: Option<pods::ServiceSettings>) -> ServiceSettings {
     let settings = settings.unwrap_or_default();
-    let more = [
-        ("externalTrafficPolicy", settings.external_traffic_policy.map(|policy| json!(policy))),
-        ("loadBalancerClass", settings.load_balancer_class.map(|class| json!(class))),
-        (
-            "loadBalancerSourceRanges",
-            Some(settings.load_balancer_source_ranges).filter(|all| !all.is_empty()).map(|all| json!(all)),
-        ),
-    ];
+    let mut more = json!(settings).as_object().cloned().unwrap_or_default();
+    more.retain(|field, _| !["type", "annotations", "port"].contains(&field.as_str()));
     ServiceSettings {
         kind: settings.type_.map(|kind| kind.to_string()),
         annotations: settings.annotations,
         port: settings.port.and_then(|port| u16::try_from(port).ok()),
-        more: more.into_iter().filter_map(|(name, value)| Some((name.to_string(), value?))).collect(),
+        more,
     }
 }
 
@@ -55,5 +49,5 @@ pub(super) fn twin(validator: &mut Validator, spec: &AvailabilityGroupSpec) -> O
 }
 
 pub(super) fn is_standard(spec: &AvailabilityGroupSpec) -> bool {
-    crate::model::group::is_standard(spec.edition.unwrap_or_default().as_str())
+    crate::model::group::is_standard(&spec.edition.unwrap_or_default().to_string())
 }

@@ -44,7 +44,7 @@ pub fn parse_upgrade(object: &RollingUpgrade) -> Result<DesiredUpgrade, FieldErr
         },
         script_time: seconds(spec.script.timeout_seconds, SCRIPT_SECONDS),
         pauses: spec.script.on_failure == Some(OnFailure::Pause),
-        verify: verifications(&mut validator, &spec.verify),
+        verify: verifications(&mut validator, "spec.verify", &spec.verify),
         rehearsal: spec.rehearsal,
         read_only: seconds(read_only.maximum_seconds, READ_ONLY_SECONDS),
         drain: seconds(read_only.drain_seconds, DRAIN_SECONDS),
@@ -119,15 +119,12 @@ fn script(validator: &mut Validator, script: &spec::Script) -> Option<Script> {
     }
 }
 
-fn verifications(validator: &mut Validator, all: &[spec::Verification]) -> Vec<Verification> {
-    let mut found = Vec::new();
-    for (i, wanted) in all.iter().enumerate() {
-        let Some(database) = names::database(validator, &format!("spec.verify[{i}].database"), &wanted.database) else {
-            continue;
-        };
-        found.push(Verification { database, query: wanted.query.clone(), expect: wanted.expect.clone() });
-    }
-    found
+pub(super) fn verifications(validator: &mut Validator, field: &str, all: &[spec::Verification]) -> Vec<Verification> {
+    let found = all.iter().enumerate().filter_map(|(i, wanted)| {
+        let database = names::database(validator, &format!("{field}[{i}].database"), &wanted.database)?;
+        Some(Verification { database, query: wanted.query.clone(), expect: wanted.expect.clone() })
+    });
+    found.collect()
 }
 
 fn manual(spec: &spec::RollingUpgradeSpec) -> BTreeSet<Approval> {

@@ -1,9 +1,10 @@
 //! The problems of a spec.
 
-use std::fmt;
+use std::ops::RangeInclusive;
 
 /// One problem of a spec.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{field} {message}; {remedy}")]
 pub struct FieldError {
     /// The field, as in a manifest: `spec.synchronous.replicas`.
     pub field: String,
@@ -13,26 +14,10 @@ pub struct FieldError {
     pub remedy: String,
 }
 
-impl fmt::Display for FieldError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}; {}", self.field, self.message, self.remedy)
-    }
-}
-
 /// All problems of a spec. There is at least one.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
 pub struct FieldErrors(pub Vec<FieldError>);
-
-impl fmt::Display for FieldErrors {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (i, error) in self.0.iter().enumerate() {
-            write!(f, "{}{error}", if i == 0 { "" } else { "; " })?;
-        }
-        Ok(())
-    }
-}
-
-impl std::error::Error for FieldErrors {}
 
 /// Collects problems while the spec is read, so that the user sees all of them at once.
 #[derive(Default)]
@@ -47,5 +32,13 @@ impl Validator {
         if !good {
             self.reject(field, message, remedy);
         }
+    }
+
+    /// A number that has to lie in a range without negative numbers, or its default.
+    pub fn number(&mut self, field: &str, value: Option<i32>, range: RangeInclusive<i32>, default: i32) -> u32 {
+        let value = value.unwrap_or(default);
+        let message = format!("must be from {} to {}", range.start(), range.end());
+        self.require(range.contains(&value), field, &message, &format!("leave it out for {default}"));
+        value.unsigned_abs()
     }
 }

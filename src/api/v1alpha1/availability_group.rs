@@ -178,7 +178,7 @@ pub struct ConfigurationValue(
 );
 
 /// Edition of a data replica (`MSSQL_PID`).
-#[derive(Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq, JsonSchema)]
+#[derive(Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq, JsonSchema, strum::Display)]
 #[allow(missing_docs, reason = "the words are SQL Server's own; descriptions of variants make no structural schema")]
 pub enum Edition {
     #[default]
@@ -188,22 +188,9 @@ pub enum Edition {
     Enterprise,
     EnterpriseCore,
     EnterpriseDeveloper,
+    // Its value for `MSSQL_PID` differs from the name in SQL Server's own tables of editions.
+    #[strum(serialize = "DeveloperStandard")]
     StandardDeveloper,
-}
-
-impl Edition {
-    /// The value for `MSSQL_PID`, which sometimes differs from the name in SQL Server's own tables of editions.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Developer => "Developer",
-            Self::Evaluation => "Evaluation",
-            Self::Standard => "Standard",
-            Self::Enterprise => "Enterprise",
-            Self::EnterpriseCore => "EnterpriseCore",
-            Self::EnterpriseDeveloper => "EnterpriseDeveloper",
-            Self::StandardDeveloper => "DeveloperStandard",
-        }
-    }
 }
 
 /// A database of the group.

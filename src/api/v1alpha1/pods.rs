@@ -52,7 +52,7 @@ pub struct ConfigurationOnlyReplicas {
 }
 
 /// Edition of a configuration-only replica. Express is enough.
-#[derive(Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq, JsonSchema)]
+#[derive(Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq, JsonSchema, strum::Display)]
 #[allow(missing_docs, reason = "the words are SQL Server's own")]
 pub enum ConfigurationOnlyEdition {
     #[default]
@@ -63,23 +63,9 @@ pub enum ConfigurationOnlyEdition {
     Enterprise,
     EnterpriseCore,
     EnterpriseDeveloper,
+    // Its value for `MSSQL_PID` differs from the name in SQL Server's own tables of editions.
+    #[strum(serialize = "DeveloperStandard")]
     StandardDeveloper,
-}
-
-impl ConfigurationOnlyEdition {
-    /// The value for `MSSQL_PID`, which sometimes differs from the name in SQL Server's own tables of editions.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Express => "Express",
-            Self::Developer => "Developer",
-            Self::Evaluation => "Evaluation",
-            Self::Standard => "Standard",
-            Self::Enterprise => "Enterprise",
-            Self::EnterpriseCore => "EnterpriseCore",
-            Self::EnterpriseDeveloper => "EnterpriseDeveloper",
-            Self::StandardDeveloper => "DeveloperStandard",
-        }
-    }
 }
 
 /// Volumes of a replica.
