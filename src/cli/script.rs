@@ -88,10 +88,8 @@ pub fn run(arguments: &Arguments) -> Exit {
 
 /// Reads and checks every file. The error lists everything that is wrong, one line each.
 fn prepared(arguments: &Arguments) -> Result<(Script, Order), String> {
-    let script = Script::new(files(&arguments.folder)?).map_err(|faults| {
-        let faults: Vec<_> = faults.iter().map(ToString::to_string).collect();
-        format!("nothing was run: {}", faults.join("\n"))
-    })?;
+    let files = files(&arguments.folder)?;
+    let script = Script::new(files).map_err(|faults| format!("nothing was run: {}", faults.join("\n")))?;
     if !script.sha256.eq_ignore_ascii_case(&arguments.sha256) {
         return Err(format!(
             "nothing was run: {}: the files are not those that the upgrade was started with: their sha256 is {}, not {}",
@@ -140,9 +138,7 @@ fn named(path: &Path) -> impl Fn(io::Error) -> String {
 }
 
 fn operated(script: &Script, order: &Order) -> Result<String, String> {
-    job::operated(async |stop| {
-        script::run(&Tcp, script, order, stop, &mut say).await.map_err(|failed| failed.to_string())
-    })
+    job::operated(async |stop| script::run(&Tcp, script, order, stop, &mut say).await)
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use futures::future::BoxFuture;
 use quorate::sql::{
     Dial, Secret, Servers, Stream, Target,
-    script::{self, Failed, Order, Script},
+    script::{self, Order, Script},
 };
 use standin::{
     faults::Faults,
@@ -49,7 +49,7 @@ pub struct Stage {
 
 /// The result of a run, and the lines that it logged.
 pub struct Ended {
-    pub result: Result<(), Failed>,
+    pub result: Result<(), String>,
     pub lines: Vec<String>,
 }
 
@@ -62,7 +62,7 @@ impl Ended {
 
     #[track_caller]
     pub fn error(self) -> String {
-        self.result.expect_err(&self.lines.join("\n")).to_string()
+        self.result.expect_err(&self.lines.join("\n"))
     }
 }
 

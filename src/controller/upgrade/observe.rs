@@ -216,7 +216,7 @@ async fn script(shared: &Shared, desired: &DesiredUpgrade) -> Script {
             Ok(None) => Script::Wrong(format!("ConfigMap {config_map} does not exist; apply it")),
             Ok(Some(files)) => match script::Script::new(files) {
                 Ok(script) => Script::Ready(script.sha256),
-                Err(faults) => Script::Wrong(faults.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")),
+                Err(faults) => Script::Wrong(faults.join("; ")),
             },
         },
         model::Script::Job(template) => {

@@ -32,7 +32,6 @@ pub(super) struct Client {
 }
 
 /// What ends a wait early.
-#[derive(Clone)]
 pub(super) struct Until {
     /// End of the whole run.
     pub deadline: Instant,
@@ -77,22 +76,16 @@ impl Client {
         }
     }
 
-    /// Runs a batch to its end and counts the rows of its answer. `first` receives the first row.
-    pub(super) async fn run(
-        &mut self,
-        batch: &str,
-        within: Option<Duration>,
-        mut first: impl FnMut(Row),
-    ) -> Result<u64, Trouble> {
+    /// Runs a batch to its end. Returns the number of rows in its answer, and the first of them.
+    pub(super) async fn run(&mut self, batch: &str, within: Option<Duration>) -> Result<(u64, Option<Row>), Trouble> {
         let mut rows = 0;
+        let mut first = None;
         let each = |row| {
-            if rows == 0 {
-                first(row);
-            }
+            first.get_or_insert(row);
             rows += 1;
         };
         match self.until.wait(within, self.session.stream(batch, each)).await {
-            Ok(Ok(())) => Ok(rows),
+            Ok(Ok(())) => Ok((rows, first)),
             Ok(Err(tiberius::error::Error::Server(token))) => Err(Trouble::Refused(Box::new(token))),
             Ok(Err(other)) => Err(Trouble::Lost(other.to_string())),
             Err(why) => Err(Trouble::Lost(why)),

@@ -2,7 +2,6 @@
 
 use super::files::File;
 use crate::sql::error::message_of;
-use std::fmt;
 use tiberius::error::TokenError;
 
 /// Most names in a list. Further ones are only counted.
@@ -21,31 +20,15 @@ pub(super) struct Reached {
     pub spoilt: bool,
 }
 
-/// Why a run failed. Its text consists of sentences on a single line.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub struct Failed {
-    /// `file:line`, the name of a file, or the instance and its database.
-    pub place: String,
-    /// What happened there.
-    pub what: String,
-    /// What was run, what was not, and what to do.
-    pub rest: String,
-}
-
-impl fmt::Display for Failed {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let text = format!("{}: {} {}", self.place, ended(&self.what), self.rest);
-        // Messages from an instance or a file may have several lines. They are joined into one.
-        let words: Vec<_> =
-            text.split(|c: char| c.is_control()).map(str::trim).filter(|word| !word.is_empty()).collect();
-        f.write_str(&words.join(" "))
-    }
-}
-
-/// Adds a full stop where it is missing.
-fn ended(text: &str) -> String {
-    let text = text.trim_end();
-    if text.ends_with(['.', '!', '?']) { text.into() } else { format!("{text}.") }
+/// Why a run failed, in sentences on a single line. `place` is `file:line`, the name of a file, or the instance and its
+/// database. `what` happened there, and the [`rest`] follows.
+pub(super) fn message(place: &str, what: &str, rest: &str) -> String {
+    let what = what.trim_end();
+    let stop = if what.ends_with(['.', '!', '?']) { "" } else { "." };
+    let text = format!("{place}: {what}{stop} {rest}");
+    // Messages from an instance or a file may have several lines. They are joined into one.
+    let lines: Vec<_> = text.split(char::is_control).map(str::trim).filter(|line| !line.is_empty()).collect();
+    lines.join(" ")
 }
 
 /// Says what was run of these files, what was not, and what to do.
@@ -76,13 +59,10 @@ fn names(files: &[File]) -> Vec<String> {
 }
 
 fn list(items: Vec<String>) -> String {
-    match items.as_slice() {
-        [] => "nothing".into(),
-        items if items.len() <= NAMED => items.join(", "),
-        items => {
-            let shown: Vec<_> = items.iter().take(NAMED).cloned().collect();
-            format!("{} and {} more", shown.join(", "), items.len() - NAMED)
-        }
+    match items.split_at_checked(NAMED) {
+        Some((shown, more)) if !more.is_empty() => format!("{} and {} more", shown.join(", "), more.len()),
+        _ if items.is_empty() => "nothing".into(),
+        _ => items.join(", "),
     }
 }
 
@@ -123,8 +103,7 @@ mod tests {
 
     #[test]
     fn the_sentence_is_one_line() {
-        let failed =
-            Failed { place: "a.sql:3".into(), what: "error 50000: one\r\ntwo".into(), rest: "Run: nothing.".into() };
-        assert_eq!(failed.to_string(), "a.sql:3: error 50000: one two. Run: nothing.");
+        let failed = message("a.sql:3", "error 50000: one\r\ntwo", "Run: nothing.");
+        assert_eq!(failed, "a.sql:3: error 50000: one two. Run: nothing.");
     }
 }

@@ -1,6 +1,6 @@
 //! The files of a script: which ones belong to it, their order, and one hash over all of them.
 
-use super::split::{self, Batch, Fault};
+use super::split::{self, Batch};
 use crate::sql::hex;
 use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,25 +28,22 @@ pub struct Script {
 }
 
 impl Script {
-    /// Selects the files that belong to the script (see [`counts`]) and checks all of them. Errors: one fault for each
+    /// Selects the files that belong to the script (see [`counts`]) and checks all of them. Errors: a sentence for each
     /// file that cannot be run, or a single one if there is no file.
-    pub fn new<N: AsRef<str>, B: AsRef<[u8]>>(files: impl IntoIterator<Item = (N, B)>) -> Result<Self, Vec<Fault>> {
-        let files: Vec<_> = files.into_iter().collect();
-        let files = in_order(files.iter().map(|(name, bytes)| (name.as_ref(), bytes.as_ref())));
-        let sha256 = sha256(files.iter().copied());
+    pub fn new<N: AsRef<str>, B: AsRef<[u8]>>(files: impl IntoIterator<Item = (N, B)>) -> Result<Self, Vec<String>> {
+        let files = in_order(files);
+        if files.is_empty() {
+            return Err(vec!["*.sql: there is no such file: a script has at least one".into()]);
+        }
         let (mut checked, mut faults, mut names) = (Vec::new(), Vec::new(), BTreeSet::new());
-        for (name, bytes) in files {
+        for (name, bytes) in &files {
             let named = check_name(name, names.insert(name.to_ascii_lowercase()));
-            match named.and_then(|()| split::batches(name, bytes)) {
-                Ok(batches) => checked.push(File { name: name.into(), sha256: hex(&Sha256::digest(bytes)), batches }),
+            match named.and_then(|()| split::batches(name, bytes.as_ref())) {
+                Ok(batches) => checked.push(File { name: name.clone(), sha256: hex(&Sha256::digest(bytes)), batches }),
                 Err(fault) => faults.push(fault),
             }
         }
-        match (checked.is_empty(), faults.is_empty()) {
-            (true, true) => Err(vec![whole("*.sql", "there is no such file: a script has at least one")]),
-            (_, true) => Ok(Self { files: checked, sha256 }),
-            _ => Err(faults),
-        }
+        if faults.is_empty() { Ok(Self { files: checked, sha256: sha256(files) }) } else { Err(faults) }
     }
 }
 
@@ -61,10 +58,9 @@ pub fn counts(name: &str) -> bool {
 /// names, it covers the length of the name, the name, the length of the content, and the content. Lengths are in bytes,
 /// as 64 bits, most significant byte first.
 pub fn sha256<N: AsRef<str>, B: AsRef<[u8]>>(files: impl IntoIterator<Item = (N, B)>) -> String {
-    let files: Vec<_> = files.into_iter().collect();
     let mut hash = Sha256::new();
-    for (name, bytes) in in_order(files.iter().map(|(name, bytes)| (name.as_ref(), bytes.as_ref()))) {
-        for part in [name.as_bytes(), bytes] {
+    for (name, bytes) in in_order(files) {
+        for part in [name.as_bytes(), bytes.as_ref()] {
             hash.update((part.len() as u64).to_be_bytes());
             hash.update(part);
         }
@@ -72,26 +68,21 @@ pub fn sha256<N: AsRef<str>, B: AsRef<[u8]>>(files: impl IntoIterator<Item = (N,
     hex(&hash.finalize())
 }
 
-fn in_order<'a>(files: impl Iterator<Item = (&'a str, &'a [u8])>) -> Vec<(&'a str, &'a [u8])> {
-    files.filter(|(name, _)| counts(name)).collect::<BTreeMap<_, _>>().into_iter().collect()
+fn in_order<N: AsRef<str>, B>(files: impl IntoIterator<Item = (N, B)>) -> BTreeMap<String, B> {
+    files.into_iter().map(|(name, bytes)| (name.as_ref().to_owned(), bytes)).filter(|(name, _)| counts(name)).collect()
 }
 
 /// Accepts names that a ConfigMap can have. Names that differ only in case are refused, since the journal cannot tell
 /// them apart in most collations.
-fn check_name(name: &str, new: bool) -> Result<(), Fault> {
+fn check_name(name: &str, new: bool) -> Result<(), String> {
     let word = |c: char| c.is_ascii_alphanumeric() || "-._".contains(c);
     if !name.chars().all(word) || name.len() > LONGEST_NAME {
-        let what = format!("call it by letters, digits, '-', '_' and '.', at most {LONGEST_NAME} of them");
-        return Err(whole(name, &what));
+        return Err(format!("{name}: call it by letters, digits, '-', '_' and '.', at most {LONGEST_NAME} of them"));
     }
     if !new {
-        return Err(whole(name, "another file has this name in another case: give it a name of its own"));
+        return Err(format!("{name}: another file has this name in another case: give it a name of its own"));
     }
     Ok(())
-}
-
-fn whole(file: &str, what: &str) -> Fault {
-    Fault { file: file.into(), line: None, what: what.into() }
 }
 
 #[cfg(test)]
@@ -136,11 +127,11 @@ mod tests {
         let long = format!("{}.sql", "x".repeat(112));
         let bad =
             [("a.sql", "SELECT '"), ("b.sql", "SELECT 1"), ("B.SQL", "SELECT 1"), ("ä.sql", "SELECT 1"), (&long, "")];
-        let faults: Vec<_> = Script::new(files(&bad)).unwrap_err().iter().map(ToString::to_string).collect();
+        let faults = Script::new(files(&bad)).unwrap_err();
         assert_eq!(faults.len(), 4, "{faults:#?}");
         assert!(faults[0].starts_with("a.sql:1: the string"), "{faults:#?}");
         assert!(faults[1].starts_with("b.sql: another file has this name"), "{faults:#?}");
         let none = Script::new(files(&[("readme", "")])).unwrap_err();
-        assert_eq!(none[0].to_string(), "*.sql: there is no such file: a script has at least one");
+        assert_eq!(none[0], "*.sql: there is no such file: a script has at least one");
     }
 }

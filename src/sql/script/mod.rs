@@ -33,11 +33,10 @@ mod run;
 mod split;
 mod statements;
 
-pub use failed::Failed;
 pub use files::{File, Script, counts, sha256};
 pub use order::Order;
 pub use run::run;
-pub use split::{Batch, Fault};
+pub use split::Batch;
 pub use statements::set;
 
 use crate::decide::upgrade::Mark;

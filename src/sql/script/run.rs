@@ -3,28 +3,27 @@
 use super::{
     Order, PROGRAM,
     client::{Client, Trouble, Until},
-    failed::{Failed, Reached, describe_error, rest},
+    failed::{Reached, describe_error, message, rest},
     files::{File, Script},
     split::Batch,
     statements,
 };
 use crate::sql::{Dial, Target};
 use std::{fmt::Write, time::Duration};
-use tiberius::Row;
 use tokio::{sync::watch, time::Instant};
 
 /// Runs a script. `say` receives a line for each file and each batch. The run ends early when `stop` becomes true.
 /// Returns the name of the file that took longest.
 ///
-/// Errors: the first thing that went wrong. Only connecting is tried more than once. If the same attempt is run again,
-/// it continues after the last file that is done, unless a file was interrupted.
+/// Errors: the first thing that went wrong, on a single line. Only connecting is tried more than once. If the same
+/// attempt is run again, it continues after the last file that is done, unless a file was interrupted.
 pub async fn run(
     dialer: &dyn Dial,
     script: &Script,
     order: &Order,
     stop: watch::Receiver<bool>,
     say: &mut (dyn FnMut(&str) + Send),
-) -> Result<String, Failed> {
+) -> Result<String, String> {
     let target = Target {
         key: PROGRAM.into(),
         host: order.host.clone(),
@@ -39,38 +38,25 @@ pub async fn run(
     };
     let until = Until { deadline: Instant::now() + order.within, stop };
     let place = format!("{}, database {}", order.host, order.database);
-    let client = Client::open(dialer, &target, until).await.map_err(|why| Failed {
-        place: place.clone(),
-        what: format!("no connection: {why}"),
-        rest: rest(&script.files, Reached::default()),
-    })?;
-    Run { client, script, order, place, reached: Reached::default(), say }.all().await
+    let unreached = |why| message(&place, &format!("no connection: {why}"), &rest(&script.files, Reached::default()));
+    let client = Client::open(dialer, &target, until).await.map_err(unreached)?;
+    Run { client, script, order, reached: Reached::default(), say }.all(&place).await
 }
 
 struct Run<'a> {
     client: Client,
     script: &'a Script,
     order: &'a Order,
-    /// The instance and its database.
-    place: String,
     reached: Reached,
     say: &'a mut (dyn FnMut(&str) + Send),
 }
 
-/// What the journal says about a file.
-enum Entry {
-    /// It has no entry of this attempt.
-    New,
-    Done,
-    /// The file cannot be run, for this reason.
-    Refused(&'static str),
-}
-
 impl Run<'_> {
-    async fn all(&mut self) -> Result<String, Failed> {
+    /// `place` is the instance and its database.
+    async fn all(&mut self, place: &str) -> Result<String, String> {
         let script = self.script;
-        self.own(&self.place.clone(), &statements::open(self.order)).await?;
-        (self.say)(&format!("{}: {} files, sha256 {}", self.place, script.files.len(), script.sha256));
+        self.own(place, &statements::open(self.order)).await?;
+        (self.say)(&format!("{place}: {} files, sha256 {}", script.files.len(), script.sha256));
         let mut slowest = (Duration::ZERO, "");
         for file in &script.files {
             let began = Instant::now();
@@ -78,23 +64,23 @@ impl Run<'_> {
             slowest = slowest.max((began.elapsed(), &file.name));
             self.reached = Reached { files: self.reached.files + 1, ..Reached::default() };
         }
-        self.own(&self.place.clone(), &statements::finished(self.order)).await?;
-        (self.say)(&format!("{}: all files are done", self.place));
+        self.own(place, &statements::finished(self.order)).await?;
+        (self.say)(&format!("{place}: all files are done"));
         Ok(slowest.1.into())
     }
 
-    async fn file(&mut self, file: &File) -> Result<(), Failed> {
+    async fn file(&mut self, file: &File) -> Result<(), String> {
         let began = Instant::now();
         let entry = self.own(&file.name, &statements::before_file(self.order, &file.name)).await?;
-        match read(&entry, &self.order.attempt, &file.sha256) {
-            Entry::New => {}
-            Entry::Done => {
+        match is_done(&entry, &self.order.attempt, &file.sha256) {
+            Ok(false) => {}
+            Ok(true) => {
                 (self.say)(&format!("{}: done by an earlier run of this attempt, left out", file.name));
                 return Ok(());
             }
-            Entry::Refused(why) => {
+            Err(why) => {
                 self.reached.spoilt = true;
-                return Err(self.failed(file.name.clone(), why.into()));
+                return Err(self.failed(&file.name, why));
             }
         }
         (self.say)(&format!("{}: {} batches, sha256 {}", file.name, file.batches.len(), file.sha256));
@@ -109,26 +95,26 @@ impl Run<'_> {
         Ok(())
     }
 
-    async fn batch(&mut self, file: &File, batch: &Batch) -> Result<(), Failed> {
+    async fn batch(&mut self, file: &File, batch: &Batch) -> Result<(), String> {
         let (began, mut rows) = (Instant::now(), 0);
         let (number, all) = (self.reached.batches + 1, file.batches.len());
         for time in 1..=batch.times {
             let turn = if batch.times > 1 { format!(", time {time} of {}", batch.times) } else { String::new() };
             let which = format!("batch {number} of {all}, lines {} to {}{turn}", batch.first, batch.last);
-            match self.client.run(&batch.text, self.order.batch_within, |_| {}).await {
-                Ok(more) => rows += more,
+            match self.client.run(&batch.text, self.order.batch_within).await {
+                Ok((more, _)) => rows += more,
                 Err(Trouble::Refused(token)) => {
                     // The line of an error in a procedure refers to the text of the procedure.
                     let line = if token.procedure().is_empty() { token.line().saturating_sub(1) } else { 0 };
                     let place = format!("{}:{}", file.name, batch.first.saturating_add(line));
-                    return Err(self.failed(place, format!("{} ({which})", describe_error(&token))));
+                    return Err(self.failed(&place, &format!("{} ({which})", describe_error(&token))));
                 }
                 Err(Trouble::Lost(why)) => {
                     let place = format!("{}:{}", file.name, batch.first);
                     let what = format!(
                         "the connection was closed while this was running, and what it did is not known: {which}: {why}"
                     );
-                    return Err(self.failed(place, what));
+                    return Err(self.failed(&place, &what));
                 }
             }
         }
@@ -144,12 +130,10 @@ impl Run<'_> {
     }
 
     /// Runs one of the runner's own batches, and returns the first value of its only row.
-    async fn own(&mut self, place: &str, batch: &str) -> Result<String, Failed> {
-        let mut answer = None;
-        let take = |row: Row| answer = row.try_get::<&str, _>(0).ok().flatten().map(str::to_owned);
-        let what = match self.client.run(batch, None, take).await {
-            Ok(_) => match answer {
-                Some(answer) => return Ok(answer),
+    async fn own(&mut self, place: &str, batch: &str) -> Result<String, String> {
+        let what = match self.client.run(batch, None).await {
+            Ok((_, row)) => match row.as_ref().and_then(|row| row.try_get::<&str, _>(0).ok()?) {
+                Some(answer) => return Ok(answer.into()),
                 None => "the session executes nothing: SET NOEXEC, PARSEONLY or FMTONLY was left on, and what stood \
                          behind it was not executed. Turn it off in the same file"
                     .into(),
@@ -157,25 +141,24 @@ impl Run<'_> {
             Err(Trouble::Refused(token)) => describe_error(&token),
             Err(Trouble::Lost(why)) => format!("no answer between two batches: {why}"),
         };
-        Err(self.failed(place.into(), what))
+        Err(self.failed(place, &what))
     }
 
-    fn failed(&self, place: String, what: String) -> Failed {
-        Failed { place, what, rest: rest(&self.script.files, self.reached) }
+    fn failed(&self, place: &str, what: &str) -> String {
+        message(place, what, &rest(&self.script.files, self.reached))
     }
 }
 
-/// Interprets a journal entry. Entries of other attempts came with the copied database and have no meaning.
-fn read(entry: &str, attempt: &str, sha256: &str) -> Entry {
+/// Whether a journal entry says that this attempt has run its file. Entries of other attempts came with the copied database
+/// and have no meaning. Errors: why the file cannot be run.
+fn is_done(entry: &str, attempt: &str, sha256: &str) -> Result<bool, &'static str> {
     let mut words = entry.split(' ');
     if words.next() != Some(attempt) {
-        return Entry::New;
+        return Ok(false);
     }
     match (words.next(), words.next()) {
-        (Some(hash), Some("done")) if hash == sha256 => Entry::Done,
-        (_, Some("done")) => Entry::Refused("it was changed after this attempt had run it"),
-        _ => Entry::Refused(
-            "an earlier run of this attempt was cut short in it: which of its batches took effect is not known",
-        ),
+        (Some(hash), Some("done")) if hash == sha256 => Ok(true),
+        (_, Some("done")) => Err("it was changed after this attempt had run it"),
+        _ => Err("an earlier run of this attempt was cut short in it: which of its batches took effect is not known"),
     }
 }

@@ -4,8 +4,6 @@
 //! (comments nest), a string or a quoted identifier it has no meaning. Directives that only sqlcmd understands are
 //! refused, because the script would mean something else without them.
 
-use std::fmt;
-
 /// Most times that `GO n` may run a batch.
 const MOST_TIMES: u32 = 10_000;
 
@@ -25,28 +23,10 @@ pub struct Batch {
     pub times: u32,
 }
 
-/// Why a file cannot be run: a sentence that begins with `file:line`.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub struct Fault {
-    pub file: String,
-    /// Line, starting at 1. `None`: the fault concerns the whole file.
-    pub line: Option<u32>,
-    /// What is wrong, and how to correct it.
-    pub what: String,
-}
-
-impl fmt::Display for Fault {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.line {
-            Some(line) => write!(f, "{}:{line}: {}", self.file, self.what),
-            None => write!(f, "{}: {}", self.file, self.what),
-        }
-    }
-}
-
-/// Cuts a file into batches. Those that only contain blanks and comments are left out. Errors: why the file cannot be run.
-pub fn batches(file: &str, bytes: &[u8]) -> Result<Vec<Batch>, Fault> {
-    let fault = |(line, what)| Fault { file: file.into(), line: Some(line), what };
+/// Cuts a file into batches. Those that only contain blanks and comments are left out. Errors: why the file cannot be run
+/// and how to correct it, in a sentence that begins with `file:line`.
+pub fn batches(file: &str, bytes: &[u8]) -> Result<Vec<Batch>, String> {
+    let fault = |(line, what): (u32, String)| format!("{file}:{line}: {what}");
     let text = text(bytes).map_err(fault)?;
     let mut cut = Cut::default();
     for line in text.split_inclusive('\n') {

@@ -59,7 +59,7 @@ impl Containers {
             Ok((script, order)) => {
                 let (dialer, history) = (Way(self.net.host(&container.pod)), self.sql.history().clone());
                 let mut say = |line: &str| history.note(container.pod.clone(), line.to_owned());
-                script::run(&dialer, &script, &order, stop, &mut say).await.map_err(|failed| failed.to_string())
+                script::run(&dialer, &script, &order, stop, &mut say).await
             }
         };
         let (code, words) = ended.map_or_else(|why| (FAILED, why), |slowest| (0, slowest));

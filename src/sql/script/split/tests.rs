@@ -10,7 +10,7 @@ fn cuts(text: &str) -> Vec<Lines> {
 }
 
 fn fault(text: &[u8]) -> String {
-    batches("a.sql", text).unwrap_err().to_string()
+    batches("a.sql", text).unwrap_err()
 }
 
 #[test]
