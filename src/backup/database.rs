@@ -147,7 +147,7 @@ impl<'a> DatabaseLoops<'a> {
         }
     }
 
-    fn chain(&self) -> Arc<Chain> {
+    pub fn chain(&self) -> Arc<Chain> {
         locked(&self.known).chain.clone().unwrap_or_default()
     }
 

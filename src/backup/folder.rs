@@ -37,14 +37,6 @@ pub(super) struct Folder<'a> {
     credential: String,
 }
 
-pub(super) fn in_words(kind: Kind) -> &'static str {
-    match kind {
-        Kind::Full => "full",
-        Kind::Differential => "differential",
-        Kind::Log => "log",
-    }
-}
-
 /// New names. Should two pods draw the same, SQL Server refuses to overwrite.
 pub(super) fn new_files(primary: &Primary, kind: Kind, stripes: u32) -> Files {
     let mut random = [0; 2];
@@ -72,7 +64,7 @@ impl<'a> Folder<'a> {
         kind: Kind,
     ) -> Result<(Receipt, Header), Trouble> {
         supported(primary.major)?;
-        let (pod, what) = (self.pod, format!("{} backup of {}", in_words(kind), self.name));
+        let (pod, what) = (self.pod, format!("{kind} backup of {}", self.name));
         pod.set_credential(at, &self.credential).await?;
         let bytes = if kind == Kind::Log { database.pressure.unsaved } else { database.bytes };
         let mut stripes = due::stripes(bytes);

@@ -1,18 +1,13 @@
 //! The metrics of the backup pod. Each is that of the group's worst database.
 
-use crate::model::GroupName;
+use crate::model::{GroupName, backup::Kind};
 use prometheus_client::{
     encoding::text,
     metrics::{family::Family, gauge::Gauge},
     registry::Registry,
 };
-use std::{
-    collections::BTreeMap,
-    fmt,
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
-use tokio::time::Instant;
+use std::{collections::BTreeMap, fmt, time::Duration};
+use tokio::{sync::watch, time::Instant};
 
 /// What was true at the last probe of the primary.
 #[derive(Clone, Debug, Default)]
@@ -21,26 +16,26 @@ pub(super) struct Figures {
     /// Seconds.
     pub window: u64,
     /// Seconds and bytes of the last backups, by kind.
-    pub last: BTreeMap<&'static str, (u64, u64)>,
+    pub last: BTreeMap<Kind, (u64, u64)>,
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Metrics(Arc<Mutex<Option<(GroupName, Instant, Figures)>>>);
+pub struct Metrics(watch::Sender<Option<(GroupName, Instant, Figures)>>);
 
 impl Metrics {
     pub(super) fn set(&self, group: &GroupName, figures: Figures) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some((group.clone(), Instant::now(), figures));
+        self.0.send_replace(Some((group.clone(), Instant::now(), figures)));
     }
 
     /// As OpenMetrics. The unprotected time goes on from the last probe, so it grows while nothing answers.
     pub fn text(&self) -> Result<String, fmt::Error> {
         let mut registry = Registry::with_prefix("quorate_backup");
-        if let Some((group, at, figures)) = &*self.0.lock().unwrap_or_else(PoisonError::into_inner) {
-            let mut gauge = |name: &str, help: &str, values: Vec<(Option<&str>, u64)>| {
+        if let Some((group, at, figures)) = &*self.0.borrow() {
+            let mut gauge = |name: &str, help: &str, values: Vec<(Option<Kind>, u64)>| {
                 let family = Family::<Vec<(&str, String)>, Gauge>::default();
                 for (kind, value) in values {
                     let labels =
-                        [("group", group.to_string())].into_iter().chain(kind.map(|kind| ("kind", kind.into())));
+                        [("group", group.to_string())].into_iter().chain(kind.map(|kind| ("kind", kind.to_string())));
                     family.get_or_create(&labels.collect()).set(value.try_into().unwrap_or(i64::MAX));
                 }
                 registry.register(name, help, family);

@@ -1,7 +1,7 @@
 //! Restores the backups of one plan into one database, and leaves it RESTORING.
 
 use super::{
-    folder::{HEADER, in_words},
+    folder::HEADER,
     pod::{Pod, locked},
     trouble::Trouble,
 };
@@ -63,10 +63,8 @@ impl<'a> Replay<'a> {
 
     /// The batch that writes its row.
     pub fn row(&self) -> String {
-        reports::write(
-            &self.name,
-            &Report::Restoring { progress: locked(&self.progress).clone(), moment: *locked(&self.moment) },
-        )
+        let report = Report::Restoring { progress: locked(&self.progress).clone(), moment: *locked(&self.moment) };
+        reports::write(&self.name, &report)
     }
 
     fn media(&self, step: &Step) -> Media {
@@ -75,7 +73,7 @@ impl<'a> Replay<'a> {
 
     fn title(&self, step: &Step) -> String {
         let files = &step.receipt.files;
-        format!("{} from the {} backup {}/{}", self.name, in_words(files.kind), self.folder, files.stem)
+        format!("{} from the {} backup {}/{}", self.name, files.kind, self.folder, files.stem)
     }
 
     async fn header(&self, step: &Step) -> Result<Header, Trouble> {

@@ -262,7 +262,7 @@ impl<'a> Work<'a> {
         }
     }
 
-    /// If SQL Server refuses to go on with the copy of an earlier try, it is dropped, so that the next try begins again.
+    /// If SQL Server refuses to go on with the copy of an earlier try, it is dropped, so that the next try starts over.
     async fn or_from_scratch(
         &self,
         at: &Instance,

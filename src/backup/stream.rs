@@ -2,7 +2,7 @@
 
 use super::{
     database::{DatabaseLoops, Observed, Shared},
-    folder::{Folder, in_words},
+    folder::Folder,
     metrics::Figures,
     pod::{Pod, locked},
     trouble::Trouble,
@@ -56,13 +56,12 @@ struct Stream<'a> {
 }
 
 pub(super) async fn run(pod: &Pod, policy: &Policy) -> Infallible {
-    let (logs, data) = (Semaphore::new(4), Semaphore::new(1));
     let shared = Shared {
         policy,
         observed: watch::Sender::new(None),
         wake: Notify::new(),
-        logs,
-        data,
+        logs: Semaphore::new(4),
+        data: Semaphore::new(1),
         listings: Semaphore::new(4),
     };
     let (start, started) = mpsc::unbounded();
@@ -179,11 +178,9 @@ impl Stream<'_> {
                 own_now: (self.pod.world.now)(),
             };
             let report = situation.protection();
-            report
-                .warnings
-                .iter()
-                .filter(|it| !running.report.warnings.contains(it))
-                .for_each(|it| self.pod.say(&it.message));
+            for new in report.warnings.iter().filter(|it| !running.report.warnings.contains(it)) {
+                self.pod.say(&new.message);
+            }
             if all || report != running.report {
                 batch.push(reports::write(name, &Report::Protection(report.clone())));
             }
@@ -203,11 +200,11 @@ impl Stream<'_> {
             let unprotected =
                 report.to.map_or(since.elapsed(), |to| between(to, observed.primary.now) + observed.began.elapsed());
             figures.unprotected = figures.unprotected.max(unprotected);
-            let chain = locked(&loops.known).chain.clone().unwrap_or_default();
+            let chain = loops.chain();
             let last: BTreeMap<_, _> =
                 chain.data().iter().chain(chain.last_log()).map(|it| (it.files.kind, it)).collect();
             for last in last.into_values().map(summary) {
-                let worst = figures.last.entry(in_words(last.kind)).or_default();
+                let worst = figures.last.entry(last.kind).or_default();
                 *worst = (worst.0.max(last.seconds), worst.1.max(last.bytes));
             }
         }

@@ -93,13 +93,13 @@ async fn spec(shared: &Shared, object: &AvailabilityGroup, state: &mut State) ->
         return None;
     };
     state.update.recall(&shared.kube, group, &mut state.failures).await;
-    state.protection.read_secrets(&shared.kube, group).await;
-    state.spec.set_authorities(state.protection.authorities(state.update.settled_pods()));
+    state.protection.secrets.read(&shared.kube, group).await;
+    state.spec.set_authorities(state.protection.secrets.authorities(state.update.settled_pods()));
     Some((state.spec.group()?.clone(), error))
 }
 
 fn read_spec(shared: &Shared, object: &AvailabilityGroup, state: &mut State) -> Option<String> {
-    let authorities = || state.protection.authorities(state.update.settled_pods());
+    let authorities = || state.protection.secrets.authorities(state.update.settled_pods());
     state.spec.read(shared, object, authorities).err().map(|errors| errors.to_string())
 }
 

@@ -8,6 +8,7 @@ use super::{
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use strum::{Display, VariantArray};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Protection {
@@ -59,25 +60,14 @@ pub fn login_secret(group: &GroupName) -> String {
     format!("{group}-backup-login")
 }
 
-/// A group has at most one Job of each kind at a time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+/// A group has at most one Job of each kind at a time. As text it is the end of the Job's name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Display, VariantArray)]
+#[strum(serialize_all = "lowercase")]
 pub enum JobKind {
+    #[strum(serialize = "full-backup")]
     Backup,
     Restore,
     Drill,
-}
-
-impl JobKind {
-    pub const ALL: [Self; 3] = [Self::Backup, Self::Restore, Self::Drill];
-
-    /// The end of the Job's name.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Backup => "full-backup",
-            Self::Restore => "restore",
-            Self::Drill => "drill",
-        }
-    }
 }
 
 /// A Job that should run.

@@ -19,9 +19,8 @@ use crate::{
     },
     k8s::{self, Kube, upgrade::JobView},
     model::{
-        DatabaseName, Group, ReplicaName,
+        DatabaseName, ReplicaName,
         backup::{Cause, Outcome, Problem, Report, Store},
-        group::Pods,
         protection::JobKind,
     },
     resources::backup::{BACKUP, COMPONENT, ID, STREAM, job_name},
@@ -31,6 +30,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
 };
+use strum::VariantArray as _;
 use tokio::time::Instant;
 
 /// The shortest and the longest pause between two readings while a change is expected. Otherwise it is [`SELDOM`].
@@ -57,7 +57,7 @@ struct Reading {
 
 #[derive(Default)]
 pub struct Protection {
-    secrets: secrets::Secrets,
+    pub secrets: secrets::Secrets,
     subject: Option<(Subject, Instant)>,
     reading: Background<Reading>,
     /// The pause until the next reading.
@@ -72,16 +72,6 @@ pub struct Protection {
 }
 
 impl Protection {
-    /// Reads the Secrets of the stores, if that is due.
-    pub async fn read_secrets(&mut self, kube: &Kube, group: &Group) {
-        self.secrets.read(kube, group).await;
-    }
-
-    /// The CAs of the stores, which SQL Server should trust.
-    pub fn authorities(&self, settled: Option<&Pods>) -> BTreeSet<String> {
-        self.secrets.authorities(settled)
-    }
-
     pub fn is_due(&self) -> bool {
         self.reading.is_due(self.pause)
     }
@@ -133,7 +123,7 @@ impl Protection {
         }
         let (primary, since) = self.subject.as_ref().map(|(subject, since)| (subject.primary.clone(), *since))?;
         let may_exist = |kind: &JobKind| self.doubted.contains(kind) || !matches!(self.jobs.get(kind), Some((None, _)));
-        let kinds = JobKind::ALL.into_iter().filter(may_exist).collect();
+        let kinds = JobKind::VARIANTS.iter().copied().filter(may_exist).collect();
         let before = self.reading.get().map(|reading| (reading.at, reading.reports.clone()));
         self.reading.ask(self.pause, || read(kube.clone(), instances.clone(), primary, kinds, before)).await;
         self.take_jobs();
@@ -142,7 +132,7 @@ impl Protection {
             || observation.group.protection.backup.is_none();
         let is_calm = is_calm
             && observation.protection.silence.is_empty()
-            && self.jobs.len() == JobKind::ALL.len()
+            && self.jobs.len() == JobKind::VARIANTS.len()
             && !has_job(&self.jobs);
         let changed = self.jobs.values().map(|(_, at)| *at).fold(since, Instant::max);
         self.pause = if is_calm { SELDOM } else { (changed.elapsed() / 10).clamp(SOON.0, SOON.1) };

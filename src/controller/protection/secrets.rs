@@ -26,6 +26,7 @@ pub struct Secrets {
 }
 
 impl Secrets {
+    /// Reads them, if that is due.
     pub async fn read(&mut self, kube: &Kube, group: &Group) {
         if self.read.is_some_and(|(at, generation)| at.elapsed() < SECRETS && generation == group.generation) {
             return;

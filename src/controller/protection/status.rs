@@ -13,6 +13,7 @@ use crate::{
     },
     decide::{
         Observation,
+        backup::chain::second,
         observation::{BackupRequest, LastDrill, ProtectionFacts},
         protection::{Reason, drill, recoverable, restore},
         twin,
@@ -44,7 +45,7 @@ fn reason(word: &str) -> Option<Reason> {
 
 /// A status has whole seconds. This is the last one up to `at`.
 fn time(at: Timestamp) -> Time {
-    Time(Timestamp::from_second(at.as_second()).unwrap_or(at))
+    Time(second(at))
 }
 
 /// The first whole second from `at` on.
@@ -121,7 +122,7 @@ pub fn warnings(observation: &Observation, before: Before<'_>) -> Vec<Warning> {
         known.filter_map(|warning| Some((reason(&warning.reason)?, warning.message.clone()))).collect()
     };
     let mut all = recoverable::reports(observation).map_or_else(known, |reports| recoverable::warnings(&reports));
-    // Who has named a moment must not take other data for that moment.
+    // A user who has named a moment is warned, so that they do not mistake other data for that of the moment.
     let has_moment = observation.group.protection.restore_from.as_ref().is_some_and(|from| from.moment.is_some());
     let nothing = restored(observation, before).filter(|_| has_moment).and_then(|restored| restored.message);
     for (reason, message) in

@@ -12,7 +12,7 @@ use crate::{
 };
 use std::time::Duration;
 
-/// A Job whose pod has not started for this long is made again, from the spec as it is then.
+/// A Job whose pod has not started for this long is re-created, from the spec as it is then.
 const STUCK: Duration = Duration::from_secs(600);
 
 /// The Job of this kind, whichever it is.
@@ -34,7 +34,7 @@ pub fn outcome<'a>(observation: &'a Observation, job: &Job) -> Option<&'a Outcom
 
 /// "Job orders-drill runs", or why it does not.
 pub fn in_words(observation: &Observation, job: &Job) -> String {
-    let name = format!("Job {}-{}", observation.group.name, job.kind.name());
+    let name = format!("Job {}-{}", observation.group.name, job.kind);
     match facts(observation, job).map(|there| &there.state) {
         None => format!("{name} is being started"),
         Some(JobState::Runs(why)) if why.is_empty() => format!("{name} runs"),

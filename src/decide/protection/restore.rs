@@ -10,9 +10,9 @@ use crate::{
     },
     model::{
         DatabaseName, Management,
-        backup::{Cause, Done, Outcome, Report, Restore, Source, Task},
+        backup::{Cause, Done, Outcome, Report, Restore, Source, Store, Task},
         name::hash,
-        protection::{Job, JobKind},
+        protection::{Job, JobKind, RestoreFrom},
         twin::Record,
     },
 };
@@ -49,42 +49,37 @@ pub fn is_new(observation: &Observation) -> bool {
 
 /// The Job that should run now.
 fn job(observation: &Observation) -> Option<Job> {
-    let spec = &observation.group.protection;
-    let own = |name: &DatabaseName| spec.sources.get(name).map(|(source, _)| source.clone());
-    let (store, restore) =
-        match spec.restore_from.as_ref().filter(|_| is_new(observation) || copies::from_backups(observation)) {
-            Some(from) if copies::from_backups(observation) => (&from.store, copies::to_restore(observation)??),
-            Some(from) => {
-                let sources = |name: &DatabaseName| {
-                    let same = Source { database: name.clone(), moment: from.moment, era: None };
-                    (name.clone(), [same].into_iter().chain(own(name)).collect())
-                };
-                let databases = managed(observation).map(sources).collect();
-                (&from.store, Restore { group: from.group.clone(), databases, or_create: from.or_create, link: None })
-            }
-            None => {
-                let name = managed(observation)
-                    .find(|name| spec.sources.contains_key(*name) && !has_arrived(observation, name))?;
-                let (source, store) = spec.sources.get(name)?;
-                let is_twins = |record: &&Record| source.era.is_some_and(|era| (era % 2 == 1) != record.odd);
-                let group = twin::record(observation)
-                    .filter(is_twins)
-                    .map_or(&observation.group.name, |record| &record.twin)
-                    .clone();
-                (
-                    store,
-                    Restore {
-                        group,
-                        databases: [(name.clone(), vec![source.clone()])].into(),
-                        or_create: false,
-                        link: None,
-                    },
-                )
-            }
-        };
+    let follows = copies::from_backups(observation);
+    let (store, restore) = match &observation.group.protection.restore_from {
+        Some(from) if follows => (&from.store, copies::to_restore(observation)??),
+        Some(from) if is_new(observation) => (&from.store, all_together(observation, from)),
+        _ => next_alone(observation)?,
+    };
     // What was restored on a former primary does not help.
     let id = hash(&json!([store, restore, observation.record.as_ref()?.primary()]).to_string());
     Some(Job { kind: JobKind::Restore, id, store: store.clone(), task: Task::Restore(restore), bytes: 0 })
+}
+
+/// The restore of a new group.
+fn all_together(observation: &Observation, from: &RestoreFrom) -> Restore {
+    let sources = |name: &DatabaseName| {
+        let same = Source { database: name.clone(), moment: from.moment, era: None };
+        let own = observation.group.protection.sources.get(name).map(|(source, _)| source.clone());
+        (name.clone(), [same].into_iter().chain(own).collect())
+    };
+    let databases = managed(observation).map(sources).collect();
+    Restore { group: from.group.clone(), databases, or_create: from.or_create, link: None }
+}
+
+/// The restore of the next database that has a source of its own.
+fn next_alone(observation: &Observation) -> Option<(&Store, Restore)> {
+    let sources = &observation.group.protection.sources;
+    let name = managed(observation).find(|name| sources.contains_key(*name) && !has_arrived(observation, name))?;
+    let (source, store) = sources.get(name)?;
+    let is_twins = |record: &&Record| source.era.is_some_and(|era| (era % 2 == 1) != record.odd);
+    let group = twin::record(observation).filter(is_twins).map_or(&observation.group.name, |record| &record.twin);
+    let databases = [(name.clone(), vec![source.clone()])].into();
+    Some((store, Restore { group: group.clone(), databases, or_create: false, link: None }))
 }
 
 fn databases(job: &Job) -> Vec<&DatabaseName> {

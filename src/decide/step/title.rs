@@ -51,8 +51,8 @@ impl Step {
             Self::Label { replica, .. } => return format!("labelling pod {replica}"),
             Self::SetReadiness { replica, .. } => return format!("setting the readiness of pod {replica}"),
             Self::UpdateFailoverStatus { request, .. } => return format!("answering Failover {request}"),
-            Self::StartJob(job) => return format!("creating its {} Job", job.kind.name()),
-            Self::DeleteJob(kind) => return format!("deleting its {} Job", kind.name()),
+            Self::StartJob(job) => return format!("creating its {} Job", job.kind),
+            Self::DeleteJob(kind) => return format!("deleting its {kind} Job"),
             Self::UpdateBackupStatus { request, .. } => return format!("answering Backup {request}"),
             Self::EmitEvent { .. } => "telling people",
         };
