@@ -27,6 +27,7 @@ pub mod status;
 pub mod twin;
 pub mod why;
 
+pub use cluster::Session;
 pub use exit::Exit;
 
 use clap::{Parser, Subcommand};

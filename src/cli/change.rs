@@ -1,17 +1,15 @@
 //! Commands that change one field of a spec: `kubectl quorate pause`, `resume`, `restart`, `approve` and `abort`.
 
-use super::cluster::{find, in_words};
+use super::cluster::{Kind, Session, in_words};
 use crate::api::{AvailabilityGroup, RollingUpgrade, to_yaml};
 use crate::model::{update::UpdateMode, upgrade::Approval};
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::ObjectMeta, jiff::Timestamp};
 use kube::{
-    Api, Client, Resource, ResourceExt as _,
+    ResourceExt as _,
     api::{Patch, PatchParams},
-    core::NamespaceResourceScope,
 };
-use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use std::{fmt::Debug, time::Duration};
+use std::time::Duration;
 use strum::VariantArray as _;
 use tokio::time::{Instant, sleep};
 
@@ -22,40 +20,39 @@ const NOTICES: Duration = Duration::from_secs(30);
 const POLL: Duration = Duration::from_millis(500);
 
 /// Stops all work on a group, or goes on with it.
-pub async fn pause(client: Client, namespace: String, name: String, paused: bool) -> Result<String, String> {
-    let group: AvailabilityGroup = find(client.clone(), &namespace, &name).await?;
-    change(client, &group, json!({ "paused": paused })).await?;
+pub async fn pause(session: Session, name: &str, paused: bool) -> Result<String, String> {
+    let group: AvailabilityGroup = session.find(name).await?;
+    change(&session, &group, json!({ "paused": paused })).await?;
     Ok(match paused {
         true => format!(
-            "{name} is paused: Quorate does nothing for it, no failover either. When you are done: kubectl quorate resume {name} -n {namespace}"
+            "{name} is paused: Quorate does nothing for it, no failover either. When you are done: kubectl quorate resume {name} -n {}",
+            session.namespace
         ),
         false => format!("{name} is not paused any more: Quorate works on it again"),
     })
 }
 
 /// Has every pod of a group restart, as an update does.
-pub async fn restart(client: Client, namespace: String, name: String) -> Result<String, String> {
-    let group: AvailabilityGroup = find(client.clone(), &namespace, &name).await?;
-    let (mode, is_updated) = (
-        group.spec.update.as_ref().and_then(|update| update.mode),
-        group.status.as_ref().is_none_or(|status| status.update.is_none()),
-    );
-    if mode == Some(UpdateMode::Manual) && !is_updated {
+pub async fn restart(session: Session, name: &str) -> Result<String, String> {
+    let group: AvailabilityGroup = session.find(name).await?;
+    let update = group.spec.update.clone().unwrap_or_default();
+    let is_updated = group.status.as_ref().is_none_or(|status| status.update.is_none());
+    if update.mode == Some(UpdateMode::Manual) && !is_updated {
         return Err(format!(
             "nothing was changed, because the pods of {name} do not have the present settings yet, and a restart would bring them in. If you want that, write another word into spec.update.restart"
         ));
     }
     let word = Timestamp::now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string();
-    change(client, &group, json!({ "update": { "restart": word } })).await?;
-    let update = group.spec.update.unwrap_or_default();
-    let how = match mode {
+    change(&session, &group, json!({ "update": { "restart": word } })).await?;
+    let how = match update.mode {
         Some(UpdateMode::Supervised) => "one after another, and the primary's when you have applied a Failover",
         Some(UpdateMode::Manual) => "when you delete them, because spec.update.mode is Manual",
         _ if update.window.is_some() => "one after another when spec.update.window is open, the primary's last",
         _ => "one after another, the primary's last",
     };
     Ok(format!(
-        "the pods of {name} restart {how}. To see how far they are: kubectl quorate status {name} -n {namespace}"
+        "the pods of {name} restart {how}. To see how far they are: kubectl quorate status {name} -n {}",
+        session.namespace
     ))
 }
 
@@ -66,14 +63,14 @@ pub fn step(text: &str) -> Result<Approval, String> {
 }
 
 /// Approves a step of an upgrade.
-pub async fn approve(client: Client, namespace: String, name: String, step: Approval) -> Result<String, String> {
-    let upgrade: RollingUpgrade = find(client.clone(), &namespace, &name).await?;
+pub async fn approve(session: Session, name: &str, step: Approval) -> Result<String, String> {
+    let upgrade: RollingUpgrade = session.find(name).await?;
     let mut steps: Vec<_> = upgrade.spec.approved.iter().copied().filter(|other| *other != step).collect();
     if is_old(&upgrade, step) {
         let first = |error: String| format!("{step} was approved for an earlier attempt. First take it out: {error}");
-        change(client.clone(), &upgrade, json!({ "approved": steps })).await.map_err(first)?;
+        change(&session, &upgrade, json!({ "approved": steps })).await.map_err(first)?;
         let began = Instant::now();
-        while is_old(&find(client.clone(), &namespace, &name).await?, step) {
+        while is_old(&session.find(name).await?, step) {
             if began.elapsed() > NOTICES {
                 return Err(format!(
                     "{step} was approved for an earlier attempt. It was taken out, and Quorate does not notice: see whether it runs, then approve {step} again"
@@ -83,8 +80,8 @@ pub async fn approve(client: Client, namespace: String, name: String, step: Appr
         }
     }
     steps.push(step);
-    change(client, &upgrade, json!({ "approved": steps })).await?;
-    Ok(format!("{step} is approved. To see how {name} goes on: kubectl get rup {name} -n {namespace} -w"))
+    change(&session, &upgrade, json!({ "approved": steps })).await?;
+    Ok(format!("{step} is approved. To see how {name} goes on: kubectl get rup {name} -n {} -w", session.namespace))
 }
 
 /// Whether an approval belongs to an earlier attempt. It counts again when it was taken out of the spec and put back.
@@ -95,8 +92,8 @@ fn is_old(upgrade: &RollingUpgrade, step: Approval) -> bool {
 }
 
 /// Gives an upgrade up, as long as users are not on the new version.
-pub async fn abort(client: Client, namespace: String, name: String) -> Result<String, String> {
-    let upgrade: RollingUpgrade = find(client.clone(), &namespace, &name).await?;
+pub async fn abort(session: Session, name: &str) -> Result<String, String> {
+    let upgrade: RollingUpgrade = session.find(name).await?;
     let online = upgrade.status.as_ref().and_then(|status| status.online.as_ref());
     let record = upgrade.status.as_ref().and_then(|status| status.record.as_ref());
     let switches = record.and_then(|record| record.get("switching")?.as_bool()).unwrap_or_default();
@@ -105,18 +102,15 @@ pub async fn abort(client: Client, namespace: String, name: String) -> Result<St
             "users are on the new version, so {name} cannot be given up any more. To take them back, and lose what they wrote since, see \"Back after the switch\" in docs/upgrades.md"
         ));
     }
-    change(client, &upgrade, json!({ "abort": true })).await?;
+    change(&session, &upgrade, json!({ "abort": true })).await?;
     Ok(format!(
         "{name} is given up: users stay on production, which accepts writes within seconds. No other attempt begins while spec.abort is true"
     ))
 }
 
 /// Changes fields of a spec. It is an error if a tool applies the object from Git.
-pub(super) async fn change<K>(client: Client, object: &K, spec: Value) -> Result<(), String>
-where
-    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + Debug + DeserializeOwned,
-{
-    let (namespace, name) = (object.namespace().unwrap_or_default(), object.name_any());
+pub(super) async fn change<K: Kind>(session: &Session, object: &K, spec: Value) -> Result<(), String> {
+    let name = object.name_any();
     let mut patch = json!({ "spec": spec });
     if let Some(tool) = applied_by(object.meta()) {
         let lines = to_yaml(&patch).map_err(|error| error.to_string())?;
@@ -130,8 +124,7 @@ where
         patch.insert("metadata".into(), json!({ "resourceVersion": object.resource_version() }));
     }
     let params = PatchParams { field_manager: Some(MANAGER.into()), ..PatchParams::default() };
-    let objects: Api<K> = Api::namespaced(client, &namespace);
-    objects.patch(&name, &params, &Patch::Merge(&patch)).await.map(drop).map_err(|error| in_words(&error))
+    session.api::<K>().patch(&name, &params, &Patch::Merge(&patch)).await.map(drop).map_err(|error| in_words(&error))
 }
 
 /// The tool that applies an object from Git, if one does.

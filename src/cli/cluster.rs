@@ -3,11 +3,12 @@
 use hyper::Uri;
 use hyper_util::client::proxy::matcher::Matcher;
 use kube::{
-    Api, Client, Resource,
+    Api, Client, Resource, ResourceExt as _,
+    api::PostParams,
     config::{Config, KubeConfigOptions},
     core::NamespaceResourceScope,
 };
-use serde::de::DeserializeOwned;
+use serde::{Serialize, de::DeserializeOwned};
 use std::{error::Error, fmt::Debug, process::Command, time::Duration};
 
 /// Time limit for connecting to the API server.
@@ -27,11 +28,8 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Does some work with a client for the namespace. Fails if there is no usable kubeconfig.
-    pub fn with<T, F: Future<Output = Result<T, String>>>(
-        &self,
-        work: impl FnOnce(Client, String) -> F,
-    ) -> Result<T, String> {
+    /// Does some work in the namespace. Fails if there is no usable kubeconfig.
+    pub fn with<T, F: Future<Output = Result<T, String>>>(&self, work: impl FnOnce(Session) -> F) -> Result<T, String> {
         let runtime =
             tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(|error| in_words(&error))?;
         let answer = runtime.block_on(async {
@@ -45,7 +43,7 @@ impl Cluster {
             (config.connect_timeout, config.read_timeout) = (Some(CONNECT), Some(ANSWER));
             let namespace = self.namespace.clone().unwrap_or_else(|| config.default_namespace.clone());
             let client = Client::try_from(config).map_err(|error| in_words(&error))?;
-            work(client, namespace).await
+            work(Session { client, namespace }).await
         });
         // A name lookup that hangs must not delay the exit.
         runtime.shutdown_timeout(Duration::from_millis(100));
@@ -70,13 +68,37 @@ fn is_exempt(cluster: &Uri, proxy: &Uri) -> bool {
         && (is_local || Matcher::from_env().intercept(cluster).is_none())
 }
 
-/// An object by its name. It is an error if there is none.
-pub async fn find<K>(client: Client, namespace: &str, name: &str) -> Result<K, String>
-where
-    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + Debug + DeserializeOwned,
-{
-    let found = Api::<K>::namespaced(client, namespace).get_opt(name).await.map_err(|error| in_words(&error))?;
-    found.ok_or_else(|| format!("namespace {namespace} has no {} {name}", K::kind(&())))
+/// A kind of object that lives in a namespace.
+pub trait Kind: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + Debug + DeserializeOwned {}
+impl<K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + Debug + DeserializeOwned> Kind for K {}
+
+/// A client, and the namespace in which a command works.
+#[derive(Clone)]
+pub struct Session {
+    pub client: Client,
+    pub namespace: String,
+}
+
+impl Session {
+    pub(super) fn api<K: Kind>(&self) -> Api<K> {
+        Api::namespaced(self.client.clone(), &self.namespace)
+    }
+
+    pub(super) async fn get<K: Kind>(&self, name: &str) -> Result<Option<K>, String> {
+        self.api().get_opt(name).await.map_err(|error| in_words(&error))
+    }
+
+    /// An object by its name. It is an error if there is none.
+    pub(super) async fn find<K: Kind>(&self, name: &str) -> Result<K, String> {
+        self.get(name).await?.ok_or_else(|| format!("namespace {} has no {} {name}", self.namespace, K::kind(&())))
+    }
+
+    /// Creates a request under a new name that begins with that of its group. Returns the name.
+    pub(super) async fn create<K: Kind + Serialize>(&self, group: &str, mut request: K) -> Result<String, String> {
+        request.meta_mut().name = None;
+        request.meta_mut().generate_name = Some(format!("{group}-"));
+        Ok(self.api().create(&PostParams::default(), &request).await.map_err(|error| in_words(&error))?.name_any())
+    }
 }
 
 /// An error with its causes.

@@ -1,26 +1,26 @@
 //! `kubectl quorate connect`: connection strings for a group, and how clients come to trust it.
 
-use super::{cluster::find, screen::wrapped};
+use super::{cluster::Session, screen::wrapped};
 use crate::{
     api::{self, AvailabilityGroup},
     resources,
 };
 use k8s_openapi::api::core::v1::Service;
-use kube::{Api, Client};
 
 /// The port that drivers use if none is given.
 const DEFAULT_PORT: u16 = 1433;
 
 /// Everything that a client needs, except for login and password.
-pub async fn connect(client: Client, namespace: String, name: String) -> Result<String, String> {
-    let object: AvailabilityGroup = find(client.clone(), &namespace, &name).await?;
+pub async fn connect(session: Session, name: &str) -> Result<String, String> {
+    let namespace = &session.namespace;
+    let object: AvailabilityGroup = session.find(name).await?;
     let group = api::parse(&object, "").map_err(|errors| errors.to_string())?;
     let (service, port) = (resources::read_write_service(&group), group.pods.read_write.port());
     let host = format!("{service}.{namespace}.svc");
     let database = object.spec.databases.first().map_or("DATABASE", |database| database.name.as_str());
     let mut text = strings(&host, port, database, None);
     // Not everybody may read it.
-    let service = Api::<Service>::namespaced(client, &namespace).get_opt(&service).await.ok().flatten();
+    let service = session.get::<Service>(&service).await.ok().flatten();
     let addresses = service.and_then(|service| service.status?.load_balancer?.ingress).unwrap_or_default();
     if let Some(address) = addresses.into_iter().find_map(|address| address.hostname.or(address.ip)) {
         text += &format!("\nFrom outside the cluster:\n\n{}", strings(&address, port, database, Some(&host)));

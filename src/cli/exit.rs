@@ -51,3 +51,8 @@ pub fn print_cluster_answer(answer: Result<String, String>) -> Exit {
         }
     }
 }
+
+/// Prints the progress of a command. Standard output is for its answer.
+pub fn print_progress(text: &str) {
+    eprint!("{}", wrapped("", text));
+}

@@ -1,21 +1,19 @@
 //! `kubectl quorate explain`: prints the plan for an observation, in words for people.
 
-use super::{
-    cluster::{Cluster, find},
-    operator::leader,
-    screen::wrapped,
-};
+use super::{cluster::Cluster, operator::leader, screen::wrapped};
 use crate::{
     api::AvailabilityGroup,
     decide::{self, Observation, Plan, Step, observation::Behind, report, upgrade},
 };
-use std::{fmt::Write, io::Read, path::Path, time::Duration};
+use serde_json::Value;
+use std::{fmt::Write, fs, io, path::Path, time::Duration};
 
 /// Has the leading operator observe a group now, and explains the observation.
 pub(super) fn of_group(cluster: &Cluster, name: &str, json: bool) -> Result<String, String> {
-    let observation = cluster.with(async |client, namespace| {
-        find::<AvailabilityGroup>(client.clone(), &namespace, name).await?;
-        let page = leader(client, &namespace).await?.page(cluster, &format!("/debug/next/{namespace}/{name}"));
+    let observation = cluster.with(async |session| {
+        session.find::<AvailabilityGroup>(name).await?;
+        let namespace = &session.namespace;
+        let page = leader(&session).await?.page(cluster, &format!("/debug/next/{namespace}/{name}"));
         page.map_err(|why| format!("{why}. For what the status says: kubectl quorate why {name} -n {namespace}"))
     })?;
     explain(&observation, json)
@@ -24,62 +22,38 @@ pub(super) fn of_group(cluster: &Cluster, name: &str, json: bool) -> Result<Stri
 
 /// Explains a saved observation.
 pub(super) fn of_file(file: &Path, json: bool) -> Result<String, String> {
-    let name = if file.as_os_str() == "-" { "standard input".into() } else { file.display().to_string() };
-    let observation = read(file).map_err(|error| format!("{name}: {error}"))?;
+    let (name, text) = match file.as_os_str() == "-" {
+        true => ("standard input".into(), io::read_to_string(io::stdin())),
+        false => (file.display().to_string(), fs::read_to_string(file)),
+    };
+    let observation = text.map_err(|error| format!("{name}: {error}"))?;
     explain(&observation, json).map_err(|error| format!("{name} is not an observation: {error}"))
 }
 
 /// Describes what Quorate would do. Fails if the text is not an observation.
-pub fn explain(observation: &str, json: bool) -> Result<String, String> {
-    let saved = parse(observation)?;
-    let as_json = |plan: serde_json::Result<String>| plan.map_err(|error| error.to_string());
-    match saved {
-        Saved::Group(observation) => {
-            let plan = decide::decide(&observation);
-            if json { as_json(serde_json::to_string_pretty(&plan)) } else { Ok(in_words(&observation, &plan)) }
-        }
-        Saved::Upgrade(observation) => {
-            let plan = upgrade::decide(&observation);
-            if json { as_json(serde_json::to_string_pretty(&plan)) } else { Ok(upgrade_in_words(&observation, &plan)) }
-        }
-    }
-}
-
-/// An observation of either kind of object.
-enum Saved {
-    Group(Box<Observation>),
-    Upgrade(Box<upgrade::Observation>),
-}
-
-impl Saved {
-    /// The kind is known by a field that only upgrades have.
-    fn from_json(text: &str) -> serde_json::Result<Self> {
-        let fields: serde_json::Map<String, serde_json::Value> = serde_json::from_str(text)?;
-        if fields.contains_key("production") {
-            serde_json::from_str(text).map(Self::Upgrade)
-        } else {
-            serde_json::from_str(text).map(Self::Group)
-        }
-    }
-}
-
-fn read(file: &Path) -> std::io::Result<String> {
-    if file.as_os_str() == "-" {
-        let mut text = String::new();
-        std::io::stdin().read_to_string(&mut text)?;
-        return Ok(text);
-    }
-    std::fs::read_to_string(file)
-}
-
+///
 /// JSON is parsed directly, so that errors name the line and the column. YAML is converted to JSON first, because code
 /// that parses every type of an observation from YAML would make up a tenth of the program.
-fn parse(text: &str) -> Result<Saved, String> {
-    if text.trim_start().starts_with('{') {
-        return Saved::from_json(text).map_err(|error| error.to_string());
+pub fn explain(observation: &str, json: bool) -> Result<String, String> {
+    if observation.trim_start().starts_with('{') {
+        return of_json(observation, json).map_err(|error| error.to_string());
     }
-    let value: serde_json::Value = serde_saphyr::from_str(text).map_err(|error| error.to_string())?;
-    Saved::from_json(&value.to_string()).map_err(|error| error.to_string())
+    let value: Value = serde_saphyr::from_str(observation).map_err(|error| error.to_string())?;
+    of_json(&value.to_string(), json).map_err(|error| error.to_string())
+}
+
+/// The kind of an observation is known by a field that only upgrades have.
+fn of_json(text: &str, json: bool) -> serde_json::Result<String> {
+    let fields: serde_json::Map<String, Value> = serde_json::from_str(text)?;
+    if fields.contains_key("production") {
+        let observation = serde_json::from_str(text)?;
+        let plan = upgrade::decide(&observation);
+        if json { serde_json::to_string_pretty(&plan) } else { Ok(upgrade_in_words(&observation, &plan)) }
+    } else {
+        let observation = serde_json::from_str(text)?;
+        let plan = decide::decide(&observation);
+        if json { serde_json::to_string_pretty(&plan) } else { Ok(in_words(&observation, &plan)) }
+    }
 }
 
 fn in_words(observation: &Observation, plan: &Plan) -> String {
@@ -111,12 +85,8 @@ fn in_words(observation: &Observation, plan: &Plan) -> String {
 fn upgrade_in_words(observation: &upgrade::Observation, plan: &upgrade::Plan) -> String {
     let desired = &observation.desired;
     let attempt = observation.record.as_ref().map_or(1, |record| record.attempt);
-    let head = format!(
-        "{}/{}: attempt {attempt}, step {}\n",
-        desired.namespace,
-        desired.name,
-        plan.upgrade_step(observation.record.as_ref())
-    );
+    let step = plan.upgrade_step(observation.record.as_ref());
+    let head = format!("{}/{}: attempt {attempt}, step {step}\n", desired.namespace, desired.name);
     let waves = plan.waves.iter().map(|wave| wave.iter().map(upgrade_step_in_words).collect());
     head + &decision((plan.reason.as_str(), plan.reason.explained()), &plan.message, waves.collect(), plan.recheck)
 }
@@ -139,15 +109,14 @@ fn decision(
     let mut out = format!("\n{}", wrapped("", &format!("{reason}: {message}")));
     out.extend([wrapped("  Cause: ", cause), wrapped("  Quorate: ", does), wrapped("  You: ", person)]);
     if waves.is_empty() {
-        let _ = writeln!(out, "nothing to do");
+        out += "nothing to do\n";
     }
     for (number, wave) in (1..).zip(waves) {
         for step in wave {
             out += &wrapped(&format!("  {number}. "), &step);
         }
     }
-    let _ = writeln!(out, "look again in {} ms", recheck.as_millis());
-    out
+    out + &format!("look again in {} ms\n", recheck.as_millis())
 }
 
 /// Describes one step in one line.

@@ -1,17 +1,13 @@
 //! `kubectl quorate failover`: asks for a planned switchover and waits for its end.
 
-use super::{cluster::in_words, status::silence};
+use super::{cluster::Session, exit::print_progress, status::warn_of_silence};
 use crate::api::condition::{find, holds};
 use crate::api::{
     AvailabilityGroup, Failover,
-    v1alpha1::failover::{EXPIRES_AFTER_SECONDS, FailoverRequestMode, FailoverSpec},
+    v1alpha1::failover::{EXPIRES_AFTER_SECONDS, FailoverSpec},
 };
 use crate::model::condition::ConditionType;
-use k8s_openapi::jiff::Timestamp;
-use kube::{
-    Api, Client, ResourceExt as _,
-    api::{DeleteParams, PostParams},
-};
+use kube::api::DeleteParams;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -20,69 +16,38 @@ const ASKS: Duration = Duration::from_millis(500);
 /// The command gives up after this time. Quorate gives up a request that could not begin a minute earlier.
 const LONGEST: Duration = Duration::from_secs(EXPIRES_AFTER_SECONDS as u64 + 60);
 
-/// Moves the primary role to `target`, or to any synchronized secondary. Returns what has happened. `notify` gets what the
-/// request waits for.
-pub async fn failover(
-    client: Client,
-    namespace: String,
-    group: String,
-    target: Option<String>,
-    notify: impl FnMut(&str),
-) -> Result<String, String> {
-    ask(client, namespace, FailoverSpec { target, ..planned(group) }, notify).await
+/// Moves the primary role to `target`, or to any synchronized secondary. Returns what has happened.
+pub async fn failover(session: Session, group: &str, target: Option<String>) -> Result<String, String> {
+    ask(&session, FailoverSpec { availability_group: group.into(), target, ..FailoverSpec::default() }).await
 }
 
-/// A planned request without further fields.
-pub fn planned(group: String) -> FailoverSpec {
-    FailoverSpec {
-        availability_group: group,
-        mode: FailoverRequestMode::Planned,
-        target: None,
-        expected_epoch: None,
-        leader: None,
-        expected_era: None,
-        accept_data_loss: None,
-        resume_databases: None,
-        expires_after_seconds: None,
-    }
-}
-
-/// Has Quorate carry out a request, and waits for its end.
-pub async fn ask(
-    client: Client,
-    namespace: String,
-    spec: FailoverSpec,
-    mut notify: impl FnMut(&str),
-) -> Result<String, String> {
-    let silence = silence(client.clone(), &namespace, Timestamp::now()).await;
-    if !silence.is_empty() {
-        notify(&silence);
-    }
-    let requests: Api<Failover> = Api::namespaced(client.clone(), &namespace);
-    let group = spec.availability_group.clone();
-    let mut request = Failover::new("", spec);
-    (request.metadata.name, request.metadata.generate_name) = (None, Some(format!("{group}-")));
-    let request = requests.create(&PostParams::default(), &request).await.map_err(|error| in_words(&error))?;
-    let (name, began) = (request.name_any(), Instant::now());
-    notify(&format!("Failover {name} asks for it; to take it back: kubectl delete failover {name} -n {namespace}"));
+/// Has Quorate carry out a request, and waits for its end. Meanwhile it prints what the request waits for.
+pub async fn ask(session: &Session, spec: FailoverSpec) -> Result<String, String> {
+    warn_of_silence(session).await;
+    let (group, namespace) = (spec.availability_group.clone(), &session.namespace);
+    let name = session.create(&group, Failover::new("", spec)).await?;
+    let began = Instant::now();
+    print_progress(&format!(
+        "Failover {name} asks for it; to take it back: kubectl delete failover {name} -n {namespace}"
+    ));
     let mut last = String::new();
     let ended = loop {
         sleep(ASKS).await;
-        let message = match requests.get_opt(&name).await {
+        let message = match session.get::<Failover>(&name).await {
             Ok(Some(found)) if found.finished() => break found,
             Ok(Some(found)) => {
                 let conditions = found.status.map(|status| status.conditions).unwrap_or_default();
                 conditions.first().map(|first| first.message.clone()).unwrap_or_default()
             }
             Ok(None) => return Err(format!("Failover {name} was deleted before its end")),
-            Err(error) => in_words(&error),
+            Err(error) => error,
         };
         if message != last {
-            notify(&message);
+            print_progress(&message);
             last = message;
         }
         if began.elapsed() > LONGEST {
-            let _ = requests.delete(&name, &DeleteParams::default()).await;
+            let _ = session.api::<Failover>().delete(&name, &DeleteParams::default()).await;
             return Err(format!(
                 "nothing has happened; see whether Quorate runs and whether the group is paused; {last}"
             ));
@@ -94,8 +59,7 @@ pub async fn ask(
     if succeeded.and_then(holds) != Some(true) {
         return Err(message);
     }
-    let groups: Api<AvailabilityGroup> = Api::namespaced(client, &namespace);
-    let group = groups.get(&group).await.ok().and_then(|group| group.status?.last_failover);
+    let group = session.find::<AvailabilityGroup>(&group).await.ok().and_then(|group| group.status?.last_failover);
     let last = group.filter(|last| status.epoch.is_some() && last.epoch == status.epoch && !last.steps.is_empty());
     Ok(last.map(|last| format!("{message}; it took {:.1} s", last.seconds())).unwrap_or(message))
 }

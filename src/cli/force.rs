@@ -1,10 +1,10 @@
 //! `kubectl quorate force`: a failover that may lose acknowledged commits, after a person has accepted that.
 
 use super::{
-    cluster::find,
-    failover::{ask, planned},
+    cluster::Session,
+    failover::ask,
     screen::wrapped,
-    status::{condition, missing},
+    status::{condition, missing, replica},
     why::paragraph,
 };
 use crate::api::condition::holds;
@@ -17,39 +17,36 @@ use crate::api::{
 };
 use crate::model::condition::ConditionType;
 use k8s_openapi::jiff::Timestamp;
-use kube::{Client, ResourceExt as _};
+use kube::ResourceExt as _;
 
-/// Makes `target` the primary although commits may be lost. `accept` gets what is known about the loss and the sentence
-/// that accepts it. It returns what the person has typed.
-pub async fn force(
-    client: Client,
-    namespace: String,
-    name: String,
-    target: String,
-    accept: impl FnOnce(&str, &str) -> Result<String, String>,
-    notify: impl FnMut(&str),
-) -> Result<String, String> {
-    let group: AvailabilityGroup = find(client.clone(), &namespace, &name).await?;
+/// Gets what is known about a loss and the sentence that accepts it. Returns what the person has typed.
+pub trait Accept: FnOnce(&str, &str) -> Result<String, String> {}
+impl<F: FnOnce(&str, &str) -> Result<String, String>> Accept for F {}
+
+/// Makes `target` the primary although commits may be lost.
+pub async fn force(session: Session, name: &str, target: String, accept: impl Accept) -> Result<String, String> {
+    let group: AvailabilityGroup = session.find(name).await?;
     let known = known(&group, &target, Timestamp::now())?;
     let expected_epoch = group.status.and_then(|status| status.election).map(|election| election.epoch);
     let spec = FailoverSpec { target: Some(target), expected_epoch, ..forced(name, &known, accept)? };
-    let outcome = ask(client, namespace, spec, notify).await?;
+    let outcome = ask(&session, spec).await?;
     Ok(format!(
         "{outcome}. The copies on the other replicas are suspended and keep what only they have. \"Forced failover\" in docs/failover.md says how to go on with them"
     ))
 }
 
 /// A request of mode Forced, if the person has typed the sentence that accepts the loss.
-pub(super) fn forced(
-    name: String,
-    known: &str,
-    accept: impl FnOnce(&str, &str) -> Result<String, String>,
-) -> Result<FailoverSpec, String> {
-    let sentence = acceptance(&name);
+pub(super) fn forced(name: &str, known: &str, accept: impl Accept) -> Result<FailoverSpec, String> {
+    let sentence = acceptance(name);
     if accept(known, &sentence)? != sentence {
         return Err("that is not the sentence, so nothing was changed".into());
     }
-    Ok(FailoverSpec { mode: FailoverRequestMode::Forced, accept_data_loss: Some(sentence), ..planned(name) })
+    Ok(FailoverSpec {
+        availability_group: name.into(),
+        mode: FailoverRequestMode::Forced,
+        accept_data_loss: Some(sentence),
+        ..FailoverSpec::default()
+    })
 }
 
 /// What is known about the replicas and the loss. It is an error if a forced failover makes no sense.
@@ -61,15 +58,7 @@ pub fn known(group: &AvailabilityGroup, target: &str, now: Timestamp) -> Result<
             "a failover can only be forced while {name} has no primary and Quorate may promote nobody. To move the primary without loss: kubectl quorate failover {name} --to {target} -n {namespace}"
         ));
     }
-    if status.replicas.iter().all(|replica| replica.name != target) {
-        let names: Vec<_> = status.replicas.iter().map(|replica| replica.name.as_str()).collect();
-        return Err(format!("{target} is not a replica of {name}; take one of {}", names.join(", ")));
-    }
-    if status
-        .replicas
-        .iter()
-        .any(|replica| replica.name == target && replica.mode.as_deref() == Some("ConfigurationOnly"))
-    {
+    if replica(group, target)?.mode.as_deref() == Some("ConfigurationOnly") {
         return Err(format!("{target} holds no data, so it cannot become the primary; take another replica"));
     }
     let last = status.election.as_ref().map(|election| election.primary.as_str()).unwrap_or_default();

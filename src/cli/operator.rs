@@ -1,9 +1,9 @@
 //! The leading operator, as commands on a person's machine find and ask it.
 
-use super::cluster::{Cluster, in_words};
+use super::cluster::{Cluster, Session, in_words};
 use crate::controller::LEASE;
 use k8s_openapi::{api::coordination::v1::Lease, jiff::Timestamp};
-use kube::{Api, Client};
+use kube::Api;
 use std::{
     io::{self, BufRead as _, BufReader, Read as _, Write as _},
     net::{Ipv4Addr, TcpStream},
@@ -33,13 +33,13 @@ pub struct Leader {
 ///
 /// An operator for one namespace may run there. But the users of a namespace can write any Lease in it, so that one counts
 /// only if the cluster is known to have no other, or if the person says so.
-pub async fn leader(client: Client, namespace: &str) -> Result<Leader, String> {
+pub async fn leader(session: &Session) -> Result<Leader, String> {
     let chosen = std::env::var(CHOSEN).ok().filter(|chosen| !chosen.is_empty());
-    let places = chosen.as_deref().map_or(vec![SYSTEM, namespace], |chosen| vec![chosen]);
+    let places = chosen.as_deref().map_or(vec![SYSTEM, &session.namespace], |chosen| vec![chosen]);
     let failed =
         |why: String| format!("the operator's Lease {why}; if it runs in another namespace, name that in {CHOSEN}");
     for &place in &places {
-        let lease = Api::<Lease>::namespaced(client.clone(), place).get_opt(LEASE).await;
+        let lease = Api::<Lease>::namespaced(session.client.clone(), place).get_opt(LEASE).await;
         let lease = lease.map_err(|error| failed(format!("cannot be read in {place} ({})", in_words(&error))))?;
         let Some(lease) = lease else { continue };
         let spec = lease.spec.unwrap_or_default();

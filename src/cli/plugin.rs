@@ -31,11 +31,7 @@ pub enum Command {
     ///
     /// Exit code 0: the group is ready, and another replica would take over if the primary failed. 3: something is in
     /// the way.
-    Why {
-        group: String,
-        #[command(flatten)]
-        cluster: Cluster,
-    },
+    Why(Target),
     /// Show what the operator sees of a group now, and what follows from it
     Explain {
         #[arg(required_unless_present = "file")]
@@ -77,29 +73,13 @@ pub enum Command {
         cluster: Cluster,
     },
     /// Print the card of a group, as a manifest for the cluster of its twin
-    Card {
-        group: String,
-        #[command(flatten)]
-        cluster: Cluster,
-    },
+    Card(Target),
     /// Have Quorate do nothing for a group, no failover either
-    Pause {
-        group: String,
-        #[command(flatten)]
-        cluster: Cluster,
-    },
+    Pause(Target),
     /// Have Quorate work on a paused group again
-    Resume {
-        group: String,
-        #[command(flatten)]
-        cluster: Cluster,
-    },
+    Resume(Target),
     /// Restart every pod of a group, as an update does
-    Restart {
-        group: String,
-        #[command(flatten)]
-        cluster: Cluster,
-    },
+    Restart(Target),
     /// Take a full backup of every database now
     Backup {
         group: String,
@@ -136,11 +116,7 @@ pub enum Command {
         cluster: Cluster,
     },
     /// Print connection strings for a group
-    Connect {
-        group: String,
-        #[command(flatten)]
-        cluster: Cluster,
-    },
+    Connect(Target),
     /// Run T-SQL on the primary as its administrator
     Sql {
         group: String,
@@ -167,102 +143,75 @@ pub enum Command {
     },
 }
 
+/// The arguments of a command that needs nothing but a group.
+#[derive(Debug, clap::Args)]
+pub struct Target {
+    group: String,
+    #[command(flatten)]
+    cluster: Cluster,
+}
+
 impl Command {
     pub fn run(self) -> Exit {
-        match self {
-            Self::Explain { file: Some(file), json, .. } => print_answer(explain::of_file(&file, json)),
-            Self::Explain { group, json, cluster, .. } => {
-                print_cluster_answer(explain::of_group(&cluster, &group.unwrap_or_default(), json))
+        print_cluster_answer(match self {
+            Self::Explain { file: Some(file), json, .. } => return print_answer(explain::of_file(&file, json)),
+            Self::Explain { group, json, cluster, .. } => explain::of_group(&cluster, &group.unwrap_or_default(), json),
+            Self::Status { group, watch: true, cluster } => cluster.with(|session| status::watch(session, group)),
+            Self::Status { group, cluster, .. } => cluster.with(|session| status::status(session, group)),
+            Self::Why(it) => match it.cluster.with(|session| why::why(session, &it.group)) {
+                Ok((text, false)) => {
+                    print_answer(Ok(text));
+                    return Exit::InTheWay;
+                }
+                answer => answer.map(|(text, _)| text),
+            },
+            Self::Failover { group, to, to_twin, cluster } => paragraph(match to_twin {
+                true => cluster.with(|session| twin::hand_over(session, &group)),
+                false => cluster.with(|session| failover::failover(session, &group, to)),
+            }),
+            Self::Force { group, to, accept, cluster, .. } => force(&group, to, accept, &cluster),
+            Self::Card(it) => it.cluster.with(|session| twin::card(session, &it.group)),
+            Self::Pause(it) => paragraph(it.cluster.with(|session| change::pause(session, &it.group, true))),
+            Self::Resume(it) => paragraph(it.cluster.with(|session| change::pause(session, &it.group, false))),
+            Self::Restart(it) => paragraph(it.cluster.with(|session| change::restart(session, &it.group))),
+            Self::Backup { group, keep_days, cluster } => {
+                paragraph(cluster.with(|session| recovery::backup(session, &group, keep_days)))
             }
-            Self::Status { group, watch: true, cluster } => {
-                print_cluster_answer(cluster.with(|client, namespace| status::watch(client, namespace, group)))
-            }
-            Self::Status { group, cluster, .. } => {
-                print_cluster_answer(cluster.with(|client, namespace| status::status(client, namespace, group)))
-            }
-            Self::Why { group, cluster } => why(group, &cluster),
-            Self::Failover { group, to, to_twin, cluster } => fail_over(group, to, to_twin, &cluster),
-            Self::Force { group, to, accept, cluster, .. } => force(group, to, accept, &cluster),
-            Self::Card { group, cluster } => {
-                print_cluster_answer(cluster.with(|client, namespace| twin::card(client, namespace, group)))
-            }
-            Self::Pause { group, cluster } => {
-                sentence(cluster.with(|client, namespace| change::pause(client, namespace, group, true)))
-            }
-            Self::Resume { group, cluster } => {
-                sentence(cluster.with(|client, namespace| change::pause(client, namespace, group, false)))
-            }
-            Self::Restart { group, cluster } => {
-                sentence(cluster.with(|client, namespace| change::restart(client, namespace, group)))
-            }
-            Self::Backup { group, keep_days, cluster } => sentence(
-                cluster.with(|client, namespace| recovery::backup(client, namespace, group, keep_days, print_progress)),
-            ),
-            Self::Restore { wanted, cluster } => print_cluster_answer(
-                cluster.with(|client, namespace| recovery::restore(client, namespace, wanted, print_progress)),
-            ),
+            Self::Restore { wanted, cluster } => cluster.with(|session| recovery::restore(session, wanted)),
             Self::Approve { upgrade, step, cluster } => {
-                sentence(cluster.with(|client, namespace| change::approve(client, namespace, upgrade, step)))
+                paragraph(cluster.with(|session| change::approve(session, &upgrade, step)))
             }
-            Self::Abort { upgrade, cluster } => {
-                sentence(cluster.with(|client, namespace| change::abort(client, namespace, upgrade)))
-            }
-            Self::Connect { group, cluster } => {
-                print_cluster_answer(cluster.with(|client, namespace| connect::connect(client, namespace, group)))
-            }
+            Self::Abort { upgrade, cluster } => paragraph(cluster.with(|session| change::abort(session, &upgrade))),
+            Self::Connect(it) => it.cluster.with(|session| connect::connect(session, &it.group)),
             Self::Sql { group, read, on, query, cluster } => {
-                let place = cluster.with(|client, namespace| sql::place(client, namespace, group, read, on));
+                let place = cluster.with(|session| sql::place(session, &group, read, on));
                 match place.and_then(|place| sql::run(&cluster, &place, read, query.as_deref())) {
-                    Ok(true) => Exit::Done,
-                    Ok(false) => Exit::Failed,
-                    Err(error) => print_cluster_answer(Err(error)),
+                    Ok(true) => return Exit::Done,
+                    Ok(false) => return Exit::Failed,
+                    Err(error) => Err(error),
                 }
             }
             Self::Report { group, file, cluster } => {
-                let report = cluster.with(|client, namespace| {
-                    report::report(client, namespace, group, |leader, path| leader.page(&cluster, path))
-                });
-                sentence(report.and_then(|report| report.write(file)))
+                let report =
+                    cluster.with(|session| report::report(session, &group, |it, path| it.page(&cluster, path)));
+                paragraph(report.and_then(|report| report.write(file)))
             }
-        }
+        })
     }
-}
-
-fn fail_over(group: String, to: Option<String>, to_twin: bool, cluster: &Cluster) -> Exit {
-    sentence(match to_twin {
-        true => cluster.with(|client, namespace| twin::hand_over(client, namespace, group, print_progress)),
-        false => cluster.with(|client, namespace| failover::failover(client, namespace, group, to, print_progress)),
-    })
 }
 
 /// Without a replica, the group is made the leader of its twin.
-fn force(group: String, to: Option<String>, accept: Option<String>, cluster: &Cluster) -> Exit {
+fn force(group: &str, to: Option<String>, accept: Option<String>, cluster: &Cluster) -> Result<String, String> {
     let accept = |known: &str, sentence: &str| typed(known, sentence, accept);
-    sentence(match to {
-        Some(to) => {
-            cluster.with(|client, namespace| force::force(client, namespace, group, to, accept, print_progress))
-        }
-        None => cluster.with(|client, namespace| twin::lead(client, namespace, group, accept, print_progress)),
+    paragraph(match to {
+        Some(to) => cluster.with(|session| force::force(session, group, to, accept)),
+        None => cluster.with(|session| twin::lead(session, group, accept)),
     })
 }
 
-fn why(group: String, cluster: &Cluster) -> Exit {
-    let answer = cluster.with(|client, namespace| why::why(client, namespace, group));
-    let is_well = answer.as_ref().is_ok_and(|(_, is_well)| *is_well);
-    match print_cluster_answer(answer.map(|(text, _)| text)) {
-        Exit::Done if !is_well => Exit::InTheWay,
-        exit => exit,
-    }
-}
-
-/// Prints an answer that is one paragraph.
-fn sentence(answer: Result<String, String>) -> Exit {
-    print_cluster_answer(answer.map(|text| wrapped("", &text)))
-}
-
-/// Prints the progress of a command. Standard output is for its answer.
-fn print_progress(text: &str) {
-    eprint!("{}", wrapped("", text));
+/// Wraps an answer that is one paragraph.
+fn paragraph(answer: Result<String, String>) -> Result<String, String> {
+    answer.map(|text| wrapped("", &text))
 }
 
 /// Shows what is known and has a sentence typed on the terminal, unless the command line has it.

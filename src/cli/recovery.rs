@@ -2,9 +2,10 @@
 
 use super::{
     change::change,
-    cluster::{find, in_words},
+    cluster::{Kind, Session},
+    exit::print_progress,
     screen::wrapped,
-    status::silence,
+    status::{condition, warn_of_silence},
 };
 use crate::api::condition::holds;
 use crate::api::{
@@ -16,10 +17,9 @@ use crate::api::{
 };
 use crate::model::condition::ConditionType;
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
-use kube::{Api, Client, Resource, ResourceExt as _, api::PostParams};
-use serde::de::DeserializeOwned;
+use kube::ResourceExt as _;
 use serde_json::json;
-use std::{fmt::Debug, ops::ControlFlow, time::Duration};
+use std::{ops::ControlFlow, time::Duration};
 use tokio::time::sleep;
 
 /// How often the commands ask how far the work is.
@@ -46,99 +46,81 @@ fn policy(group: &AvailabilityGroup) -> Result<&BackupPolicy, String> {
 }
 
 /// Reports first what would keep a request waiting for ever.
-async fn warn(client: Client, group: &AvailabilityGroup, notify: &mut impl FnMut(&str)) {
-    let silence = silence(client, &group.namespace().unwrap_or_default(), Timestamp::now()).await;
-    if !silence.is_empty() {
-        notify(&silence);
-    }
+async fn warn(session: &Session, group: &AvailabilityGroup) {
+    warn_of_silence(session).await;
     if group.spec.paused == Some(true) {
-        notify("the group is paused: nothing begins until it is resumed");
+        print_progress("the group is paused: nothing begins until it is resumed");
     }
 }
 
 /// Polls an object until `check` has an answer, and reports each new message meanwhile.
-async fn follow<K: Resource + Clone + Debug + DeserializeOwned>(
-    objects: &Api<K>,
+async fn follow<K: Kind>(
+    session: &Session,
     name: &str,
-    mut notify: impl FnMut(&str),
     check: impl Fn(K) -> ControlFlow<Result<String, String>, String>,
 ) -> Result<String, String> {
     let mut last = String::new();
     loop {
         sleep(ASKS).await;
-        let message = match objects.get_opt(name).await.map(|found| found.map(&check)) {
+        let message = match session.get(name).await.map(|found| found.map(&check)) {
             Ok(None) => return Err(format!("{name} was deleted before the end")),
             Ok(Some(ControlFlow::Break(answer))) => return answer,
             Ok(Some(ControlFlow::Continue(message))) => message,
-            Err(error) => in_words(&error),
+            Err(error) => error,
         };
         if message != last && !message.is_empty() {
-            notify(&message);
+            print_progress(&message);
             last = message;
         }
     }
 }
 
 /// Applies a `Backup` and waits for its end.
-pub async fn backup(
-    client: Client,
-    namespace: String,
-    group: String,
-    keep_days: Option<i32>,
-    mut notify: impl FnMut(&str),
-) -> Result<String, String> {
-    let found = find(client.clone(), &namespace, &group).await?;
+pub async fn backup(session: Session, group: &str, keep_days: Option<i32>) -> Result<String, String> {
+    let found = session.find(group).await?;
     policy(&found)?;
-    warn(client.clone(), &found, &mut notify).await;
-    let mut request = Backup::new("", BackupSpec { availability_group: group.clone(), keep_days });
-    (request.metadata.name, request.metadata.generate_name) = (None, Some(format!("{group}-")));
-    let requests: Api<Backup> = Api::namespaced(client, &namespace);
-    let name = requests.create(&PostParams::default(), &request).await.map_err(|error| in_words(&error))?.name_any();
-    notify(&format!("Backup {name} asks for it, and goes on if you end this command"));
+    warn(&session, &found).await;
+    let request = Backup::new("", BackupSpec { availability_group: group.into(), keep_days });
+    let name = session.create(group, request).await?;
+    print_progress(&format!("Backup {name} asks for it, and goes on if you end this command"));
     let check = |request: Backup| match request.answer().map(|answer| (holds(answer), answer.message.clone())) {
         Some((Some(true), message)) => ControlFlow::Break(Ok(format!("{group} is backed up: {message}"))),
         Some((Some(false), message)) => ControlFlow::Break(Err(message)),
         other => ControlFlow::Continue(other.unwrap_or_default().1),
     };
-    follow(&requests, &name, notify, check).await
+    follow(&session, &name, check).await
 }
 
 /// Adds a restored database to a group and waits for it. Without a database, returns the manifest of a restored group.
-pub async fn restore(
-    client: Client,
-    namespace: String,
-    wanted: Wanted,
-    mut notify: impl FnMut(&str),
-) -> Result<String, String> {
+pub async fn restore(session: Session, wanted: Wanted) -> Result<String, String> {
     let Wanted { group: name, database, into, at } = wanted;
+    let namespace = &session.namespace;
     let gone = |why| {
         format!(
             "{why}. If the group is gone, add the line `restoreFrom: {{}}` to the spec in its manifest, and apply that (docs/backup.md)"
         )
     };
-    let group: AvailabilityGroup = find(client.clone(), &namespace, &name).await.map_err(gone)?;
+    let group: AvailabilityGroup = session.find(&name).await.map_err(gone)?;
     let (store, interval) = policy(&group).map(|policy| (policy.store.clone(), policy.log_interval_seconds))?;
     let Some(database) = database else {
-        let store = Store { path: store.path.clone().or(Some(namespace)), ..store };
+        let store = Store { path: store.path.clone().or(Some(namespace.clone())), ..store };
         let from = RestoreFrom { store: Some(store), group: Some(name), point_in_time: at.map(Time), or_create: None };
         return manifest(group, &into, from);
     };
     let known = group.status.iter().flat_map(|status| &status.databases).map(|known| &known.name);
-    if known
-        .chain(group.spec.databases.iter().map(|listed| &listed.name))
-        .any(|taken| taken.eq_ignore_ascii_case(&into))
-    {
+    let listed = group.spec.databases.iter().map(|listed| &listed.name);
+    if known.chain(listed).any(|taken| taken.eq_ignore_ascii_case(&into)) {
         return Err(format!("{name} has or had a database {into}, and nothing is overwritten; choose another name"));
     }
     let mut databases = group.spec.databases.clone();
     let from = DatabaseRestore { database, point_in_time: at.map(Time), era: None, store: None };
     databases.push(Database { name: into.clone(), management: None, restore_from: Some(from) });
-    change(client.clone(), &group, json!({ "databases": databases })).await?;
-    warn(client.clone(), &group, &mut notify).await;
+    change(&session, &group, json!({ "databases": databases })).await?;
+    warn(&session, &group).await;
     let check = |now: AvailabilityGroup| {
         let status =
             now.status.filter(|status| status.observed_generation == now.metadata.generation).unwrap_or_default();
-        let message = |kind| crate::api::condition::find(&status.conditions, kind).map(|it| it.message.clone());
+        let message = |kind| condition(&status, kind).map(|it| it.message.clone());
         if status.databases.iter().any(|database| database.name == into && database.known) {
             let done = format!(
                 "{into} is restored and in the group. To copy rows back: kubectl quorate sql {name} -n {namespace}"
@@ -153,7 +135,7 @@ pub async fn restore(
             None => ControlFlow::Continue(message(ConditionType::Reconciling).unwrap_or_default()),
         }
     };
-    follow(&Api::namespaced(client, &namespace), &name, notify, check).await
+    follow(&session, &name, check).await
 }
 
 /// A group like this one that begins from its backups. It has no addresses and certificates of the old one.
@@ -164,11 +146,8 @@ fn manifest(group: AvailabilityGroup, name: &str, from: RestoreFrom) -> Result<S
         (services.read_write, services.read_only) = (None, None);
     }
     // A database that is not listed, or that Quorate ignores, would not be restored.
-    let unlisted = group
-        .status
-        .into_iter()
-        .flat_map(|status| status.databases)
-        .filter(|it| it.state.as_deref() == Some("Unlisted"));
+    let known = group.status.unwrap_or_default().databases;
+    let unlisted = known.into_iter().filter(|it| it.state.as_deref() == Some("Unlisted"));
     spec.databases.extend(unlisted.map(|it| Database { name: it.name, management: None, restore_from: None }));
     spec.databases.iter_mut().for_each(|database| database.management = None);
     let mut made = AvailabilityGroup::new(name, spec);

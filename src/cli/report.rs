@@ -1,7 +1,7 @@
 //! `kubectl quorate report`: objects, events and logs of a group in one file, without any Secret.
 
 use super::{
-    cluster::{find, in_words},
+    cluster::{Session, in_words},
     operator::{Leader, SYSTEM, leader},
 };
 use crate::{
@@ -47,45 +47,45 @@ pub struct Report {
 
 /// Collects everything that may be read. `page` gets a page from the leading operator.
 pub async fn report(
-    client: Client,
-    namespace: String,
-    name: String,
+    session: Session,
+    name: &str,
     page: impl Fn(&Leader, &str) -> Result<String, String>,
 ) -> Result<Report, String> {
-    find::<AvailabilityGroup>(client.clone(), &namespace, &name).await?;
+    session.find::<AvailabilityGroup>(name).await?;
+    let namespace = &session.namespace;
     let now = Timestamp::now().strftime("%Y%m%dT%H%M%SZ").to_string();
     let folder = format!("quorate-report-{name}-{now}");
-    let mut report = Report { client, folder, files: Vec::new(), missing: Vec::new() };
+    let mut report = Report { client: session.client.clone(), folder, files: Vec::new(), missing: Vec::new() };
     let (all, only) = (|_: &Value| true, |name: &str| ListParams::default().fields(&format!("metadata.name={name}")));
     let with = |label: &str, value: &str| ListParams::default().labels(&format!("{label}={value}"));
-    let ours = with(GROUP, &name);
-    report.objects::<AvailabilityGroup>(&namespace, "group", &only(&name), all).await;
-    let pods = report.objects::<Pod>(&namespace, "pods", &ours, all).await;
-    report.objects::<StatefulSet>(&namespace, "statefulsets", &ours, all).await;
-    report.objects::<Service>(&namespace, "services", &ours, all).await;
-    report.objects::<PersistentVolumeClaim>(&namespace, "claims", &ours, all).await;
-    report.objects::<Job>(&namespace, "jobs", &ours, all).await;
+    let ours = with(GROUP, name);
+    report.objects::<AvailabilityGroup>(namespace, "group", &only(name), all).await;
+    let pods = report.objects::<Pod>(namespace, "pods", &ours, all).await;
+    report.objects::<StatefulSet>(namespace, "statefulsets", &ours, all).await;
+    report.objects::<Service>(namespace, "services", &ours, all).await;
+    report.objects::<PersistentVolumeClaim>(namespace, "claims", &ours, all).await;
+    report.objects::<Job>(namespace, "jobs", &ours, all).await;
     let everything = ListParams::default();
     let names_group = |object: &Value| {
         let spec = object.get("spec").map(Value::to_string).unwrap_or_default();
         spec.contains(&format!("\"availabilityGroup\":{}", json!(name)))
     };
-    report.objects::<Failover>(&namespace, "failovers", &everything, names_group).await;
-    report.objects::<Backup>(&namespace, "backups", &everything, names_group).await;
-    let of_backups = report.objects::<Pod>(&namespace, "backup-pods", &with(BACKUP, &name), all).await;
-    report.logs(&namespace, "backup-logs", &of_backups).await;
-    report.objects::<RollingUpgrade>(&namespace, "upgrades", &everything, names_group).await;
+    report.objects::<Failover>(namespace, "failovers", &everything, names_group).await;
+    report.objects::<Backup>(namespace, "backups", &everything, names_group).await;
+    let of_backups = report.objects::<Pod>(namespace, "backup-pods", &with(BACKUP, name), all).await;
+    report.logs(namespace, "backup-logs", &of_backups).await;
+    report.objects::<RollingUpgrade>(namespace, "upgrades", &everything, names_group).await;
     let of_upgrades = ListParams::default().labels(UPGRADE);
-    report.objects::<Job>(&namespace, "upgrade-jobs", &of_upgrades, all).await;
-    let scripts = report.objects::<Pod>(&namespace, "upgrade-pods", &of_upgrades, all).await;
-    report.logs(&namespace, "upgrade-logs", &scripts).await;
+    report.objects::<Job>(namespace, "upgrade-jobs", &of_upgrades, all).await;
+    let scripts = report.objects::<Pod>(namespace, "upgrade-pods", &of_upgrades, all).await;
+    report.logs(namespace, "upgrade-logs", &scripts).await;
     let is_about = |event: &Value| {
         let about = event.pointer("/regarding/name").and_then(Value::as_str);
-        about.is_some_and(|about| about.contains(&name))
+        about.is_some_and(|about| about.contains(name))
     };
-    report.objects::<Event>(&namespace, "events", &everything, is_about).await;
-    report.logs(&namespace, "logs", &pods).await;
-    let leader = leader(report.client.clone(), &namespace).await;
+    report.objects::<Event>(namespace, "events", &everything, is_about).await;
+    report.logs(namespace, "logs", &pods).await;
+    let leader = leader(&session).await;
     let page = |of: &str| page(leader.as_ref()?, &format!("/debug/{of}/{namespace}/{name}"));
     match page("next") {
         Ok(json) => report.files.push(("observation.json".into(), json)),
@@ -103,7 +103,7 @@ pub async fn report(
     report.logs(system, "operator", &operators).await;
     for (_, log) in report.files.iter_mut().filter(|(name, _)| name.starts_with("operator/") && name.ends_with(".log"))
     {
-        *log = without_others(log, &namespace);
+        *log = without_others(log, namespace);
     }
     report.list(&format!("{namespace}/{name}")).await;
     Ok(report)

@@ -4,7 +4,7 @@ use super::exit::Exit;
 use crate::{
     controller::{self, Options},
     leader::End,
-    sql::Tcp,
+    sql::{Tcp, hex},
     telemetry::{self, Format, Health},
 };
 use k8s_openapi::{api::core::v1::Pod, jiff::Timestamp};
@@ -60,44 +60,36 @@ pub fn run(arguments: Arguments) -> Exit {
     // Each thread keeps memory of its own, and a node may have a hundred cores.
     let runtime = match tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build() {
         Ok(runtime) => runtime,
-        Err(error) => return failed("no runtime", &error.to_string()),
+        Err(error) => return failed("no runtime", error),
     };
-    let exit = runtime.block_on(operate(arguments));
+    let exit = runtime.block_on(operate(arguments)).unwrap_or_else(|failed| failed);
     // A name lookup that hangs must not delay the exit.
     runtime.shutdown_timeout(Duration::from_millis(200));
     exit
 }
 
-fn failed(what: &str, error: &str) -> Exit {
-    tracing::error!(error, "{what}");
+fn failed(what: &str, error: impl ToString) -> Exit {
+    tracing::error!(error = error.to_string(), "{what}");
     Exit::Failed
 }
 
-async fn operate(arguments: Arguments) -> Exit {
+/// The error is that of a process that could not start. It has been logged.
+async fn operate(arguments: Arguments) -> Result<Exit, Exit> {
     // Connections to the API server and to SQL Server share one TLS provider. An error means
     // that it is installed already.
     let _ = rustls::crypto::ring::default_provider().install_default();
-    let (client, watch_client) = match tokio::try_join!(client(), client()) {
-        Ok(clients) => clients,
-        Err(error) => return failed("no way to the API server", &error),
-    };
-    let image = match own_image(&arguments, &client).await {
-        Ok(image) => image,
-        Err(error) => return failed("the image of this program is not known: pass --image", &error),
-    };
-    let listener = match TcpListener::bind(arguments.listen).await {
-        Ok(listener) => listener,
-        Err(error) => return failed("the health port cannot be opened", &format!("{}: {error}", arguments.listen)),
-    };
-    let stop = match stop() {
-        Ok(stop) => stop,
-        Err(error) => return failed("signals cannot be heard", &error.to_string()),
-    };
+    let clients = tokio::try_join!(client(), client());
+    let (client, watch_client) = clients.map_err(|error| failed("no way to the API server", error))?;
+    let image = own_image(&arguments, &client).await;
+    let image = image.map_err(|error| failed("the image of this program is not known: pass --image", error))?;
+    let listener = TcpListener::bind(arguments.listen).await.map_err(|error| format!("{}: {error}", arguments.listen));
+    let listener = listener.map_err(|error| failed("the health port cannot be opened", error))?;
+    let stop = stop().map_err(|error| failed("signals cannot be heard", error))?;
     let health = Arc::new(Health::default());
     let served = tokio::spawn(telemetry::serve(listener, health.clone(), heard(stop.clone())));
     // Each process has its own name in the Lease: what an earlier process sent may still be running, so
     // its Lease has to expire first.
-    let life = hex_of(random());
+    let life = hex(&random());
     let options = Options {
         client,
         watch_client,
@@ -117,9 +109,9 @@ async fn operate(arguments: Arguments) -> Exit {
     match end {
         End::Released => {
             tracing::info!("stopped; the lease is released");
-            Exit::Done
+            Ok(Exit::Done)
         }
-        End::Lost => again(),
+        End::Lost => Ok(again()),
     }
 }
 
@@ -131,9 +123,9 @@ fn again() -> Exit {
     match std::env::current_exe() {
         Ok(program) => {
             let error = Command::new(program).args(std::env::args_os().skip(1)).exec();
-            failed("leadership lost, and this process cannot begin again", &error.to_string())
+            failed("leadership lost, and this process cannot begin again", error)
         }
-        Err(error) => failed("leadership lost, and the name of this program is not known", &error.to_string()),
+        Err(error) => failed("leadership lost, and the name of this program is not known", error),
     }
 }
 
@@ -188,8 +180,4 @@ fn random() -> [u8; 24] {
         std::process::abort();
     }
     bytes
-}
-
-fn hex_of(bytes: [u8; 24]) -> String {
-    crate::sql::hex(&bytes)
 }

@@ -71,18 +71,15 @@ fn word(text: &str) -> Result<String, String> {
 
 /// Runs the script. Its progress goes to standard output, followed by the reason if it fails.
 pub fn run(arguments: &Arguments) -> Exit {
-    let (exit, why) = match prepared(arguments) {
+    let (exit, words) = match prepared(arguments).map(|(script, order)| operated(&script, &order)) {
+        Ok(Ok(slowest)) => (Exit::Done, slowest),
+        Ok(Err(why)) => (Exit::Failed, why),
         Err(why) => (Exit::Usage, why),
-        Ok((script, order)) => match operated(&script, &order) {
-            Ok(slowest) => {
-                last_words(arguments.termination_log.as_deref(), &slowest);
-                return Exit::Done;
-            }
-            Err(why) => (Exit::Failed, why),
-        },
     };
-    say(&format!("error: {why}"));
-    last_words(arguments.termination_log.as_deref(), &why);
+    if exit != Exit::Done {
+        say(&format!("error: {words}"));
+    }
+    last_words(arguments.termination_log.as_deref(), &words);
     exit
 }
 

@@ -1,6 +1,9 @@
 //! `kubectl quorate sql`: runs `sqlcmd` beside the primary, or beside a secondary, as the administrator of that instance.
 
-use super::cluster::{Cluster, find};
+use super::{
+    cluster::{Cluster, Session},
+    status::replica,
+};
 use crate::{
     api::{
         AvailabilityGroup,
@@ -11,7 +14,7 @@ use crate::{
     sql::{Secret, statement::name},
 };
 use k8s_openapi::{api::core::v1, jiff::Timestamp};
-use kube::{Client, ResourceExt as _};
+use kube::ResourceExt as _;
 use std::{
     io::{self, IsTerminal as _, Write as _, stdin, stdout},
     process::Stdio,
@@ -37,32 +40,19 @@ pub struct Place {
 }
 
 /// Finds the instance and reads its password.
-pub async fn place(
-    client: Client,
-    namespace: String,
-    name: String,
-    read: bool,
-    on: Option<String>,
-) -> Result<Place, String> {
-    let object: AvailabilityGroup = find(client.clone(), &namespace, &name).await?;
+pub async fn place(session: Session, name: &str, read: bool, on: Option<String>) -> Result<Place, String> {
+    let object: AvailabilityGroup = session.find(name).await?;
     let pod = match on {
-        Some(on) => replica(&object, &on)?,
+        Some(on) => replica(&object, &on)?.name.clone(),
         None => pod(&object, read)?,
     };
-    let secret: v1::Secret = find(client, &namespace, &resources::operator_secret_of(&name)).await?;
+    let secret: v1::Secret = session.find(&resources::operator_secret_of(name)).await?;
+    let namespace = session.namespace;
     let admin = secret.data.and_then(|mut data| String::from_utf8(data.remove("admin")?.0).ok());
     let admin = admin.ok_or_else(|| {
         format!("the Secret with Quorate's passwords has no key admin. To see why: kubectl quorate why {name} -n {namespace}")
     })?;
     Ok(Place { password: password_on(&pod, &Secret::new(admin)), namespace, pod })
-}
-
-/// A replica that a person names, for example to repair it.
-fn replica(group: &AvailabilityGroup, name: &str) -> Result<String, String> {
-    let replicas = group.status.iter().flat_map(|status| &status.replicas).map(|replica| replica.name.as_str());
-    let all: Vec<_> = replicas.collect();
-    let found = all.iter().find(|own| **own == name).map(|own| (*own).to_string());
-    found.ok_or_else(|| format!("{name} is not a replica of {}; take one of {}", group.name_any(), all.join(", ")))
 }
 
 /// The pod of the primary, or with `read` that of a synchronized secondary.
@@ -82,8 +72,9 @@ pub fn pod(group: &AvailabilityGroup, read: bool) -> Result<String, String> {
         });
     }
     // The trigger that keeps writers out lets this login in.
-    let is_closed = |fence: &FenceStatus| fence.keeps_writers_out();
-    if let Some(upgrade) = status.upgrade.filter(|upgrade| upgrade.fence.as_ref().is_some_and(is_closed)) {
+    if let Some(upgrade) =
+        status.upgrade.filter(|upgrade| upgrade.fence.as_ref().is_some_and(FenceStatus::keeps_writers_out))
+    {
         return Err(format!(
             "what you write on the primary of {name} may be lost, because RollingUpgrade {} replaces this group. To read, add --read",
             upgrade.name

@@ -1,7 +1,8 @@
 //! `kubectl quorate status`: one screen about a group, for an administrator who was woken up.
 
 use super::{
-    cluster::{find, in_words},
+    cluster::{Session, in_words},
+    exit::print_progress,
     operator::{Leader, SYSTEM, leader},
     screen::{ago, printable, wrapped},
 };
@@ -15,7 +16,7 @@ use crate::{
     decide::Reason,
 };
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Condition, jiff::Timestamp};
-use kube::{Api, Client, ResourceExt as _, api::ListParams};
+use kube::{ResourceExt as _, api::ListParams};
 use std::{
     fmt::Write as _,
     io::{IsTerminal as _, Write as _, stdout},
@@ -23,28 +24,27 @@ use std::{
 };
 
 /// Describes one group, or lists the groups of the namespace if none is named.
-pub async fn status(client: Client, namespace: String, group: Option<String>) -> Result<String, String> {
+pub async fn status(session: Session, group: Option<String>) -> Result<String, String> {
     let now = Timestamp::now();
-    let head = silence(client.clone(), &namespace, now).await;
+    let head = silence(&session, now).await;
     if let Some(name) = group {
-        return Ok(head + &screen(&find(client, &namespace, &name).await?, now));
+        return Ok(head + &screen(&session.find(&name).await?, now));
     }
-    let groups: Api<AvailabilityGroup> = Api::namespaced(client, &namespace);
-    let all = groups.list(&ListParams::default()).await.map_err(|error| in_words(&error))?;
+    let all = session.api().list(&ListParams::default()).await.map_err(|error| in_words(&error))?;
     let one = |group: &AvailabilityGroup| wrapped("", &format!("{}: {}", group.name_any(), summary(group)));
     let all: String = all.items.iter().map(one).collect();
-    Ok(if all.is_empty() { format!("namespace {namespace} has no AvailabilityGroup") } else { head + &all })
+    Ok(if all.is_empty() { format!("namespace {} has no AvailabilityGroup", session.namespace) } else { head + &all })
 }
 
 /// How often `--watch` asks. No event shows that the operator has stopped.
 const ASKS: Duration = Duration::from_secs(2);
 
 /// Shows the status again whenever it has changed, until nobody reads it any more. An error is shown in its place.
-pub async fn watch(client: Client, namespace: String, group: Option<String>) -> Result<String, String> {
+pub async fn watch(session: Session, group: Option<String>) -> Result<String, String> {
     let clear = if stdout().is_terminal() { "\u{1b}[H\u{1b}[2J" } else { "" };
     let mut shown = String::new();
     loop {
-        let now = status(client.clone(), namespace.clone(), group.clone()).await;
+        let now = status(session.clone(), group.clone()).await;
         let now = now.unwrap_or_else(|error| wrapped("error: ", &error));
         if now != shown && writeln!(stdout(), "{clear}{}", printable(&now)).is_err() {
             return Ok(String::new());
@@ -55,8 +55,8 @@ pub async fn watch(client: Client, namespace: String, group: Option<String>) -> 
 }
 
 /// What has to be printed first if no operator runs, or if nobody knows. Empty if one runs.
-pub(super) async fn silence(client: Client, namespace: &str, now: Timestamp) -> String {
-    let warning = match leader(client, namespace).await {
+pub(super) async fn silence(session: &Session, now: Timestamp) -> String {
+    let warning = match leader(session).await {
         Ok(leader) if leader.runs(now) => return String::new(),
         Ok(Leader { renewed, namespace, .. }) => format!(
             "NO OPERATOR RUNS since {}. Everything below is old. Look at its pods: kubectl get pods -n {namespace}",
@@ -65,6 +65,14 @@ pub(super) async fn silence(client: Client, namespace: &str, now: Timestamp) -> 
         Err(why) => format!("NOBODY KNOWS WHETHER AN OPERATOR RUNS: {why}. If none does, everything below is old"),
     };
     wrapped("", &warning)
+}
+
+/// Says so if no operator may be there to serve a request.
+pub(super) async fn warn_of_silence(session: &Session) {
+    let silence = silence(session, Timestamp::now()).await;
+    if !silence.is_empty() {
+        print_progress(&silence);
+    }
 }
 
 /// What can be restored.
@@ -196,6 +204,15 @@ fn replicas(status: &AvailabilityGroupStatus, now: Timestamp) -> String {
         }
     }
     out
+}
+
+/// The replica that a person names.
+pub(super) fn replica<'a>(group: &'a AvailabilityGroup, name: &str) -> Result<&'a ReplicaStatus, String> {
+    let all = || group.status.iter().flat_map(|status| &status.replicas);
+    all().find(|replica| replica.name == name).ok_or_else(|| {
+        let names: Vec<_> = all().map(|replica| replica.name.as_str()).collect();
+        format!("{name} is not a replica of {}; take one of {}", group.name_any(), names.join(", "))
+    })
 }
 
 /// Why a replica does not count, and since when. `None`: it counts.

@@ -1,9 +1,9 @@
 //! `kubectl quorate card`, and the commands that change which twin leads.
 
 use super::{
-    cluster::{find, in_words},
-    failover::{ask, planned},
-    force::forced,
+    cluster::Session,
+    failover::ask,
+    force::{Accept, forced},
     screen::wrapped,
 };
 use crate::{
@@ -12,13 +12,12 @@ use crate::{
     resources::card_name,
 };
 use k8s_openapi::api::core::v1::Secret;
-use kube::{Api, Client};
 use serde_json::json;
 
 /// The manifest of a Secret with the card of a group, for the cluster of its twin.
-pub async fn card(client: Client, namespace: String, group: String) -> Result<String, String> {
-    let name = card_name(&group);
-    let found = Api::<Secret>::namespaced(client, &namespace).get_opt(&name).await.map_err(|error| in_words(&error))?;
+pub async fn card(session: Session, group: &str) -> Result<String, String> {
+    let name = card_name(group);
+    let found = session.get::<Secret>(&name).await?;
     let text = found.and_then(|secret| String::from_utf8(secret.data?.remove(CARD)?.0).ok()).ok_or_else(|| {
         format!("{group} has no card yet. It needs spec.twin and an address; see its condition TwinFollows")
     })?;
@@ -31,36 +30,26 @@ pub async fn card(client: Client, namespace: String, group: String) -> Result<St
 }
 
 /// Gives the lead to the twin, without loss.
-pub async fn hand_over(
-    client: Client,
-    namespace: String,
-    name: String,
-    notify: impl FnMut(&str),
-) -> Result<String, String> {
-    let group: AvailabilityGroup = find(client.clone(), &namespace, &name).await?;
-    let record = group.status.and_then(|status| status.election?.twin).ok_or_else(|| no_twin(&name))?;
-    ask(client, namespace, FailoverSpec { leader: Some(record.twin.to_string()), ..planned(name) }, notify).await
+pub async fn hand_over(session: Session, name: &str) -> Result<String, String> {
+    let group: AvailabilityGroup = session.find(name).await?;
+    let record = group.status.and_then(|status| status.election?.twin).ok_or_else(|| no_twin(name))?;
+    let leader = Some(record.twin.to_string());
+    ask(&session, FailoverSpec { availability_group: name.into(), leader, ..FailoverSpec::default() }).await
 }
 
-/// Makes a group the leader although commits may be lost. `accept` is that of [`super::force::force`].
-pub async fn lead(
-    client: Client,
-    namespace: String,
-    name: String,
-    accept: impl FnOnce(&str, &str) -> Result<String, String>,
-    notify: impl FnMut(&str),
-) -> Result<String, String> {
-    let group: AvailabilityGroup = find(client.clone(), &namespace, &name).await?;
+/// Makes a group the leader although commits may be lost.
+pub async fn lead(session: Session, name: &str, accept: impl Accept) -> Result<String, String> {
+    let group: AvailabilityGroup = session.find(name).await?;
     let twin =
-        group.status.and_then(|status| status.twin).filter(|twin| twin.era.is_some()).ok_or_else(|| no_twin(&name))?;
+        group.status.and_then(|status| status.twin).filter(|twin| twin.era.is_some()).ok_or_else(|| no_twin(name))?;
     let mut known = wrapped("", &format!("{name} {} in era {}.", twin.role, twin.era.unwrap_or_default()));
     known.extend(twin.evidence.iter().map(|line| wrapped("  ", line)));
     known += &wrapped(
         "",
         &format!("If {name} is made the leader, every commit is lost that only its twin has or still takes."),
     );
-    let spec = FailoverSpec { leader: Some(name.clone()), expected_era: twin.era, ..forced(name, &known, accept)? };
-    ask(client, namespace, spec, notify).await
+    let spec = FailoverSpec { leader: Some(name.into()), expected_era: twin.era, ..forced(name, &known, accept)? };
+    ask(&session, spec).await
 }
 
 fn no_twin(name: &str) -> String {

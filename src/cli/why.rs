@@ -1,7 +1,7 @@
 //! `kubectl quorate why`: one paragraph about what keeps a group from being ready and safe.
 
 use super::{
-    cluster::find,
+    cluster::Session,
     screen::{ago, wrapped},
     status::{condition, explained, is_current, silence, summary, trouble},
 };
@@ -9,13 +9,13 @@ use crate::api::AvailabilityGroup;
 use crate::api::condition::is_true;
 use crate::model::condition::ConditionType;
 use k8s_openapi::jiff::Timestamp;
-use kube::{Client, ResourceExt as _};
+use kube::ResourceExt as _;
 
 /// The paragraph, and whether all is well.
-pub async fn why(client: Client, namespace: String, name: String) -> Result<(String, bool), String> {
+pub async fn why(session: Session, name: &str) -> Result<(String, bool), String> {
     let now = Timestamp::now();
-    let head = silence(client.clone(), &namespace, now).await;
-    let (text, is_well) = paragraph(&find(client, &namespace, &name).await?, now);
+    let head = silence(&session, now).await;
+    let (text, is_well) = paragraph(&session.find(name).await?, now);
     let runs = head.is_empty();
     Ok((head + &text, is_well && runs))
 }
@@ -36,13 +36,12 @@ pub fn paragraph(group: &AvailabilityGroup, now: Timestamp) -> (String, bool) {
     if let Some([.., person]) = explained(shown).filter(|_| shown.reason != "Healthy") {
         text += &format!(". What to do: {person}");
     }
-    let failover = condition(status, ConditionType::FailoverReady).filter(|failover| is_true(failover));
-    if trouble.is_none() && failover.is_none() {
-        let why = condition(status, ConditionType::FailoverReady)
-            .map(|failover| failover.message.as_str())
-            .unwrap_or_default();
+    let failover = condition(status, ConditionType::FailoverReady);
+    let can_fail_over = failover.is_some_and(is_true);
+    if trouble.is_none() && !can_fail_over {
+        let why = failover.map_or("", |failover| &failover.message);
         let end = if text.ends_with('.') { "" } else { "." };
         text += &format!("{end} If the primary failed now, no replica would take over: {why}");
     }
-    (wrapped("", &text), trouble.is_none() && failover.is_some() && is_current(group, ready))
+    (wrapped("", &text), trouble.is_none() && can_fail_over && is_current(group, ready))
 }

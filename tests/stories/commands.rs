@@ -5,6 +5,7 @@ use crate::{
     world::apiserver::link::Act,
 };
 use quorate::cli::{
+    Session,
     change::{abort, approve, pause, restart, step},
     connect::connect,
     explain::explain,
@@ -18,9 +19,9 @@ use quorate::cli::{
 use serde_json::json;
 use std::time::Duration;
 
-/// The client of the person who runs a command.
-fn person(stage: &Stage) -> kube::Client {
-    stage.plane.api.client("user")
+/// The session of the person who runs a command.
+fn person(stage: &Stage) -> Session {
+    Session { client: stage.plane.api.client("user"), namespace: "shop".into() }
 }
 
 /// Checks that a text fits on a screen.
@@ -60,7 +61,7 @@ async fn a_lease_that_a_tenant_wrote_does_not_speak_for_the_operator_of_the_clus
         stage.plane.api.kubectl_apply(&lease).unwrap();
     };
     let begins = async |words: &str| {
-        let text = status(person(&stage), "shop".into(), None).await.unwrap();
+        let text = status(person(&stage), None).await.unwrap();
         assert!(text.starts_with(words), "{text}");
     };
     renew("shop", "2999-01-01T00:00:00.000000Z");
@@ -104,7 +105,7 @@ async fn a_switchover_by_command_ends_when_clients_can_write_again() {
     let client = stage.client(1, Duration::from_millis(200));
     let ask = |target: &str| {
         let target = Some(target.to_owned());
-        failover(person(&stage), "shop".into(), "orders".into(), target, |_| ())
+        failover(person(&stage), "orders", target)
     };
     let said = ask("orders-2").await.unwrap();
     stage.check(said.starts_with("orders-2 is primary, before: orders-0") && said.contains("it took "), &said);
@@ -118,7 +119,7 @@ async fn a_failover_is_forced_by_command_when_the_sentence_was_typed() {
     let stage = Stage::ready(Setup::new(971)).await;
     let force = |typed: fn(&str) -> String| {
         let accept = move |_: &str, sentence: &str| Ok(typed(sentence));
-        force(person(&stage), "shop".into(), "orders".into(), "orders-2".into(), accept, |_| ())
+        force(person(&stage), "orders", "orders-2".into(), accept)
     };
     let early = force(str::to_owned).await.unwrap_err();
     stage.check(early.starts_with("a failover can only be forced while orders has no primary"), &early);
@@ -165,7 +166,7 @@ async fn why_says_that_a_paused_group_has_no_failover() {
 async fn a_group_is_paused_and_goes_on_by_command() {
     let stage = Stage::ready(Setup::new(966)).await;
     for (paused, reason) in [(true, "Paused"), (false, "Healthy")] {
-        pause(person(&stage), "shop".into(), "orders".into(), paused).await.unwrap();
+        pause(person(&stage), "orders", paused).await.unwrap();
         let is_told = |stage: &Stage| stage.condition("Ready") == Some(("True".into(), reason.into()));
         stage.until(reason, seconds(60), is_told).await;
     }
@@ -174,7 +175,7 @@ async fn a_group_is_paused_and_goes_on_by_command() {
 #[tokio::test(start_paused = true)]
 async fn every_pod_restarts_by_command() {
     let stage = Stage::ready(Setup::new(967)).await;
-    let said = restart(person(&stage), "shop".into(), "orders".into()).await.unwrap();
+    let said = restart(person(&stage), "orders").await.unwrap();
     stage.check(said.contains("one after another, the primary's last"), &said);
     let begins = |stage: &Stage| stage.group()["status"]["update"]["updated"] == "0/3";
     stage.until("the pods are to restart", seconds(60), begins).await;
@@ -193,7 +194,7 @@ async fn what_comes_from_git_is_left_alone_and_the_lines_to_commit_are_shown() {
             metadata.remove("annotations");
             metadata.insert(field.into(), json!({ mark: "shop" }));
         });
-        let refused = pause(person(&stage), "shop".into(), "orders".into(), true).await.unwrap_err();
+        let refused = pause(person(&stage), "orders", true).await.unwrap_err();
         stage.check(refused.contains(tool) && refused.ends_with("\n\nspec:\n  paused: true\n"), &refused);
         stage.check(stage.group()["spec"]["paused"].is_null(), "nothing is changed");
     }
@@ -204,14 +205,14 @@ async fn a_step_is_approved_by_command_and_for_the_next_attempt_again() {
     let (stage, user) = Stage::staged(Setup::new(969), "SELECT 1 / 0;\nGO\n").await;
     stage.upgrade(|spec| spec["approvals"] = json!({ "start": "Manual" }));
     assert!(stage.comes_to("ReadyForUpgrade").await);
-    let approve = || approve(person(&stage), "shop".into(), "shop-v2".into(), step("start").unwrap());
+    let approve = || approve(person(&stage), "shop-v2", step("start").unwrap());
     approve().await.unwrap();
     assert_eq!(stage.is_over_within(seconds(120)).await, "RolledBack");
     stage.with(("v1", "ConfigMap"), ("shop", "shop-v2-sql"), ("data", json!({ "01-invoice.sql": SCRIPT })));
     assert!(stage.comes_to_again("ReadyForUpgrade").await);
     approve().await.unwrap();
     assert_eq!(stage.is_over_within(seconds(120)).await, "Succeeded");
-    let late = abort(person(&stage), "shop".into(), "shop-v2".into()).await.unwrap_err();
+    let late = abort(person(&stage), "shop-v2").await.unwrap_err();
     stage.check(late.starts_with("users are on the new version"), &late);
     stage.ends_on_one_side(user).await;
 }
@@ -221,7 +222,7 @@ async fn an_upgrade_is_given_up_by_command() {
     let (stage, user) = Stage::staged(Setup::new(970), SCRIPT).await;
     stage.upgrade(|spec| spec["approvals"] = json!({ "switch": "Manual" }));
     assert!(stage.comes_to("Switching").await);
-    abort(person(&stage), "shop".into(), "shop-v2".into()).await.unwrap();
+    abort(person(&stage), "shop-v2").await.unwrap();
     assert_eq!(stage.is_over_within(seconds(120)).await, "RolledBack");
     stage.ends_on_one_side(user).await;
 }
@@ -229,7 +230,7 @@ async fn an_upgrade_is_given_up_by_command() {
 #[tokio::test(start_paused = true)]
 async fn connection_strings_lead_to_the_group_from_inside_and_from_outside() {
     let stage = Stage::ready(Setup::new(972)).await;
-    let ask = || connect(person(&stage), "shop".into(), "orders".into());
+    let ask = || connect(person(&stage), "orders");
     let text = ask().await.unwrap();
     let inside = "Server=orders-rw.shop.svc;Database=orders;";
     stage.check(text.contains(inside) && !text.contains("outside") && text.contains("use orders-ro.shop.svc"), &text);
@@ -279,7 +280,7 @@ async fn a_report_has_objects_and_logs_and_no_value_of_any_secret() {
     });
     let denied = |request: &crate::world::apiserver::request::Request| request.namespace == "quorate-system";
     stage.plane.api.link("user").expect(9, Act::Answer(403), denied);
-    let report = report(person(&stage), "shop".into(), "orders".into(), |_, _| Err("no port".into())).await.unwrap();
+    let report = report(person(&stage), "orders", |_, _| Err("no port".into())).await.unwrap();
     let contents = &report.files[0].1;
     for part in ["Group shop/orders", "Kubernetes v1", "claims.yaml", "events.yaml", "logs/orders-0-mssql.log"] {
         stage.check(contents.contains(part), &format!("{part} is not in {contents}"));

@@ -8,7 +8,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// One planned or forced change of the primary. Each object is carried out once.
-#[derive(CustomResource, KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+#[derive(CustomResource, KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[allow(clippy::duplicated_attributes)]
 #[kube(
     group = "quorate.dev",
@@ -86,9 +86,10 @@ pub fn acceptance(group: &str) -> String {
 pub const EXPIRES_AFTER_SECONDS: i32 = 300;
 
 /// Whether a change of the primary may lose data.
-#[derive(Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq, JsonSchema)]
+#[derive(Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq, JsonSchema)]
 #[allow(missing_docs, reason = "FailoverSpec explains them")]
 pub enum FailoverRequestMode {
+    #[default]
     Planned,
     Forced,
 }

@@ -2,7 +2,14 @@
 
 use super::*;
 use crate::world::effects::{EDGES, at_effects};
-use cli::recovery::{Wanted, backup, restore};
+use cli::{
+    Session,
+    recovery::{Wanted, backup, restore},
+};
+
+fn person(stage: &Stage) -> Session {
+    Session { client: stage.plane.api.client("person"), namespace: "shop".into() }
+}
 
 fn beside(stage: &Stage, moment: impl ToString) {
     let from = json!({ "database": "orders", "pointInTime": moment.to_string() });
@@ -31,7 +38,7 @@ async fn a_lost_table_comes_back_beside_the_living_database() {
         into: into.into(),
         at: Some(moment),
     };
-    let ask = |into| restore(stage.plane.api.client("person"), "shop".into(), wanted(into), |told| println!("{told}"));
+    let ask = |into| restore(person(&stage), wanted(into));
     assert!(ask("ORDERS").await.unwrap_err().contains("nothing is overwritten"));
     let told = tokio::time::timeout(seconds(120), ask("before")).await;
     stage.check(matches!(told, Ok(Ok(_))), &format!("{told:?}"));
@@ -174,8 +181,7 @@ async fn backups_on_demand_are_taken_one_after_another_and_a_printed_manifest_re
     let (stage, _bucket) = protected(setup(1146)).await;
     let (_, rows) = write(&stage, 1).await;
     ask_for_backup(&stage, "first", "orders");
-    let asked =
-        backup(stage.plane.api.client("person"), "shop".into(), "orders".into(), Some(365), |told| println!("{told}"));
+    let asked = backup(person(&stage), "orders", Some(365));
     let told = tokio::time::timeout(seconds(120), asked).await;
     stage.check(matches!(told, Ok(Ok(_))) && answer(&stage, "first") == "True BackedUp", &format!("{told:?}"));
     stage.pass(seconds(2)).await;
@@ -187,7 +193,7 @@ async fn backups_on_demand_are_taken_one_after_another_and_a_printed_manifest_re
         into: "copy".into(),
         at: serde_json::from_value(point).unwrap(),
     };
-    let manifest = restore(stage.plane.api.client("person"), "shop".into(), wanted, |_| {}).await.unwrap();
+    let manifest = restore(person(&stage), wanted).await.unwrap();
     stage.plane.api.kubectl_apply(&serde_saphyr::from_str(&manifest).unwrap()).unwrap();
     stage.until("the copy is ready", seconds(180), |stage| stage.is_whole("copy")).await;
     assert_eq!(stage.connection("person", "copy-rw.shop.svc").rows().await.unwrap(), rows);

@@ -46,9 +46,8 @@ fn a_region_without_power_asks_before_it_leads_and_keeps_what_was_lost_until_a_p
                 shown.replace(known.split_whitespace().collect::<Vec<_>>().join(" "));
                 Ok(sentence.to_owned())
             };
-            let said =
-                quorate::cli::twin::lead(west.plane.api.client("person"), "shop".into(), WEST.into(), accept, |_| {})
-                    .await;
+            let person = quorate::cli::Session { client: west.plane.api.client("person"), namespace: "shop".into() };
+            let said = quorate::cli::twin::lead(person, WEST, accept).await;
             regions.check(
                 said.as_ref().is_ok_and(|said| said.starts_with("orders-west leads in era 2")),
                 &format!("{said:?}"),

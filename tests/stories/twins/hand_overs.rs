@@ -26,8 +26,8 @@ async fn the_lead_goes_to_the_twin_and_back_within_seconds_and_nothing_is_lost()
     );
     for (era, from, to) in [(2, east, west), (3, west, east)] {
         regions.takes_writes(from).await;
-        let said =
-            quorate::cli::twin::hand_over(from.plane.api.client("person"), "shop".into(), from.name(), |_| {}).await;
+        let person = quorate::cli::Session { client: from.plane.api.client("person"), namespace: "shop".into() };
+        let said = quorate::cli::twin::hand_over(person, &from.name()).await;
         regions
             .check(said == Ok(format!("{} leads in era {era}, and nothing was lost", to.name())), &format!("{said:?}"));
         regions.takes_writes(to).await;

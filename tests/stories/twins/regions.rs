@@ -108,7 +108,8 @@ impl Regions {
             let (api, name) = (&stage.plane.api, format!("{}{suffix}", stage.name()));
             let is_there = || api.find("secrets", "shop", &format!("{name}-card")).is_some();
             self.until("it has a card", 120, is_there).await;
-            let card = quorate::cli::twin::card(api.client("person"), "shop".into(), name).await.unwrap();
+            let person = quorate::cli::Session { client: api.client("person"), namespace: "shop".into() };
+            let card = quorate::cli::twin::card(person, &name).await.unwrap();
             self.merged.lock().unwrap().push_str(&card);
             let mut manifest: Value = serde_saphyr::from_str(&card).unwrap();
             manifest["metadata"]["namespace"] = "shop".into();
