@@ -52,20 +52,12 @@ pub struct Candidate {
     allowed: Box<dyn Fn(bool) + Send + Sync>,
 }
 
-/// Outcome of a write to the Lease.
-enum Written {
-    Done(Box<Lease>),
-    Conflict,
-    Unknown,
-}
-
 impl Candidate {
     /// Creates a candidate `me` for the Lease `name`, and the source of the permits that it will grant.
     pub fn new(client: Client, namespace: &str, name: &str, me: &str) -> (Self, Permits) {
-        let (sender, permits) = Permits::channel();
-        let api = Api::namespaced(client, namespace);
+        let (sender, receiver) = watch::channel(None);
         let candidate = Self {
-            api,
+            api: Api::namespaced(client, namespace),
             name: name.into(),
             me: me.into(),
             sender,
@@ -76,7 +68,7 @@ impl Candidate {
             logged: String::new(),
             allowed: Box::new(|_| ()),
         };
-        (candidate, permits)
+        (candidate, Permits(receiver))
     }
 
     /// Sets a callback that reports, from the first call on, whether the API server allows
@@ -88,28 +80,24 @@ impl Candidate {
 
     /// Runs until `stop` or until leadership is lost. The permit ends with it.
     pub async fn run(mut self, stop: impl Future<Output = ()>) -> End {
-        let end = {
-            let mut stop = std::pin::pin!(stop);
-            loop {
-                let pause = tokio::select! {
-                    biased;
-                    () = &mut stop => break End::Released,
-                    pause = self.turn() => pause,
-                };
-                let Some(pause) = pause else { break End::Lost };
-                (self.allowed)(!self.forbidden);
-                tokio::select! {
-                    biased;
-                    () = &mut stop => break End::Released,
-                    () = sleep(pause) => {}
-                }
-            }
+        let end = tokio::select! {
+            biased;
+            () = stop => End::Released,
+            () = self.take_turns() => End::Lost,
         };
         self.sender.send_replace(None);
         if end == End::Released && self.leading.is_some() {
             self.release().await;
         }
         end
+    }
+
+    /// Ends when leadership is lost.
+    async fn take_turns(&mut self) {
+        while let Some(pause) = self.turn().await {
+            (self.allowed)(!self.forbidden);
+            sleep(pause).await;
+        }
     }
 
     /// Reads or renews the Lease once. Returns the pause before the next turn, or `None` when leadership is lost.
@@ -123,14 +111,13 @@ impl Candidate {
         let observed = self.lease.as_ref().map(observe);
         let sighted = self.sight(observed.as_ref());
         match rules::evaluate(observed.as_ref(), &self.me, self.leading.is_some(), sighted) {
-            Move::Wait(_) if self.leading.is_some() => None,
+            Move::Wait(_) | Move::Acquire if self.leading.is_some() => None,
             Move::Wait(pause) => {
                 self.lease = None;
                 Some(pause)
             }
-            Move::Acquire if self.leading.is_some() => None,
-            Move::Acquire => self.write(observed.map_or(0, |observed| observed.term + 1)).await,
-            Move::Renew => self.write(observed.map_or(0, |observed| observed.term)).await,
+            Move::Acquire => Some(self.write(observed.map_or(0, |observed| observed.term + 1)).await),
+            Move::Renew => Some(self.write(observed.map_or(0, |observed| observed.term)).await),
         }
     }
 
@@ -168,39 +155,32 @@ impl Candidate {
 
     /// How long this process has observed the same holder and the same renewal.
     fn sight(&mut self, observed: Option<&Observed>) -> Duration {
-        let now = Instant::now();
-        match (&self.sighted, observed) {
-            (Some((before, since)), Some(observed)) if before == observed => now - *since,
-            (_, Some(observed)) => {
-                self.sighted = Some((observed.clone(), now));
+        let Some(observed) = observed else { return Duration::ZERO };
+        match &self.sighted {
+            Some((before, since)) if before == observed => since.elapsed(),
+            _ => {
+                self.sighted = Some((observed.clone(), Instant::now()));
                 Duration::ZERO
             }
-            (_, None) => Duration::ZERO,
         }
     }
 
     /// Writes the name of this process into the Lease. The permit counts from before the request, so that it
-    /// expires before the Lease does.
-    async fn write(&mut self, term: i32) -> Option<Duration> {
+    /// expires before the Lease does. Returns the pause before the next turn.
+    async fn write(&mut self, term: i32) -> Duration {
         let asked = Instant::now();
-        let next = self.next(&self.me, term);
-        match self.put(&next).await {
-            Written::Done(lease) => {
-                self.lease = Some(*lease);
-                let permit = Permit { term, until: asked + RENEW_DEADLINE };
-                self.leading = Some(permit);
-                self.sender.send_replace(Some(permit));
-                Some(RETRY_PERIOD)
-            }
-            // Another process wrote in between, or our own write succeeded and its answer was lost.
-            Written::Conflict | Written::Unknown => {
-                self.lease = None;
-                Some(if self.leading.is_some() { AGAIN.min(self.pause()) } else { RETRY_PERIOD })
-            }
+        self.lease = self.put(&self.next(&self.me, term)).await;
+        if self.lease.is_none() {
+            return if self.leading.is_some() { AGAIN.min(self.pause()) } else { RETRY_PERIOD };
         }
+        self.leading = Some(Permit { term, until: asked + RENEW_DEADLINE });
+        self.sender.send_replace(self.leading);
+        RETRY_PERIOD
     }
 
-    async fn put(&mut self, lease: &Lease) -> Written {
+    /// Returns the Lease as it was written. `None`: it has to be read again, because another process may have written in
+    /// between, or this write may have succeeded although its answer was lost.
+    async fn put(&mut self, lease: &Lease) -> Option<Lease> {
         let params = PostParams::default();
         let call = async {
             match lease.metadata.resource_version {
@@ -208,20 +188,15 @@ impl Candidate {
                 None => self.api.create(&params, lease).await,
             }
         };
-        match timeout(CALL, call).await {
-            Ok(Ok(lease)) => {
+        match timeout(CALL, call).await.ok()? {
+            Ok(lease) => {
                 self.forbidden = false;
-                Written::Done(Box::new(lease))
+                return Some(lease);
             }
-            Ok(Err(kube::Error::Api(status))) if status.is_conflict() || status.is_already_exists() => {
-                Written::Conflict
-            }
-            Ok(Err(error)) => {
-                self.hear(&error);
-                Written::Unknown
-            }
-            Err(_) => Written::Unknown,
+            Err(kube::Error::Api(status)) if status.is_conflict() || status.is_already_exists() => {}
+            Err(error) => self.hear(&error),
         }
+        None
     }
 
     fn next(&self, holder: &str, term: i32) -> Lease {
@@ -256,10 +231,10 @@ impl Candidate {
                 else {
                     return;
                 };
-                match self.put(&self.next("", observed.term)).await {
-                    Written::Done(_) => return,
-                    Written::Conflict | Written::Unknown => self.lease = None,
+                if self.put(&self.next("", observed.term)).await.is_some() {
+                    return;
                 }
+                self.lease = None;
             }
         })
         .await;

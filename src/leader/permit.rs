@@ -19,15 +19,9 @@ impl Permit {
 
 /// Hands out permits while this process leads. Clones share the same permit.
 #[derive(Clone, Debug)]
-pub struct Permits(watch::Receiver<Option<Permit>>);
+pub struct Permits(pub(super) watch::Receiver<Option<Permit>>);
 
 impl Permits {
-    /// The sender with which the Lease loop grants permits, and the receiver from which all others get them.
-    pub(super) fn channel() -> (watch::Sender<Option<Permit>>, Self) {
-        let (sender, receiver) = watch::channel(None);
-        (sender, Self(receiver))
-    }
-
     /// Returns a permit that is valid now. `None` means that this process does not lead, or cannot
     /// be sure of it: it must not act.
     pub fn permit(&self) -> Option<Permit> {
