@@ -219,8 +219,8 @@ pub struct Ended {
 impl fmt::Display for Ended {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.why {
-            Some(why) => write!(f, "{}: {why}", self.outcome.as_str()),
-            None => f.write_str(self.outcome.as_str()),
+            Some(why) => write!(f, "{}: {why}", self.outcome),
+            None => write!(f, "{}", self.outcome),
         }
     }
 }

@@ -19,7 +19,6 @@ use crate::{
         probe::{self, ProbeQuery},
         statement::PROGRAM,
     },
-    telemetry::metrics::ProbeOutcome,
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -332,7 +331,7 @@ impl Instances {
     async fn probed(&self, replica: &ReplicaName, major: Option<u32>, within: Duration) -> Probed {
         let asked = Instant::now();
         let probe = self.probe(replica, major, within).await;
-        self.health.metrics.probe(outcome(&probe), asked.elapsed());
+        self.health.metrics.probe(&probe, asked.elapsed());
         Probed { probe, at: Instant::now() }
     }
 
@@ -352,13 +351,5 @@ impl Instances {
             Err(error) if error.is_login_refused() || error.is_right_missing() => Probe::LoginRefused,
             Err(error) => Probe::Silent { why: error.to_string(), server: None, in_upgrade: error.is_in_upgrade() },
         }
-    }
-}
-
-fn outcome(probe: &Probe) -> ProbeOutcome {
-    match probe {
-        Probe::Answered(_) => ProbeOutcome::Answered,
-        Probe::Silent { .. } => ProbeOutcome::Silent,
-        Probe::LoginRefused => ProbeOutcome::LoginRefused,
     }
 }

@@ -11,9 +11,10 @@ use std::{
     fmt,
     sync::{Mutex, PoisonError},
 };
+use strum::VariantArray;
 
 /// What a number says about a group.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, VariantArray)]
 pub enum Figure {
     Observed,
     Condition,
@@ -42,33 +43,6 @@ pub enum Figure {
 }
 
 impl Figure {
-    const ALL: [Self; 24] = [
-        Self::Observed,
-        Self::Condition,
-        Self::Info,
-        Self::Warning,
-        Self::CommitQuorum,
-        Self::OutdatedPods,
-        Self::LastFailover,
-        Self::LastFailoverPart,
-        Self::ReplicaConnected,
-        Self::ReplicaPrimary,
-        Self::ReplicaSynchronized,
-        Self::ReplicaSilent,
-        Self::CertificateEnd,
-        Self::DatabaseSynchronized,
-        Self::DatabaseSuspended,
-        Self::LogSendQueue,
-        Self::RedoQueue,
-        Self::Lag,
-        Self::LastLogBackup,
-        Self::DrillRestore,
-        Self::TwinEra,
-        Self::TwinLag,
-        Self::TwinSendQueue,
-        Self::TwinLogHeld,
-    ];
-
     /// The name without prefix and unit, the help text, and the unit.
     fn described(self) -> (&'static str, &'static str, Option<Unit>) {
         match self {
@@ -143,7 +117,6 @@ impl Sample {
 #[derive(Debug, Default)]
 pub struct Groups(Mutex<ByGroup>);
 
-/// By namespace and name.
 type ByGroup = BTreeMap<(String, String), Box<[Sample]>>;
 
 impl Groups {
@@ -162,7 +135,7 @@ impl Groups {
 impl Collector for Groups {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let groups = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        for figure in Figure::ALL {
+        for &figure in Figure::VARIANTS {
             let (name, help, unit) = figure.described();
             let mut metric = encoder.encode_descriptor(name, help, unit.as_ref(), MetricType::Gauge)?;
             for ((namespace, group), samples) in groups.iter() {

@@ -119,13 +119,9 @@ pub async fn serve_metrics(
     listener: TcpListener,
     text: impl Fn() -> Result<String, std::fmt::Error> + Clone + Send + Sync + 'static,
 ) {
-    let router = Router::new().route("/healthz", get(|| async { "ok\n" }));
-    listen(
-        listener,
-        router.route("/metrics", get(move || async move { open_metrics(text()) })),
-        std::future::pending(),
-    )
-    .await;
+    let metrics = get(move || async move { open_metrics(text()) });
+    let router = Router::new().route("/healthz", get(|| async { "ok\n" })).route("/metrics", metrics);
+    listen(listener, router, std::future::pending()).await;
 }
 
 async fn listen(listener: TcpListener, router: Router, stop: impl Future<Output = ()>) {
@@ -156,7 +152,7 @@ async fn listen(listener: TcpListener, router: Router, stop: impl Future<Output 
     }
 }
 
-pub fn router(health: Arc<Health>) -> Router {
+fn router(health: Arc<Health>) -> Router {
     Router::new()
         .route("/debug/observations/{namespace}/{*name}", get(kept))
         .route("/debug/next/{namespace}/{name}", get(next))

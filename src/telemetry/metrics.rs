@@ -2,7 +2,7 @@
 //! of each group has labels with names, too ([`Groups`]).
 
 use super::groups::{Groups, Sample};
-use crate::decide::{Part, Reason, upgrade};
+use crate::decide::{Part, Reason, observation::Probe, upgrade};
 use prometheus_client::{
     encoding::text,
     metrics::{
@@ -15,7 +15,9 @@ use prometheus_client::{
 };
 use std::{fmt, sync::Arc, time::Duration};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// How a step ended, with its word for labels and the log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
 pub enum Outcome {
     /// The step took effect.
     Done,
@@ -25,29 +27,6 @@ pub enum Outcome {
     NotSent,
     /// The step was sent, and its outcome is unknown.
     Lost,
-}
-
-impl Outcome {
-    /// The word for this outcome in labels and in the log.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Done => "done",
-            Self::Refused => "refused",
-            Self::NotSent => "not-sent",
-            Self::Lost => "lost",
-        }
-    }
-}
-
-/// How a probe of an instance ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ProbeOutcome {
-    /// The instance answered with facts.
-    Answered,
-    /// The instance did not answer.
-    Silent,
-    /// The instance refused the operator's logins.
-    LoginRefused,
 }
 
 type Labels<const N: usize> = [(&'static str, &'static str); N];
@@ -102,15 +81,15 @@ impl Metrics {
 
     /// Counts a step that ended.
     pub fn step(&self, step: &'static str, outcome: Outcome) {
-        self.steps.get_or_create(&[("step", step), ("outcome", outcome.as_str())]).inc();
+        self.steps.get_or_create(&[("step", step), ("outcome", outcome.into())]).inc();
     }
 
     /// Records a probe that ended after `took`.
-    pub fn probe(&self, outcome: ProbeOutcome, took: Duration) {
-        let answer = match outcome {
-            ProbeOutcome::Answered => "answered",
-            ProbeOutcome::Silent => "silent",
-            ProbeOutcome::LoginRefused => "login-refused",
+    pub fn probe(&self, probe: &Probe, took: Duration) {
+        let answer = match probe {
+            Probe::Answered(_) => "answered",
+            Probe::Silent { .. } => "silent",
+            Probe::LoginRefused => "login-refused",
         };
         self.probes.get_or_create(&[("answer", answer)]).observe(took.as_secs_f64());
     }
@@ -158,7 +137,7 @@ mod tests {
         metrics.pass(Reason::Healthy);
         metrics.upgrade_pass(upgrade::Reason::Checking);
         metrics.step("Route", Outcome::Done);
-        metrics.probe(ProbeOutcome::Silent, Duration::from_secs(1));
+        metrics.probe(&Probe::silent("no answer"), Duration::from_secs(1));
         metrics.part(Part::Promoted, Duration::from_millis(300));
         metrics.leader(true);
         metrics.query();
