@@ -120,7 +120,7 @@ fn decision(
 }
 
 /// Describes one step in one line.
-pub fn step_in_words(step: &Step) -> String {
+fn step_in_words(step: &Step) -> String {
     match step {
         Step::Record(record) => {
             format!("record epoch {} {}, primary {}", record.epoch, record.state(), record.primary())

@@ -13,7 +13,7 @@ use std::{
 const MODE: u32 = 0o660;
 
 /// The text of `mssql.conf`. If a setting is given several times, the last value counts. Errors name the setting.
-pub fn configuration(settings: &[String]) -> Result<String, String> {
+fn configuration(settings: &[String]) -> Result<String, String> {
     let mut sections: BTreeMap<&str, BTreeMap<&str, &str>> = BTreeMap::new();
     for setting in settings {
         let (key, value) =

@@ -8,7 +8,7 @@ use super::{
     upgrade::{ProbeQuery, read::read_logins},
 };
 use crate::{
-    decide::twin::facts::{Heartbeat, Held, Instance, Row},
+    decide::twin::facts::{Heartbeat, Held, Instance, Reading, Row},
     model::{
         DatabaseName, GroupName, Lsn,
         name::literal,
@@ -89,7 +89,7 @@ fn read_own(group: &GroupName, sets: &[Vec<tiberius::Row>; 4], instance: &mut In
     }
     for row in table {
         instance.row = row.text("told")?.and_then(|json| serde_json::from_str(&json).ok());
-        // A login that is gone or disabled has to be made again, and the tables still have to be dropped with the twin.
+        // A login that is gone or disabled has to be re-created, and the tables still have to be dropped with the twin.
         let is_enabled = row.number("enabled")? > Some(0);
         instance.admits = Some(row.text("admits")?.filter(|_| is_enabled).unwrap_or_default());
         instance.logins = row.text("logins")?;
@@ -103,16 +103,6 @@ SELECT t.told, t.news, DATEDIFF(second, t.written, GETUTCDATE()) AS age FROM mas
 SELECT l.name, l.sid, l.password_hash, l.disabled, l.default_database_name, l.check_policy, l.check_expiration
 FROM master.dbo.quorate_twin_logins AS l ORDER BY l.name;";
 
-/// What the twin reports.
-pub struct Report {
-    pub row: Row,
-    /// The heartbeat, and how old it is.
-    pub heartbeat: Option<(Heartbeat, Duration)>,
-    /// Whether this operator cannot read all of the heartbeat. The row counts all the same, because it has the era.
-    pub unreadable: bool,
-    pub logins: Vec<Carried>,
-}
-
 /// The highest era that is believed. A person forces each one, so no real pair gets near it.
 const LAST_ERA: i64 = 1_000_000;
 /// Each replica and each login of the twin becomes a batch for every instance, so their numbers have limits.
@@ -121,8 +111,9 @@ const MOST_LOGINS: usize = 1_000;
 /// Bytes of a heartbeat. A part of it gets into the status of an upgrade. A database needs some 300.
 const LONGEST_HEARTBEAT: usize = 500_000;
 
-/// Reads an answer to [`READ`] from the group of this name. The error is a sentence about the twin.
-pub fn read(twin: &GroupName, answer: &[Vec<tiberius::Row>]) -> Result<Report, String> {
+/// Reads an answer to [`READ`] from the group of this name: what it reports, and its logins. The ages are those at
+/// `asked_at`, in seconds since 1970. The error is a sentence about the twin.
+pub fn read(twin: &GroupName, answer: &[Vec<tiberius::Row>], asked_at: i64) -> Result<(Reading, Vec<Carried>), String> {
     let [table, logins] = answer else { return Err("its answer has another form than expected".into()) };
     let cells = table.first().map(Cells).ok_or("its operator has told nothing yet")?;
     let json = cells.text("told")?.ok_or("its operator has told nothing yet")?;
@@ -149,7 +140,11 @@ pub fn read(twin: &GroupName, answer: &[Vec<tiberius::Row>]) -> Result<Report, S
         let found = read_logins(std::slice::from_ref(row))?.into_iter();
         carried.extend(found.map(|(name, facts)| Carried { name, facts, hash: hash.clone() }));
     }
-    Ok(Report { row, heartbeat: heartbeat.zip(age), unreadable, logins: carried })
+    let (heartbeat, age) = heartbeat.zip(age).unzip();
+    let heartbeat_age = age.unwrap_or_default();
+    let written_at = asked_at.saturating_sub_unsigned(heartbeat_age.as_secs());
+    let logins = digest(&carried);
+    Ok((Reading { row, heartbeat, unreadable, written_at, age: Duration::ZERO, heartbeat_age, logins }, carried))
 }
 
 /// The heartbeat, and whether any part of it cannot be read. A newer release may know more steps and reasons of upgrades. The
@@ -166,7 +161,7 @@ fn read_heartbeat(text: &str) -> (Option<Heartbeat>, bool) {
 }
 
 /// A text that changes with the logins, and reveals nothing about their passwords.
-pub fn digest(logins: &[Carried]) -> String {
+fn digest(logins: &[Carried]) -> String {
     let parts = logins.iter().map(|login| format!("{} {:?} {}\n", login.name, login.facts, login.hash.reveal()));
     hex(&Sha256::digest(parts.collect::<String>()))
 }

@@ -8,7 +8,6 @@ use crate::{
     },
     decide::{
         Observation,
-        diagnose::View,
         twin::{
             self,
             facts::{Given, Reading, Silence},
@@ -24,7 +23,6 @@ use crate::{
             Carried, PROGRAM,
             twin::{heartbeat, offer_logins},
         },
-        twin::Report,
     },
 };
 use std::time::Duration;
@@ -41,6 +39,9 @@ const LOGINS: Duration = Duration::from_secs(30);
 /// Characters of an error that get into messages. The twin may return text of any length.
 const LONGEST_ERROR: usize = 200;
 
+/// What the twin reports, and its logins.
+type Answer = Result<(Reading, Vec<Carried>), String>;
+
 #[derive(Default)]
 pub struct Exchange {
     /// When the last exchange began.
@@ -49,10 +50,14 @@ pub struct Exchange {
     urgent: bool,
     offered: Option<Instant>,
     sending: Option<Task<Result<(), sql::Error>>>,
-    send_error: Option<String>,
-    asking: Option<Task<Result<Report, String>>>,
-    /// The last answer, and when it was asked for: by the clock of this process, and in seconds since 1970.
-    received: Option<(Report, Instant, i64)>,
+    /// Why the heartbeat could not be written.
+    pub send_error: Option<String>,
+    asking: Option<Task<Answer>>,
+    /// The last answer, and when it was asked for.
+    received: Option<(Reading, Instant)>,
+    /// The logins of the twin in that answer.
+    pub logins: Vec<Carried>,
+    /// When the last exchange began, in seconds since 1970.
     asked_at: i64,
     silence: Option<Silence>,
 }
@@ -70,15 +75,6 @@ impl Exchange {
         self.silence.is_some()
     }
 
-    /// Why the heartbeat could not be written.
-    pub fn send_error(&self) -> Option<String> {
-        self.send_error.clone()
-    }
-
-    pub fn logins(&self) -> &[Carried] {
-        self.received.as_ref().map(|(received, ..)| received.logins.as_slice()).unwrap_or_default()
-    }
-
     /// Begins an exchange if one is due, and adds what is known to the observation.
     pub async fn run(&mut self, shared: &Shared, instances: &Instances, observation: &mut Observation, steady: bool) {
         self.show(observation);
@@ -94,8 +90,10 @@ impl Exchange {
         {
             self.asking = None;
             match answer.unwrap_or_else(|_| Err("the attempt ended without an answer".into())) {
-                Ok(received) => {
-                    (self.received, self.silence) = (self.began.map(|began| (received, began, self.asked_at)), None)
+                Ok((reading, logins)) => {
+                    self.received = self.began.map(|began| (reading, began));
+                    self.logins = logins;
+                    self.silence = None;
                 }
                 Err(why) => {
                     let since = self.silence.as_ref().map_or(self.asked_at, |silence| silence.since);
@@ -113,32 +111,20 @@ impl Exchange {
 
     fn show(&mut self, observation: &mut Observation) {
         observation.twin.silence.clone_from(&self.silence);
-        observation.twin.reading = self.received.as_ref().map(|(received, began, asked_at)| {
-            let old = received.heartbeat.as_ref().map(|(_, age)| *age).unwrap_or_default();
-            Reading {
-                row: received.row.clone(),
-                heartbeat: received.heartbeat.as_ref().map(|(heartbeat, _)| heartbeat.clone()),
-                unreadable: received.unreadable,
-                written_at: asked_at.saturating_sub_unsigned(old.as_secs()),
-                age: began.elapsed(),
-                heartbeat_age: old + began.elapsed(),
-                logins: sql::twin::digest(&received.logins),
-            }
+        observation.twin.reading = self.received.as_ref().map(|(reading, began)| Reading {
+            age: began.elapsed(),
+            heartbeat_age: reading.heartbeat_age + began.elapsed(),
+            ..reading.clone()
         });
         self.urgent = twin::is_urgent(observation);
     }
 
     fn send(&mut self, shared: &Shared, instances: &Instances, observation: &Observation) {
-        let Some(election) =
-            observation.record.as_ref().filter(|_| self.sending.is_none() && !observation.group.paused)
-        else {
+        if self.sending.is_some() || observation.group.paused {
             return;
-        };
-        let Some((record, beat)) =
-            twin::record(observation).zip(twin::heartbeat(&View { observation, record: election }))
-        else {
-            return;
-        };
+        }
+        let Some((election, record)) = observation.record.as_ref().zip(twin::record(observation)) else { return };
+        let Some(beat) = twin::heartbeat(observation) else { return };
         let is_needed = record.state.is_changing() || observation.upgrade.is_some() && !self.urgent;
         let offers = record.state.leads() && self.offered.is_none_or(|at| at.elapsed() >= LOGINS || is_needed);
         if offers {
@@ -157,7 +143,7 @@ impl Exchange {
 
 /// Reads the twin by its present card. If that fails, at the address that a user has given: the twin may have sent a wrong
 /// address, and cannot take it back.
-fn ask(instances: &Instances, card: Card, observation: &Observation) -> Option<Task<Result<Report, String>>> {
+fn ask(instances: &Instances, card: Card, observation: &Observation) -> Option<Task<Answer>> {
     let (password, name, address) = (password(instances)?, card.name.clone(), card.address.clone());
     let given = match &observation.twin.given {
         Given::Card(given) if given.address != card.address => {
@@ -182,15 +168,16 @@ fn ask(instances: &Instances, card: Card, observation: &Observation) -> Option<T
     };
     let (first, second) = (target(card, kept), given.map(|card| target(card, false)));
     let servers = instances.servers.clone();
+    let asked_at = observation.at / 1_000;
     Some(Task::spawn(async move {
         let read = async |target: Target| {
             let answer = servers.run(&target, sql::twin::READ, LIMIT).await.map_err(|error| error.to_string())?;
-            sql::twin::read(&name, &answer)
+            sql::twin::read(&name, &answer, asked_at)
         };
         match (read(first).await, second) {
             // While the twin still reports the address that fails, users have to hear of it: the link has it, too.
             (Err(why), Some(second)) => {
-                read(second).await.ok().filter(|received| received.row.card.address != address).ok_or(why)
+                read(second).await.ok().filter(|(reading, _)| reading.row.card.address != address).ok_or(why)
             }
             (answer, _) => answer,
         }

@@ -72,7 +72,7 @@ impl Twin {
     }
 
     pub fn logins(&self) -> &[Carried] {
-        self.exchange.logins()
+        &self.exchange.logins
     }
 }
 
@@ -128,7 +128,7 @@ impl Twin {
         observation.twin.upgrades = shared.mail.outbox.get(&key);
         self.exchange.run(shared, instances, observation, steady).await;
         shared.mail.inbox.replace(&key, twin::upgrades(observation).cloned().unwrap_or_default());
-        failures.work(READING_LINK, wrong.or_else(|| self.exchange.send_error()));
+        failures.work(READING_LINK, wrong.or_else(|| self.exchange.send_error.clone()));
         if let Some(is_linked) = twin::is_linked(observation) {
             self.unlinked_since = (!is_linked).then(|| self.unlinked_since.unwrap_or(observation.at / 1_000));
         }

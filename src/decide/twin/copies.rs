@@ -7,11 +7,7 @@ use super::{
     pair::Pair,
 };
 use crate::{
-    decide::{
-        Observation,
-        diagnose::{View, utc},
-        observation::JobState,
-    },
+    decide::{Observation, diagnose::utc, observation::JobState},
     model::{
         DatabaseName,
         backup::{Outcome, RESTORED, Report, Restore, Source, WAITS},
@@ -25,7 +21,7 @@ use std::time::Duration;
 /// meanwhile, and the Job runs again.
 const JOINS: Duration = Duration::from_secs(30);
 
-/// A copy that cannot follow is made again when it has made no progress for this long.
+/// A copy that cannot follow is re-created when it has made no progress for this long.
 const STUCK: Duration = Duration::from_secs(600);
 
 /// Whether this group follows, and makes its copies from the backups of its leader.
@@ -67,7 +63,7 @@ pub fn in_the_way<'a>(pair: &Pair<'_>, leader: &Heartbeat, instance: &'a Instanc
 }
 
 /// Whether no instance has a link to the twin, or a copy that has to go.
-pub fn is_clear(pair: &Pair<'_>, leader: &Heartbeat) -> bool {
+fn is_clear(pair: &Pair<'_>, leader: &Heartbeat) -> bool {
     let mut instances = pair.observation.twin.instances.values();
     pair.links().next().is_none()
         && pair.databases().next().is_none()
@@ -76,7 +72,7 @@ pub fn is_clear(pair: &Pair<'_>, leader: &Heartbeat) -> bool {
 
 /// What the Job has to restore. The outer `None`: that is not known now, and a Job that runs goes on.
 pub fn to_restore(observation: &Observation) -> Option<Option<Restore>> {
-    let pair = Pair::of(&View { observation, record: observation.record.as_ref()? })?;
+    let pair = Pair::observed(observation)?;
     let leader = pair.own().and(observation.twin.reading.as_ref())?.heartbeat.as_ref()?;
     // Once there is a link, a database that the leader adds is seeded over it.
     let has_joined = |name: &DatabaseName| pair.databases().any(|joined| joined == name);
@@ -141,7 +137,7 @@ pub fn not_joined<'a>(pair: &Pair<'a>, state: &str) -> Vec<&'a DatabaseName> {
 /// The copies of a follower that undo their own commits, or have not joined, although the link is connected. The text
 /// changes when they make progress. `None`: there are none.
 pub fn waiting(observation: &Observation) -> Option<String> {
-    let pair = Pair::of(&View { observation, record: observation.record.as_ref()? })?;
+    let pair = Pair::observed(observation)?;
     let own = pair.own().filter(|_| pair.record.state == State::Following && pair.is_connected())?;
     let copies = own.facts.databases.values().filter_map(|database| database.own.as_ref());
     let reverting: Vec<_> =

@@ -143,7 +143,8 @@ pub struct Reading {
     pub row: Row,
     #[serde(rename = "news")]
     pub heartbeat: Option<Heartbeat>,
-    /// Whether it has written a heartbeat that is too long, or of a form that this version does not know.
+    /// Whether it has written a heartbeat that is too long, or of a form that this version does not know. The row counts
+    /// all the same, because it has the era.
     #[serde(default)]
     pub unreadable: bool,
     /// When the heartbeat was written, in seconds since 1970 by the clock of this operator.

@@ -2,10 +2,7 @@
 
 use super::pair::Pair;
 use crate::{
-    decide::{
-        Observation,
-        diagnose::{View, utc},
-    },
+    decide::{Observation, diagnose::utc},
     model::{
         DatabaseName,
         twin::{Commit, State},
@@ -27,8 +24,7 @@ fn last_commits<'a>(pair: &Pair<'a>, name: &DatabaseName) -> Option<(&'a Commit,
 
 /// What `in_sync_at` is after this observation.
 pub fn in_sync_at(observation: &Observation) -> BTreeMap<DatabaseName, i64> {
-    let pair = observation.record.as_ref().and_then(|record| Pair::of(&View { observation, record }));
-    let Some((pair, own)) = pair.and_then(|pair| Some((pair, pair.fresh()?))) else {
+    let Some((pair, own)) = Pair::observed(observation).and_then(|pair| Some((pair, pair.fresh()?))) else {
         return observation.twin.in_sync_at.clone();
     };
     let now = if pair.record.state.leads() {
@@ -74,19 +70,14 @@ pub fn evidence(pair: &Pair<'_>) -> Vec<String> {
             "{twin} answers and may take writes, but its operator is silent and will not shut writers out"
         ));
     }
-    let reported = facts
-        .reading
-        .as_ref()
-        .and_then(|reading| Some((utc(reading.written_at), &reading.heartbeat.as_ref()?.commits)));
+    let reported = facts.reading.as_ref().and_then(|it| Some((utc(it.written_at), &it.heartbeat.as_ref()?.commits)));
     let time = |commit: &Commit| utc(commit.at / 1_000 - own.zone_ahead);
     for (name, here) in &own.commits {
         let there = match reported.as_ref().and_then(|(at, commits)| Some((at, commits.get(name)?))) {
             Some((at, there)) if there.lsn <= here.lsn => {
                 format!("; at {at} {twin} told its last commit, which is here")
             }
-            Some((at, there)) => {
-                format!("; at {at} {twin} had commits up to {}: these are missing", time(there))
-            }
+            Some((at, there)) => format!("; at {at} {twin} had commits up to {}: these are missing", time(there)),
             None => String::new(),
         };
         let reach = if here.at > 0 { format!("up to {}", time(here)) } else { "without a known commit".into() };

@@ -91,26 +91,22 @@ pub fn holds_update(view: &View<'_>, version: [u32; 3]) -> Option<String> {
 
 /// Whether the leader is changing on either side, or an upgrade waits for the twin. The twin is read more often then.
 pub fn is_urgent(observation: &Observation) -> bool {
-    let pair = observation.record.as_ref().and_then(|record| Pair::of(&View { observation, record }));
-    pair.is_some_and(|pair| {
-        let is_given = pair.record.state == State::Following && !pair.has_lasted(eras::HAND_OVER);
-        let theirs = pair.attended().is_some_and(|(it, _)| it.state.is_changing() || is_given && !it.state.leads());
-        let heard = pair.attended().into_iter().flat_map(|(_, heartbeat)| heartbeat.upgrades.values());
-        pair.record.state.is_changing()
-            || theirs
-            || observation.twin.upgrades.values().chain(heard).any(|it| it.is_urgent())
-    })
+    let Some(pair) = Pair::observed(observation) else { return false };
+    let is_given = pair.record.state == State::Following && !pair.has_lasted(eras::HAND_OVER);
+    let theirs = pair.attended().is_some_and(|(it, _)| it.state.is_changing() || is_given && !it.state.leads());
+    let heard = pair.attended().into_iter().flat_map(|(_, heartbeat)| heartbeat.upgrades.values());
+    let mut upgrades = observation.twin.upgrades.values().chain(heard);
+    pair.record.state.is_changing() || theirs || upgrades.any(|it| it.is_urgent())
 }
 
 /// What the upgrades in the cluster of the twin report now.
 pub fn upgrades(observation: &Observation) -> Option<&ProgressByName> {
-    let pair = Pair::of(&View { observation, record: observation.record.as_ref()? })?;
-    Some(&pair.attended()?.1.upgrades)
+    Some(&Pair::observed(observation)?.attended()?.1.upgrades)
 }
 
 /// Whether the link is connected. `None`: there is no primary that could tell.
 pub fn is_linked(observation: &Observation) -> Option<bool> {
-    let pair = Pair::of(&View { observation, record: observation.record.as_ref()? })?;
+    let pair = Pair::observed(observation)?;
     pair.own().map(|_| pair.is_connected())
 }
 

@@ -45,7 +45,7 @@ pub fn takes_writes(observation: &Observation) -> bool {
     }
 }
 
-/// Whether this group was made again in the place of the first leader, while the twin leads.
+/// Whether this group was re-created in the place of the first leader, while the twin leads.
 fn is_successor(observation: &Observation) -> bool {
     let theirs = observation.twin.reading.as_ref().and_then(|reading| reading.row.record.as_ref());
     observation.group.twin.as_ref().is_some_and(|spec| spec.first_leader == observation.group.name)
@@ -133,6 +133,10 @@ pub struct Pair<'a> {
 impl<'a> Pair<'a> {
     pub fn of(view: &View<'a>) -> Option<Self> {
         Some(Self { view: *view, observation: view.observation, record: view.record.twin.as_deref()? })
+    }
+
+    pub fn observed(observation: &'a Observation) -> Option<Self> {
+        Self::of(&View { observation, record: observation.record.as_ref()? })
     }
 
     /// The primary, if it serves.

@@ -48,7 +48,7 @@ pub fn report(observation: &Observation) -> Option<Report> {
     if !pair::is_involved(observation) {
         return None;
     }
-    let pair = observation.record.as_ref().and_then(|record| Pair::of(&View { observation, record }));
+    let pair = Pair::observed(observation);
     let (reason, message) = follows(observation, pair.as_ref());
     let pair = pair.filter(|pair| pair.record.state != State::Alone);
     let role = pair.map_or("alone".into(), |Pair { record, .. }| match record.state {
@@ -308,18 +308,12 @@ fn pruned(pair: &Pair<'_>) -> Option<(decide::Reason, String)> {
     let (own, record, twin) = (&pair.observation.group.name, pair.record, &pair.record.twin);
     let first = if record.state.leads() { String::new() } else { format!("take it out of {twin}, too, and then ") };
     let remedy = format!("to go on: put it back, or, for {own} to take writes alone, {first}{}", force(record));
-    match record.state {
-        State::Following => Some((
-            decide::Reason::StillFollowing,
-            format!("spec.twin was taken out, and {own} still follows {twin}; {remedy}"),
-        )),
-        _ => record.required.then(|| {
-            (
-                decide::Reason::TwinRefused,
-                format!("spec.twin was taken out while commits need {twin}, which is away; {remedy}"),
-            )
-        }),
+    if record.state == State::Following {
+        let message = format!("spec.twin was taken out, and {own} still follows {twin}; {remedy}");
+        return Some((decide::Reason::StillFollowing, message));
     }
+    let message = format!("spec.twin was taken out while commits need {twin}, which is away; {remedy}");
+    record.required.then_some((decide::Reason::TwinRefused, message))
 }
 
 /// Condition `Available` of a group whose primary serves, if the twin decides it: its truth, reason and message.

@@ -57,7 +57,7 @@ pub enum Change {
         link: GroupName,
         database: DatabaseName,
     },
-    /// Drop a copy, so that it can be made again. Refused while a link is defined.
+    /// Drop a copy, so that it can be re-created. Refused while a link is defined.
     DropCopy(DatabaseName),
 }
 

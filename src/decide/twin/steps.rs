@@ -83,8 +83,8 @@ fn wants_synchronous(observation: &Observation, record: &Record) -> bool {
 }
 
 /// What the primary reports to the twin every few seconds. `None`: no primary serves, or it does not show the record yet.
-pub fn heartbeat(view: &View<'_>) -> Option<Heartbeat> {
-    let pair = Pair::of(view)?;
+pub fn heartbeat(observation: &Observation) -> Option<Heartbeat> {
+    let pair = Pair::observed(observation)?;
     let own = pair.fresh().filter(|own| has_record(&pair, own))?;
     let barrier = |name: &DatabaseName| Some((name.clone(), own.facts.marks(name)?.barrier.clone()?));
     Some(Heartbeat {
@@ -93,10 +93,10 @@ pub fn heartbeat(view: &View<'_>) -> Option<Heartbeat> {
         link: pair.link().map(|_| pair.record.link),
         diverged: suspended(own, "SUSPEND_FROM_REVALIDATION").next().is_some() || copies::is_stuck(&pair),
         heard: pair.theirs().map_or(0, |theirs| theirs.serial),
-        imported: pair::reading(view.observation)
-            .filter(|it| trusts_all(view.observation, &it.row))
+        imported: pair::reading(observation)
+            .filter(|it| trusts_all(observation, &it.row))
             .map(|it| certificates(&it.row)),
-        upgrades: view.observation.twin.upgrades.clone(),
+        upgrades: observation.twin.upgrades.clone(),
     })
 }
 
@@ -199,33 +199,27 @@ fn forget(view: &View<'_>, name: &ReplicaName, instance: &Instance) -> Vec<decid
 fn shut_out(pair: &Pair<'_>) -> Vec<decide::Step> {
     let (record, primary) = (pair.record, pair.view.record.primary());
     let Some(own) = pair.fresh().filter(|_| record.state.is_fenced() && pair.is_fenced()) else { return vec![] };
-    let at = || at(pair.observation, primary);
     if !pair.is_quiesced() {
         let sessions = pair.writers().into_iter().filter(|(_, session)| !session.rolling_back);
         let sessions = sessions.map(|(id, session)| (id, session.since.clone())).collect();
-        return vec![on(primary, Step::Shared(SqlStep::KillSessions { at: at(), sessions }))];
+        return vec![on(primary, Step::Shared(SqlStep::KillSessions { at: at(pair.observation, primary), sessions }))];
     }
     let Some(change) = record.change.as_ref().filter(|_| record.state == State::Fencing) else { return vec![] };
     let lacks =
         |name: &&DatabaseName| own.facts.marks(name).is_some_and(|it| it.barrier.as_ref() != Some(&change.request));
-    let mark = |database: &DatabaseName| {
-        let (database, value) = (database.clone(), change.request.clone());
-        on(primary, Step::Shared(SqlStep::WriteMark { at: at(), database, mark: Mark::Barrier, value }))
-    };
-    pair.databases().filter(lacks).map(mark).collect()
+    pair.databases().filter(lacks).map(|name| write_mark(&pair.view, name, Mark::Barrier, &change.request)).collect()
+}
+
+fn write_mark(view: &View<'_>, database: &DatabaseName, mark: Mark, value: &str) -> decide::Step {
+    let primary = view.record.primary();
+    let at = at(view.observation, primary);
+    on(primary, Step::Shared(SqlStep::WriteMark { at, database: database.clone(), mark, value: value.into() }))
 }
 
 /// Takes back the mark that an upgrade has superseded the databases. The caller has seen that they take writes again.
 pub fn reopened(view: &View<'_>) -> Vec<decide::Step> {
-    let Some(own) = Pair::of(view).filter(|pair| pair.record.state.takes_writes()).and_then(|pair| pair.fresh()) else {
-        return vec![];
-    };
-    let primary = view.record.primary();
-    let clear = |(database, _): (&DatabaseName, _)| {
-        let (at, database, value) = (at(view.observation, primary), database.clone(), String::new());
-        on(primary, Step::Shared(SqlStep::WriteMark { at, database, mark: Mark::Superseded, value }))
-    };
-    pair::superseded(own).map(clear).collect()
+    let own = Pair::of(view).filter(|pair| pair.record.state.takes_writes()).and_then(|pair| pair.fresh());
+    own.into_iter().flat_map(pair::superseded).map(|(name, _)| write_mark(view, name, Mark::Superseded, "")).collect()
 }
 
 /// The next steps for the link and the copies on one instance.

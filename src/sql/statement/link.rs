@@ -17,17 +17,17 @@ use std::collections::BTreeSet;
 /// CREATE on the side that leads. `guard` is a further condition, or empty.
 pub(super) fn create(group: &GroupName, link: &GroupName, sides: &Members, guard: &str) -> Batch {
     let create = format!("CREATE AVAILABILITY GROUP {} WITH (DISTRIBUTED) AVAILABILITY GROUP ON", link.quoted());
-    define(group, link, sides, Role::Secondary, [guard, &create])
+    define(group, link, sides, Role::Secondary, guard, &create)
 }
 
 /// JOIN on the side that follows.
 pub(super) fn join(group: &GroupName, link: &GroupName, sides: &Members, guard: &str) -> Batch {
     let join = format!("ALTER AVAILABILITY GROUP {} JOIN AVAILABILITY GROUP ON", link.quoted());
-    define(group, link, sides, Role::Primary, [guard, &join])
+    define(group, link, sides, Role::Primary, guard, &join)
 }
 
 /// Checks the instance's role, the members of an existing link, and the role of this side. Then it runs the statement.
-fn define(group: &GroupName, link: &GroupName, sides: &Members, never: Role, [guard, statement]: [&str; 2]) -> Batch {
+fn define(group: &GroupName, link: &GroupName, sides: &Members, never: Role, guard: &str, statement: &str) -> Batch {
     let members = sides.each_ref().map(|(name, url)| {
         format!(
             "{} WITH (LISTENER_URL = {}, AVAILABILITY_MODE = ASYNCHRONOUS_COMMIT, FAILOVER_MODE = MANUAL, \
