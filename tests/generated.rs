@@ -64,7 +64,9 @@ fn every_reason_is_explained_in_the_documentation() {
 
 #[test]
 fn every_check_of_an_upgrade_is_in_the_documentation() {
-    let rows = quorate::decide::upgrade::Check::ALL.iter().map(|check| format!("| `{check}` | {} |\n", check.needs()));
+    use quorate::decide::upgrade::Check;
+    use strum::VariantArray;
+    let rows = Check::VARIANTS.iter().map(|check| format!("| `{check}` | {} |\n", check.needs()));
     let rows = format!("| Code | What an upgrade needs |\n|---|---|\n{}", rows.collect::<String>());
     table("docs/upgrades.md", "src/decide/upgrade/check.rs", &rows);
 }

@@ -4,6 +4,7 @@ use super::{DatabaseName, GroupName, LoginName, ReplicaName, name::hash};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, time::Duration};
+use strum::{Display, VariantArray};
 
 /// The upgrade that a group takes part in. Until the upgrade releases it, the group neither adds or removes replicas
 /// nor rotates certificates.
@@ -98,19 +99,7 @@ impl Fence {
 
 /// An approval of a step.
 #[derive(
-    Clone,
-    Copy,
-    Debug,
-    PartialEq,
-    Eq,
-    PartialOrd,
-    Ord,
-    Hash,
-    Serialize,
-    Deserialize,
-    JsonSchema,
-    strum::Display,
-    strum::VariantArray,
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema, Display, VariantArray,
 )]
 pub enum Approval {
     // Making production read-only.
@@ -181,6 +170,11 @@ impl DesiredUpgrade {
         if slot == Slot::Production { production } else { stage }
     }
 
+    /// Seconds that production may be read-only.
+    pub fn read_only_limit(&self) -> i64 {
+        self.read_only.as_secs() as i64
+    }
+
     /// The claim on a group that takes part in this upgrade.
     pub fn claim(&self, slot: Slot, fence: Option<Fence>) -> ActiveUpgrade {
         let Self { name, namespace, uid, .. } = self.clone();
@@ -230,6 +224,13 @@ pub enum Script {
     Job(#[serde(with = "as_text")] serde_json::Map<String, serde_json::Value>),
 }
 
+impl Script {
+    /// The database in which the spec lets it start.
+    pub fn database(&self) -> Option<&DatabaseName> {
+        if let Self::Files { database, .. } = self { database.as_ref() } else { None }
+    }
+}
+
 /// A template is recorded as one text. The API server would turn an empty map in it, such as `emptyDir: {}`, into null.
 mod as_text {
     use serde::{Deserialize, Deserializer, Serializer, de::Error as _};
@@ -276,4 +277,18 @@ pub struct Verification {
     pub query: String,
     /// The expected value of the first column in the first row, as text.
     pub expect: String,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Instances keep the mark in their triggers. If it changed with a release, every fence would count as outdated.
+    #[test]
+    fn the_mark_of_a_fence_stays_the_same_between_releases() {
+        let allowed = [LoginName::new("monitoring").unwrap()].into();
+        let fence = Fence { state: FenceState::On, until: 1_800_000_000, allowed };
+        let databases = ["shop", "audit"].map(|name| DatabaseName::new(name).unwrap()).into();
+        assert_eq!(fence.mark(&databases), "68004285422ddfb3");
+    }
 }

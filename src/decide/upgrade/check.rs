@@ -6,13 +6,10 @@ use std::fmt;
 macro_rules! checks {
     ($($code:ident: $needs:literal;)+) => {
         /// A check of Preflight. Its name says what is wrong when the check fails.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::VariantArray)]
         pub enum Check { $(#[doc = $needs] $code),+ }
 
         impl Check {
-            /// All checks.
-            pub const ALL: &'static [Check] = &[$(Check::$code),+];
-
             /// What an upgrade needs, in a sentence.
             pub fn needs(self) -> &'static str {
                 match self { $(Check::$code => $needs),+ }

@@ -2,7 +2,7 @@
 //! then. The stage stops accepting writes before production accepts them again, so that no two versions are written at once.
 
 use super::{
-    Observation, Plan, Reason, Record, Step, UpgradeStep,
+    Observation, Plan, Reason, Record, UpgradeStep,
     give_up::{failed, lift_fence},
     observation::Group,
     preflight::databases,
@@ -22,7 +22,7 @@ pub fn is_wanted(observation: &Observation, record: &Record) -> bool {
 
 /// Whether both versions take their writes in this cluster. Writers in another one could not be kept out from here.
 fn is_led_here(observation: &Observation) -> bool {
-    observation.slots().all(|(_, slot)| slot.found.as_ref().is_none_or(Group::leads))
+    observation.groups().all(Group::leads)
 }
 
 /// The message for an administrator who sets `spec.abort` after the switch.
@@ -67,7 +67,7 @@ pub fn begin(view: &View<'_>) -> Plan {
         view.stage.name
     );
     let failed = failed(view, UpgradeStep::RollingBack, Reason::Discarded, &message);
-    view.write(failed, Reason::Discarded, message.clone()).wave([Step::EmitEvent(Reason::Discarded, message)])
+    Plan::write(failed, Reason::Discarded, message).announce()
 }
 
 /// What is still to be done before production opens. A stage that does not answer is not waited for.
@@ -80,31 +80,25 @@ pub fn closes(view: &View<'_>) -> Option<Plan> {
     if there.is_some_and(|fence| fence.state == FenceState::Kept) {
         return None;
     }
-    let fence = |state, until| view.fence_of(stage, state, until);
-    let claim = |fence| Step::Claim(Slot::Stage, Some(Box::new(view.active(Slot::Stage, Some(fence)))));
-    let waits = |message: String, steps| Some(view.wait(Reason::RollingBack, message).recheck(SOON).wave(steps));
+    let claim = |state, until| view.claim_with(Slot::Stage, Some(view.fence_of(stage, state, until)));
+    let waits = |message: &str| view.wait(Reason::RollingBack, message).recheck(SOON);
     // A fence that is about to open by itself does not count as closed.
     let closed = there.filter(|fence| fence.is_closed(now + MARGIN));
     if let (Some(_), Some(closed)) = (stage.primary(), closed) {
         let late = unfenced(stage, closed, &databases(stage));
         if !late.is_empty() {
-            return waits(format!("waiting for the logon trigger on {}", late.join(", ")), None);
+            return Some(waits(&format!("waiting for the logon trigger on {}", late.join(", "))));
         }
         if let Some((message, kill)) = sessions::kill_writers(view, stage) {
-            return waits(message, Some(kill));
+            return Some(waits(&message).wave([kill]));
         }
     } else if stage.primary().is_some() {
         // This fence opens by itself if no operator routes users back in time, because they are still on the stage until then.
-        let until = now + view.observation.desired.read_only.as_secs() as i64 + 2 * MARGIN;
-        return waits("the stage is told to keep writers out".into(), Some(claim(fence(FenceState::On, until))));
+        let until = now + view.observation.desired.read_only_limit() + 2 * MARGIN;
+        return Some(waits("the stage is told to keep writers out").wave([claim(FenceState::On, until)]));
     }
     // This order keeps both versions from accepting writes at once. If the operator dies in between, users cannot write
     // until the next operator continues.
     let message = "the stage takes no writers any more; production opens";
-    Some(
-        view.wait(Reason::RollingBack, message)
-            .wave([claim(fence(FenceState::Kept, 0))])
-            .wave(lift_fence(view))
-            .recheck(SOON),
-    )
+    Some(waits(message).wave([claim(FenceState::Kept, 0)]).wave(lift_fence(view)))
 }

@@ -2,9 +2,7 @@
 //! the work. It reports what has arrived, keeps its own traffic Service right, and says what to do if the other region is lost.
 
 use super::{
-    Failure, Mark, Observation, Plan, Reason, Record, Step, UpgradeStep, links,
-    observation::{self, Group},
-    preflight, prepare,
+    Failure, Mark, Observation, Plan, Reason, Record, Step, UpgradeStep, links, observation, preflight, prepare,
     progress::{Following, Progress},
     record::{Cutover, Leading},
     view::{SOON, link_name},
@@ -18,7 +16,7 @@ pub fn applies(observation: &Observation) -> bool {
     match &observation.record {
         None => follows.is_some(),
         Some(record) if record.cutover.leader().is_some() => {
-            !(record.step == UpgradeStep::Preflight && leads(&observation.production.found))
+            !(record.step == UpgradeStep::Preflight && observation.production.leads())
         }
         // A former leader first drops the link of its own attempt.
         Some(record) => {
@@ -26,10 +24,6 @@ pub fn applies(observation: &Observation) -> bool {
             record.step == UpgradeStep::RolledBack && follows.is_some_and(is_clear)
         }
     }
-}
-
-fn leads(group: &Option<Group>) -> bool {
-    group.as_ref().is_some_and(Group::leads)
 }
 
 pub fn plan(observation: &Observation) -> Plan {
@@ -61,10 +55,10 @@ fn next(observation: &Observation) -> Record {
     let elsewhere = |leader, switched| Cutover::Elsewhere { leader, switched, own: own.clone() };
     record.cutover = elsewhere(known.clone(), record.cutover.has_switched());
     let to = |step| if record.step == step { record.clone() } else { record.to(step, observation.at) };
-    if record.step == UpgradeStep::Succeeded && leads(&observation.stage.found) {
+    if record.step == UpgradeStep::Succeeded && observation.stage.leads() {
         return record;
     }
-    if leads(&observation.production.found) {
+    if observation.production.leads() {
         let message = format!("{} was made the leader, and users are on the old version", observation.production.group);
         let failure =
             record.failure.clone().or(Some(Failure { step: record.step, reason: Reason::RegionLost, message }));
@@ -73,8 +67,7 @@ fn next(observation: &Observation) -> Record {
     }
     let is_left = is_superseded(observation, &record) && observation.production.found.is_none();
     if is_left
-        || leads(&observation.stage.found)
-            && (record.cutover.has_switched() || new_version_is_whole(observation, &record))
+        || observation.stage.leads() && (record.cutover.has_switched() || new_version_is_whole(observation, &record))
     {
         return Record { cutover: elsewhere(known, true), failure: None, ..to(UpgradeStep::Succeeded) };
     }
@@ -92,7 +85,7 @@ fn next(observation: &Observation) -> Record {
 
 /// The marks that say of production's copies that they are superseded. `None`: no copy can be read.
 fn marks(observation: &Observation) -> Option<Vec<&String>> {
-    let (_, facts) = observation.production.found.as_ref()?.primary()?;
+    let facts = observation.production.primary()?;
     let marks: Vec<_> = facts.databases.keys().filter_map(|name| facts.marks(name)).collect();
     (!marks.is_empty()).then(|| marks.iter().filter_map(|marks| marks.of(Mark::Superseded)).collect())
 }
@@ -108,23 +101,21 @@ fn is_superseded(observation: &Observation, record: &Record) -> bool {
 /// Whether a mark of the leader's attempt has arrived in every database in which it belongs.
 fn has(observation: &Observation, record: &Record, mark: Mark) -> bool {
     let value = mark.value(&observation.desired.name, &record.token());
-    let shows = |group: &Option<Group>| {
-        let facts = group.as_ref().and_then(Group::primary).map(|(_, facts)| facts);
-        let shows = |name| facts.and_then(|facts| facts.marks(name)?.of(mark)) == Some(&value);
+    let shows = |slot: &observation::Slot| {
+        let shows = |name| slot.primary().and_then(|facts| facts.marks(name)?.of(mark)) == Some(&value);
         !record.inputs.databases.is_empty() && record.inputs.databases.iter().all(shows)
     };
     match mark {
-        Mark::Barrier => shows(&observation.production.found) && shows(&observation.stage.found),
-        Mark::Stage | Mark::Completion => shows(&observation.stage.found),
-        Mark::Superseded => shows(&observation.production.found),
+        Mark::Barrier => shows(&observation.production) && shows(&observation.stage),
+        Mark::Stage | Mark::Completion => shows(&observation.stage),
+        Mark::Superseded => shows(&observation.production),
     }
 }
 
 /// Whether the last commit of production's copies is the barrier. It is not if the leader went back and took writes.
 fn ends_with_barrier(observation: &Observation, record: &Record) -> bool {
-    let facts = observation.production.found.as_ref().and_then(Group::primary).map(|(_, facts)| facts);
     let reported = record.cutover.leader().filter(|_| record.failure.is_none()).map(|leader| &leader.last_commits);
-    facts.zip(reported).is_some_and(|(facts, reported)| {
+    observation.production.primary().zip(reported).is_some_and(|(facts, reported)| {
         !reported.is_empty() && reported.iter().all(|(name, last)| facts.last_commit(name) == Some(*last))
     })
 }
@@ -146,7 +137,7 @@ fn traffic(observation: &Observation, next: &Record) -> Option<Step> {
     let may = changes || was.is_some_and(goes_on) || goes_on(next);
     let endpoint =
         if next.cutover.has_switched() { &observation.stage.endpoint } else { &observation.production.endpoint };
-    let selector = endpoint.selector.clone().filter(|selector| may && !selector.is_empty())?;
+    let selector = endpoint.target().filter(|_| may)?;
     let is_due = observation.traffic.as_ref().is_none_or(|traffic| traffic.ours && traffic.selector != selector);
     is_due.then(|| Step::Lead { endpoint: endpoint.name.clone(), selector })
 }
@@ -207,10 +198,7 @@ pub fn progress_to_send(observation: &Observation) -> Option<Following> {
         problem: problem(observation, record),
         token: record.token(),
         marks: marks.into_iter().filter(|mark| has(observation, record, *mark)).collect(),
-        urgent: observation
-            .heard
-            .as_ref()
-            .is_some_and(|heard| matches!(heard, Progress::Leads(..)) && heard.is_urgent()),
+        urgent: matches!(&observation.heard, Some(heard @ Progress::Leads(..)) if heard.is_urgent()),
         switched: record.cutover.has_switched(),
     })
 }
@@ -223,7 +211,7 @@ fn report(observation: &Observation, record: &Record) -> (Reason, String) {
     if let Some(failure) = record.failure.as_ref().filter(|_| record.cutover.leader().is_none()) {
         return (failure.reason, failure.message.clone());
     }
-    if leads(&observation.stage.found) && record.step != UpgradeStep::Preflight {
+    if observation.stage.leads() && record.step != UpgradeStep::Preflight {
         let why = format!("{new} leads, but lacks what the script did or what users wrote; users stay on {old}");
         return (Reason::StageLost, format!("{why}; if the other region is lost: kubectl quorate force {old} --lead"));
     }

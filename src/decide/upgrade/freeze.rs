@@ -34,9 +34,8 @@ pub fn is_in_sync(observation: &Observation) -> bool {
     let in_sync = |database: &DatabaseName| {
         own.is_in_sync(&link, database) && own.marks(database).and_then(|marks| marks.barrier.as_ref()) == Some(&token)
     };
-    is_quiesced(observation)
-        && !view.record.inputs.databases.is_empty()
-        && view.record.inputs.databases.iter().all(in_sync)
+    let databases = &view.record.inputs.databases;
+    is_quiesced(observation) && !databases.is_empty() && databases.iter().all(in_sync)
 }
 
 fn view(observation: &Observation) -> Option<View<'_>> {
@@ -90,29 +89,22 @@ pub fn synchronize(view: &View<'_>, window: Window) -> Plan {
         return view.wait(Reason::Unreachable, "a primary of the two groups does not answer");
     };
     if !is_quiesced(view.observation) {
-        return view.next(
-            UpgradeStep::ReadOnly,
-            Reason::Fencing,
-            "the fence is closed again, after a failover or a new session",
-        );
+        let message = "the fence is closed again, after a failover or a new session";
+        return view.next(UpgradeStep::ReadOnly, Reason::Fencing, message);
     }
     let (Some(here), Some(there)) = (own.links.get(&view.link()), its.links.get(&view.link())) else {
         return give_up(view, Reason::StageLost, "the link is gone on one side".into());
     };
     let mut steps = Vec::new();
     let sides = [(view.production, global, here), (view.stage, forwarder, there)];
-    let late = sides.into_iter().find(|(_, _, link)| !is_synchronous(link));
     // One side is changed after the other, production first.
-    steps.extend(late.map(|(group, name, link)| {
-        Step::Sql(SqlStep::SetLinkMode {
-            at: at(group, name),
-            link: view.link(),
-            members: link.members.keys().cloned().collect(),
-            mode: Mode::Synchronous,
-        })
-    }));
+    if let Some((group, name, link)) = sides.into_iter().find(|(_, _, link)| !is_synchronous(link)) {
+        let (at, members) = (at(group, name), link.members.keys().cloned().collect());
+        steps.push(Step::Sql(SqlStep::SetLinkMode { at, link: view.link(), members, mode: Mode::Synchronous }));
+    }
     let token = view.token();
-    for database in &view.record.inputs.databases {
+    let databases = &view.record.inputs.databases;
+    for database in databases {
         if own.marks(database).is_some_and(|marks| marks.barrier.as_ref() != Some(&token)) {
             steps.push(write_mark(view.production, global, database, Mark::Barrier, &token));
         }
@@ -121,27 +113,21 @@ pub fn synchronize(view: &View<'_>, window: Window) -> Plan {
         return view.wait(Reason::Synchronizing, "the link becomes synchronous, the barrier is written").wave(steps);
     }
     if view.observation.in_sync_passes < PASSES {
-        let behind: Vec<_> = view
-            .record
-            .inputs
-            .databases
-            .iter()
-            .filter(|name| !own.is_in_sync(&view.link(), name))
-            .map(DatabaseName::as_str)
-            .collect();
+        let behind = databases.iter().filter(|name| !own.is_in_sync(&view.link(), name));
+        let behind: Vec<_> = behind.map(DatabaseName::as_str).collect();
         return view.wait(Reason::Synchronizing, format!("databases still incomplete on the stage: {}", list(&behind)));
     }
     if let Some(waits) = twins::lacks(view, Mark::Barrier) {
         return view.wait(Reason::Synchronizing, waits);
     }
     let last = |name: &DatabaseName| Some((name.clone(), own.last_commit(name)?));
-    let last_commits: BTreeMap<_, _> = view.record.inputs.databases.iter().filter_map(last).collect();
-    if last_commits.len() < view.record.inputs.databases.len() {
+    let last_commits: BTreeMap<_, _> = databases.iter().filter_map(last).collect();
+    if last_commits.len() < databases.len() {
         return view.wait(Reason::Synchronizing, "waiting for production's last commits to be told");
     }
     let cutover = Cutover::Terminated(window, Barrier { last_commits, superseded: false });
     let record = Record { cutover, ..view.record.to(UpgradeStep::Terminating, view.observation.at) };
-    view.write(record, Reason::Terminating, "the stage has everything, and the barrier is in every database")
+    Plan::write(record, Reason::Terminating, "the stage has everything, and the barrier is in every database")
 }
 
 fn is_synchronous(link: &LinkFacts) -> bool {
@@ -179,7 +165,7 @@ pub fn terminate(view: &View<'_>) -> Plan {
         return view.wait(Reason::Terminating, format!("waiting for the databases of {forwarder} to open"));
     }
     // A commit quorum keeps the promoted databases closed (error 988) until the secondaries of the stage follow.
-    if !resumes(view.stage, its).is_empty() {
+    if !resumes(view.stage).is_empty() {
         return view.wait(Reason::Terminating, "the secondaries of the stage go on");
     }
     if let Some(plan) = proven(view, forwarder, its) {

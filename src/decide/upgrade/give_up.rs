@@ -6,7 +6,7 @@ use crate::model::{FenceState, Slot};
 /// Records why, then opens production at once.
 pub fn give_up(view: &View<'_>, reason: Reason, message: String) -> Plan {
     let record = failed(view, UpgradeStep::RollingBack, reason, &message);
-    view.write(record, reason, message.clone()).wave([Step::EmitEvent(reason, message)]).wave(lift_fence(view))
+    Plan::write(record, reason, message).announce().wave(lift_fence(view))
 }
 
 pub fn failed(view: &View<'_>, step: UpgradeStep, reason: Reason, message: &str) -> Record {
@@ -20,9 +20,7 @@ pub fn lift_fence(view: &View<'_>) -> Option<Step> {
     let fence = ours.fence.as_ref()?;
     match fence.state {
         FenceState::Lifted => None,
-        FenceState::Prepared => {
-            Some(Step::Claim(Slot::Production, Some(Box::new(view.active(Slot::Production, None)))))
-        }
+        FenceState::Prepared => Some(view.claim_with(Slot::Production, None)),
         FenceState::On | FenceState::Kept => Some(view.claim(FenceState::Lifted)),
     }
 }

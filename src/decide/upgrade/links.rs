@@ -22,16 +22,13 @@ pub fn drops_as(group: &Group, link: &GroupName, primary: DropAs) -> Vec<Step> {
 
 /// Resumes copies that a promotion left suspended, on replicas of the group that answer. The primary's own copies come
 /// first, since the other replicas receive their data from it.
-pub fn resumes(group: &Group, its: &Facts) -> Vec<Step> {
+pub fn resumes(group: &Group) -> Vec<Step> {
+    let Some((primary, its)) = group.primary() else { return vec![] };
     let resume = |name: &ReplicaName, database: &DatabaseName| {
         Step::Sql(SqlStep::Resume { at: at(group, name), database: database.clone() })
     };
     let own = its.databases.iter().filter(|(_, facts)| facts.own.as_ref().is_some_and(|own| own.suspended));
-    let first: Vec<_> = group
-        .primary()
-        .into_iter()
-        .flat_map(|(name, _)| own.clone().map(|(database, _)| resume(name, database)))
-        .collect();
+    let first: Vec<_> = own.map(|(database, _)| resume(primary, database)).collect();
     if !first.is_empty() {
         return first;
     }

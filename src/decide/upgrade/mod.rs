@@ -50,7 +50,6 @@ pub use record::{Approved, Cutover, Failure, Record, UpgradeStep};
 pub use sql_step::{DropAs, Instance, Side, SqlStep};
 pub use view::link_name;
 
-use crate::model::ReplicaName;
 use facts::trust_of;
 use observation::Group;
 use progress::Progress;
@@ -63,8 +62,8 @@ const AGAIN: &str = "correct the script or the spec, and another attempt begins 
 /// Decides what one pass does about what it observed.
 pub fn decide(observation: &Observation) -> Plan {
     let mut plan = plan(observation);
-    let groups = observation.slots().filter_map(|(_, slot)| slot.found.as_ref());
-    let silent: Vec<_> = groups.filter(|group| !group.silence.is_empty()).flat_map(Group::silent).collect();
+    let silent: Vec<_> =
+        observation.groups().filter(|group| !group.silence.is_empty()).flat_map(Group::silent).collect();
     if plan.reason == Reason::Unreachable && !silent.is_empty() {
         plan.message = format!("{}; no answer from {}", plan.message, silent.join(", "));
     }
@@ -93,18 +92,12 @@ fn plan(observation: &Observation) -> Plan {
     }
     // Rolling back needs production alone, so a missing stage does not stop it.
     let goes_back = record.step == UpgradeStep::RollingBack || record.step.is_read_only() || observation.desired.abort;
-    let [_, (stage_name, _)] = &observation.desired.slots;
-    let absent = Group::absent(stage_name.clone(), observation.desired.namespace.clone());
+    let [deleted, absent] =
+        observation.desired.slots.clone().map(|(name, _)| Group::absent(name, observation.desired.namespace.clone()));
     let stage = observation.stage.found.as_ref().or(goes_back.then_some(&absent));
     // After the switch, users need production no more: its group may be deleted at any time.
-    let [(production_name, _), _] = &observation.desired.slots;
-    let deleted = Group::absent(production_name.clone(), observation.desired.namespace.clone());
-    let production =
-        observation
-            .production
-            .found
-            .as_ref()
-            .or(matches!(record.step, UpgradeStep::Soaking | UpgradeStep::Retiring).then_some(&deleted));
+    let is_needless = matches!(record.step, UpgradeStep::Soaking | UpgradeStep::Retiring);
+    let production = observation.production.found.as_ref().or(is_needless.then_some(&deleted));
     let (Some(production), Some(stage)) = (production, stage) else {
         return groups_missing(observation);
     };
@@ -114,17 +107,13 @@ fn plan(observation: &Observation) -> Plan {
         return plan;
     }
     let plan = step(&view);
-    // Copies that the promotion left suspended are resumed in every later step, too.
+    // Copies that the promotion left suspended are resumed in every later step, too. A secondary that was away then is
+    // resumed when it answers again.
     if record.cutover.barrier().is_some() && record.step != UpgradeStep::RollingBack {
-        plan.wave(resumes(&view))
+        plan.wave(links::resumes(stage))
     } else {
         plan
     }
-}
-
-/// Resumes copies that the promotion left suspended. A secondary that was away then is resumed when it answers again.
-fn resumes(view: &View<'_>) -> Vec<Step> {
-    view.stage.primary().map(|(_, facts)| links::resumes(view.stage, facts)).unwrap_or_default()
 }
 
 fn step(view: &View<'_>) -> Plan {
@@ -173,7 +162,7 @@ fn record_approvals(view: &View<'_>) -> Option<Plan> {
     }
     let inputs = Inputs { desired: desired.clone(), ..record.inputs.clone() };
     let record = Record { approved, stale, aborted, inputs, ..record.clone() };
-    Some(view.write(record, Reason::Checking, "a change of the spec is recorded"))
+    Some(Plan::write(record, Reason::Checking, "a change of the spec is recorded"))
 }
 
 /// Reports which group does not exist. The upgrade waits until that group is applied again.
@@ -216,8 +205,7 @@ fn over(observation: &Observation, record: &Record) -> Plan {
         None => Reason::Retired,
     };
     // Replicas that did not answer when the link was dropped still have its definition.
-    let groups = [&observation.production, &observation.stage].into_iter().filter_map(|slot| slot.found.as_ref());
-    let groups = groups.take(if record.step == UpgradeStep::Succeeded { 2 } else { 1 });
+    let groups = observation.groups().take(if record.step == UpgradeStep::Succeeded { 2 } else { 1 });
     let link = link_name(&observation.desired.uid);
     let leftovers: Vec<_> = groups.flat_map(|group| links::drops(group, &link)).collect();
     let forgets =
@@ -242,13 +230,11 @@ fn forgets(observation: &Observation) -> Vec<Step> {
     let mut steps = Vec::new();
     for (here, there) in [(production, stage), (stage, production)] {
         for (name, facts) in &here.facts {
-            let is_trusted = |partner: &&ReplicaName| facts.trusted.contains_key(&trust_of(&there.namespace, partner));
-            let partners = there.replicas.keys().filter(is_trusted);
-            steps.extend(
-                partners.map(|partner| {
-                    Step::Sql(SqlStep::ForgetPartner { at: at(here, name), partner: at(there, partner) })
-                }),
-            );
+            for partner in there.replicas.keys() {
+                if facts.trusted.contains_key(&trust_of(&there.namespace, partner)) {
+                    steps.push(Step::Sql(SqlStep::ForgetPartner { at: at(here, name), partner: at(there, partner) }));
+                }
+            }
         }
     }
     steps

@@ -172,6 +172,11 @@ impl Observation {
         [(model::Slot::Production, &self.production), (model::Slot::Stage, &self.stage)].into_iter()
     }
 
+    /// The groups that exist, production first.
+    pub fn groups(&self) -> impl Iterator<Item = &Group> {
+        self.production.found.iter().chain(&self.stage.found)
+    }
+
     /// The record of an attempt that this object has made itself, and not only heard of.
     pub fn own_record(&self) -> Option<&Record> {
         self.record.as_ref().filter(|record| record.cutover.leader().is_none())
@@ -198,6 +203,25 @@ impl Observation {
             }
         }
         copy
+    }
+}
+
+impl Slot {
+    /// The facts of its group's primary.
+    pub fn primary(&self) -> Option<&Facts> {
+        Some(self.found.as_ref()?.primary()?.1)
+    }
+
+    /// Whether its group exists and leads.
+    pub fn leads(&self) -> bool {
+        self.found.as_ref().is_some_and(Group::leads)
+    }
+}
+
+impl Endpoint {
+    /// Its selector, if users can be led there: the Service exists and selects something.
+    pub fn target(&self) -> Option<BTreeMap<String, String>> {
+        self.selector.clone().filter(|selector| !selector.is_empty())
     }
 }
 
@@ -242,6 +266,11 @@ impl Group {
     /// Replicas that hold data.
     pub fn with_data(&self) -> impl Iterator<Item = &ReplicaName> {
         self.replicas.iter().filter(|(_, mode)| mode.holds_data()).map(|(name, _)| name)
+    }
+
+    /// Replicas that hold data and answer, with their facts.
+    pub fn answering(&self) -> impl Iterator<Item = (&ReplicaName, &Facts)> {
+        self.with_data().filter_map(|name| Some((name, self.facts.get(name)?)))
     }
 
     /// Replicas that hold data and do not answer, with the reason where it is known.

@@ -4,12 +4,24 @@ use super::{Reason, Record, SqlStep, UpgradeStep};
 use crate::decide::plan;
 use crate::model::{ActiveUpgrade, Slot, upgrade::ScriptOrder};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 /// The plan of one pass over an upgrade.
 pub type Plan = plan::Plan<Step, Reason>;
 
 impl Plan {
+    /// A plan that writes another record. The next pass follows at once.
+    pub fn write(record: Record, reason: Reason, message: impl Into<String>) -> Self {
+        Self::new(reason, message).wave([Step::Record(Box::new(record))]).recheck(Duration::ZERO)
+    }
+
+    /// Adds a wave that publishes the plan's reason and message as an event.
+    #[must_use]
+    pub fn announce(self) -> Self {
+        let event = Step::EmitEvent(self.reason, self.message.clone());
+        self.wave([event])
+    }
+
     /// The step in which the upgrade is once the plan is carried out. `before` is the record from which it was decided.
     pub fn upgrade_step(&self, before: Option<&Record>) -> UpgradeStep {
         let written =

@@ -1,12 +1,12 @@
 //! Preflight: runs queries only, and reports every problem at once, each with its remedy.
 
 use super::{
-    Check, Facts, Inputs, Observation, Plan, Reason, Record, Step,
+    Check, Facts, Inputs, Observation, Plan, Reason, Record,
     observation::{Group, Script, Slot},
     progress::Progress,
     twins,
 };
-use crate::model::{self, DatabaseName, FenceState, LoginName, ReplicaName, SecondaryConnections, version::major};
+use crate::model::{DatabaseName, FenceState, LoginName, ReplicaName, SecondaryConnections, version::major};
 use std::{collections::BTreeSet, time::Duration};
 
 /// `EngineEdition` of the editions that have distributed availability groups: Enterprise, Developer and Evaluation (SQL
@@ -15,16 +15,16 @@ const ENTERPRISE: i64 = 3;
 
 /// Reports what is missing. If nothing is, records the inputs of the attempt and begins it.
 pub fn preflight(observation: &Observation, attempt: u32) -> Plan {
-    let problems = problems(observation);
     if let Some(busy) = busy(observation) {
         return Plan::new(Reason::GroupBusy, busy);
     }
+    let problems = problems(observation);
     if !problems.is_empty() {
         return Plan::new(reason(observation), problems.join("; ")).recheck(Duration::from_secs(3));
     }
     let stale = if attempt > 1 { observation.desired.approved.clone() } else { BTreeSet::new() };
     let record = Record { stale, ..Record::first(attempt, inputs(observation), observation.at) };
-    Plan::new(Reason::Linking, "every check passed").wave([Step::Record(Box::new(record))]).recheck(Duration::ZERO)
+    Plan::write(record, Reason::Linking, "every check passed")
 }
 
 /// What an attempt would use that begins now.
@@ -62,15 +62,13 @@ pub fn databases(production: &Group) -> BTreeSet<DatabaseName> {
 
 /// Says which group takes part in another upgrade, if one does.
 pub fn busy(observation: &Observation) -> Option<String> {
-    let groups = observation.slots().filter_map(|(_, slot)| slot.found.as_ref());
-    let mut others = groups.filter_map(|group| {
+    observation.groups().find_map(|group| {
         let upgrade = group.upgrade.as_ref().filter(|upgrade| upgrade.uid != observation.desired.uid)?;
         Some(format!(
             "AvailabilityGroup {} takes part in RollingUpgrade {} of namespace {}; wait until that is over, or delete it",
             group.name, upgrade.name, upgrade.namespace
         ))
-    });
-    others.next()
+    })
 }
 
 /// Every problem that keeps the upgrade from beginning, each with its remedy.
@@ -96,9 +94,9 @@ fn problems(observation: &Observation) -> Vec<String> {
 
 /// The problems that a cluster can have whether its production leads or follows.
 pub fn local_problems(observation: &Observation) -> Vec<String> {
-    let slots =
-        observation.slots().flat_map(|(which, slot)| slot_problems(slot, field(which), &observation.desired.namespace));
-    let mut problems: Vec<_> = slots.collect();
+    let namespace = &observation.desired.namespace;
+    let mut problems = slot_problems(&observation.production, "spec.production", namespace);
+    problems.extend(slot_problems(&observation.stage, "spec.stage", namespace));
     if let (Some(old), Some(new)) = (&observation.production.endpoint.selector, &observation.stage.endpoint.selector)
         && !old.is_empty()
         && old == new
@@ -111,16 +109,13 @@ pub fn local_problems(observation: &Observation) -> Vec<String> {
     match &observation.script {
         Script::Wrong(why) => problems.push(Check::ScriptWrong.says(format_args!("spec.script: {why}"))),
         Script::Unknown(why) => {
-            problems
-                .push(Check::ScriptWrong.says(format_args!("spec.script was not read: {why}; Quorate tries again")));
+            problems.push(Check::ScriptWrong.says(format!("spec.script was not read: {why}; Quorate tries again")));
         }
         Script::Ready(_) => {}
     }
     if observation.traffic.as_ref().is_some_and(|traffic| !traffic.ours) {
-        problems.push(
-            Check::TrafficServiceTaken
-                .says("spec.traffic.service exists and is not this upgrade's; choose another name, or delete it"),
-        );
+        let sentence = "spec.traffic.service exists and is not this upgrade's; choose another name, or delete it";
+        problems.push(Check::TrafficServiceTaken.says(sentence));
     }
     problems
 }
@@ -145,17 +140,11 @@ fn unknown_databases(observation: &Observation) -> Vec<String> {
     if there.is_empty() {
         return vec![];
     }
-    let script = match &observation.desired.script {
-        model::upgrade::Script::Files { database, .. } => database.as_ref(),
-        model::upgrade::Script::Job(_) => None,
-    };
-    let named = script.map(|name| ("spec.script.configMap.database".to_string(), name)).into_iter();
-    let checks = (0..)
-        .zip(&observation.desired.verify)
-        .map(|(at, check)| (format!("spec.verify[{at}].database"), &check.database));
-    let named = named.chain(checks);
+    let script = observation.desired.script.database().map(|name| ("spec.script.configMap.database".to_string(), name));
+    let checks = observation.desired.verify.iter().enumerate();
+    let checks = checks.map(|(at, check)| (format!("spec.verify[{at}].database"), &check.database));
     let list = there.iter().map(DatabaseName::as_str).collect::<Vec<_>>().join(", ");
-    let unknown = named.filter(|(_, name)| !there.contains(*name));
+    let unknown = script.into_iter().chain(checks).filter(|(_, name)| !there.contains(*name));
     let sentence = |(field, name): (String, &DatabaseName)| {
         Check::DatabaseUnknown
             .says(format_args!("{field}: {name} is no database of {}; write one of {list}", production.name))
@@ -163,83 +152,52 @@ fn unknown_databases(observation: &Observation) -> Vec<String> {
     unknown.map(sentence).collect()
 }
 
-/// The field of the spec that names a slot.
-fn field(slot: model::Slot) -> &'static str {
-    match slot {
-        model::Slot::Production => "spec.production",
-        model::Slot::Stage => "spec.stage",
-    }
-}
-
+/// `field` is the field of the spec that names the slot.
 fn slot_problems(slot: &Slot, field: &str, namespace: &str) -> Vec<String> {
-    let mut problems = Vec::new();
-    match &slot.found {
-        None => problems.push(Check::GroupMissing.says(format_args!(
-            "{field}.availabilityGroup: AvailabilityGroup {} does not exist in namespace {namespace}; apply it",
-            slot.group
+    let (name, service) = (&slot.group, &slot.endpoint.name);
+    let group = match &slot.found {
+        None => Some(Check::GroupMissing.says(format_args!(
+            "{field}.availabilityGroup: AvailabilityGroup {name} does not exist in namespace {namespace}; apply it"
         ))),
-        Some(group) if !group.ready => {
-            problems.push(
-                Check::GroupNotReady.says(format_args!(
-                    "{field}.availabilityGroup: {} is not ready: {}; wait",
-                    slot.group, group.message
-                )),
-            );
-        }
-        Some(group) if !group.silent().is_empty() => {
-            let silent = group.silent().join(", ");
-            problems.push(
-                Check::InstanceSilent
-                    .says(format_args!("{field}.availabilityGroup: {silent} did not answer; start what is missing")),
-            );
-        }
-        Some(_) => {}
-    }
-    match &slot.endpoint.selector {
-        None => problems.push(Check::EndpointMissing.says(format_args!(
-            "{field}.endpoint: Service {} does not exist in namespace {namespace}; apply it",
-            slot.endpoint.name
+        Some(Group { ready: false, message, .. }) => Some(
+            Check::GroupNotReady.says(format_args!("{field}.availabilityGroup: {name} is not ready: {message}; wait")),
+        ),
+        Some(group) if !group.silent().is_empty() => Some(Check::InstanceSilent.says(format_args!(
+            "{field}.availabilityGroup: {} did not answer; start what is missing",
+            group.silent().join(", ")
         ))),
-        Some(selector) if selector.is_empty() => problems.push(Check::EndpointMissing.says(format_args!(
-            "{field}.endpoint: Service {} selects nothing; give it a selector",
-            slot.endpoint.name
-        ))),
-        Some(_) => {}
-    }
-    problems
+        Some(_) => None,
+    };
+    let lack = match &slot.endpoint.selector {
+        None => Some(format!("does not exist in namespace {namespace}; apply it")),
+        Some(selector) => selector.is_empty().then(|| "selects nothing; give it a selector".into()),
+    };
+    let endpoint = lack.map(|it| Check::EndpointMissing.says(format_args!("{field}.endpoint: Service {service} {it}")));
+    group.into_iter().chain(endpoint).collect()
 }
 
 fn production_problems(group: &Group) -> Vec<String> {
+    let subject = format!("spec.production.availabilityGroup: {}", group.name);
     let mut problems = Vec::new();
     if group.secondary_connections != SecondaryConnections::All {
         problems.push(Check::SecondariesUnreadable.says(format_args!(
-            "spec.production.availabilityGroup: {} has secondaryConnections other than All, so that nobody could read while it is read-only; set it to All",
-            group.name
+            "{subject} has secondaryConnections other than All, so that nobody could read while it is read-only; set it to All"
         )));
     }
     if group.upgrade.iter().flat_map(|upgrade| &upgrade.fence).any(|fence| fence.state == FenceState::Kept) {
         problems.push(Check::ReadOnlyForGood.says(format_args!(
-            "spec.production.availabilityGroup: {} is read-only for good, since users write elsewhere; delete it and its volumes",
-            group.name
+            "{subject} is read-only for good, since users write elsewhere; delete it and its volumes"
         )));
     }
     if let Some(Err(why)) = &group.recoverable {
-        let name = &group.name;
-        problems.push(
-            Check::NotRecoverable
-                .says(format_args!("spec.production.availabilityGroup: {name} is not recoverable: {why}")),
-        );
+        problems.push(Check::NotRecoverable.says(format_args!("{subject} is not recoverable: {why}")));
     }
     if group.with_data().count() < 2 {
-        problems.push(Check::NoSecondary.says(format_args!(
-            "spec.production.availabilityGroup: {} has no secondary to read from; add one",
-            group.name
-        )));
+        problems.push(Check::NoSecondary.says(format_args!("{subject} has no secondary to read from; add one")));
     }
     let Some((primary, facts)) = group.primary() else { return problems };
     for (name, database) in &facts.databases {
-        let ours = database.group.as_ref() == Some(&group.name);
-        if !ours {
+        if database.group.as_ref() != Some(&group.name) {
             problems.push(Check::DatabaseOutside.says(format_args!(
                 "database {name} on {primary} is outside the group, and its writers would be kept out, too; move it to another instance"
             )));
@@ -250,21 +208,18 @@ fn production_problems(group: &Group) -> Vec<String> {
         }
     }
     if databases(group).is_empty() {
-        problems.push(
-            Check::NoDatabases
-                .says(format_args!("spec.production.availabilityGroup: {} has no databases; add one", group.name)),
-        );
+        problems.push(Check::NoDatabases.says(format_args!("{subject} has no databases; add one")));
     }
     problems
 }
 
 /// Problems of the group that is to receive production's databases.
 fn stage_problems(production: &Group, copy: &Group) -> Vec<String> {
-    let (field, mut problems) = (field(model::Slot::Stage), Vec::new());
+    let subject = format!("spec.stage.availabilityGroup: {}", copy.name);
+    let mut problems = Vec::new();
     if copy.databases > 0 {
         problems.push(Check::DatabasesInSpec.says(format_args!(
-            "{field}.availabilityGroup: {} has databases in its spec, and gets production's; remove spec.databases there",
-            copy.name
+            "{subject} has databases in its spec, and gets production's; remove spec.databases there"
         )));
     }
     let of = |group: &Group| group.primary().and_then(|(_, facts)| major(&facts.server.version));
@@ -272,15 +227,14 @@ fn stage_problems(production: &Group, copy: &Group) -> Vec<String> {
         && old != new
     {
         problems.push(Check::VersionDiffers.says(format_args!(
-            "{field}.availabilityGroup: {} runs version {new} and production version {old}; automatic seeding needs the same (946); set the same image",
-            copy.name
+            "{subject} runs version {new} and production version {old}; automatic seeding needs the same (946); set the same image"
         )));
     }
     problems.extend(other_logins(production, copy));
     let foreign = copy.facts.iter().flat_map(|(name, facts)| facts.databases.keys().map(move |db| (name, db)));
     for (name, database) in foreign {
         problems.push(Check::DatabaseInTheWay.says(format_args!(
-            "{field}: {name} has a database {database} already, and is to get production's; delete group {} and its volumes, or remove the database from its availability group and drop it",
+            "spec.stage: {name} has a database {database} already, and is to get production's; delete group {} and its volumes, or remove the database from its availability group and drop it",
             copy.name
         )));
     }
@@ -288,8 +242,7 @@ fn stage_problems(production: &Group, copy: &Group) -> Vec<String> {
 }
 
 fn edition_problems(group: &Group) -> Vec<String> {
-    let with_data = group.with_data().filter_map(|name| Some((name, group.facts.get(name)?)));
-    let other = with_data.filter(|(_, facts)| facts.server.engine_edition != ENTERPRISE);
+    let other = group.answering().filter(|(_, facts)| facts.server.engine_edition != ENTERPRISE);
     let sentence = |(name, facts): (&ReplicaName, &Facts)| {
         let edition = &facts.server.edition;
         Check::Edition.says(format_args!(

@@ -1,7 +1,7 @@
 //! PreparingStage to ReadyForUpgrade: everything that may take long, while production serves as before.
 
 use super::{
-    Facts, Inputs, Plan, Reason, Record, SqlStep, Step, UpgradeStep,
+    Facts, Inputs, Plan, Reason, Record, Side, SqlStep, Step, UpgradeStep,
     facts::{CopyFacts, Seeding, Session, trust_of},
     give_up::give_up,
     observation::{Endpoint, Group, Script},
@@ -9,7 +9,7 @@ use super::{
     record::{Cutover, Window},
     rehearsal::Verdict,
     sessions, twins,
-    view::{SOON, View, at, side},
+    view::{SOON, View, at},
 };
 use crate::model::{DatabaseName, FenceState, GroupName, Mode, ReplicaName, Slot, upgrade::Approval};
 use std::time::Duration;
@@ -37,7 +37,7 @@ pub fn link(view: &View<'_>) -> Plan {
     let (Some((_, own)), Some(_)) = (production.primary(), stage.primary()) else {
         return view.wait(Reason::Unreachable, "a primary of the two groups does not answer");
     };
-    let trusts: Vec<_> = trusts(production, stage).chain(trusts(stage, production)).collect();
+    let trusts = [trusts(production, stage), trusts(stage, production)].concat();
     if !trusts.is_empty() {
         return waits("each instance is told the certificates of the other group").wave(trusts).recheck(SOON);
     }
@@ -60,6 +60,7 @@ pub fn link(view: &View<'_>) -> Plan {
 /// The next statement that is needed to create a link. The side that leads creates it, then the other side joins.
 fn make(from: &Group, to: &Group, link: &GroupName) -> Option<Step> {
     let ((leader, own), (follower, its)) = (from.primary()?, to.primary()?);
+    let side = |group: &Group| Side { group: group.name.clone(), namespace: group.namespace.clone() };
     let (link, leading, following) = (link.clone(), side(from), side(to));
     let step = match (own.links.contains_key(&link), its.links.contains_key(&link)) {
         (false, _) => SqlStep::CreateLink { at: at(from, leader), link, from: leading, to: following },
@@ -71,46 +72,32 @@ fn make(from: &Group, to: &Group, link: &GroupName) -> Option<Step> {
 
 /// Makes both groups record that they take part in this upgrade.
 fn claims(view: &View<'_>) -> Vec<Step> {
-    let mut claims = Vec::new();
-    if !view.asked_for(FenceState::Prepared) {
-        claims.push(view.claim(FenceState::Prepared));
-    }
-    let active = view.active(Slot::Stage, None);
-    if view.stage.upgrade.as_ref() != Some(&active) {
-        claims.push(Step::Claim(Slot::Stage, Some(Box::new(active))));
-    }
-    claims
+    let production = (!view.asked_for(FenceState::Prepared)).then(|| view.claim(FenceState::Prepared));
+    production.into_iter().chain(view.claim_stage(None)).collect()
 }
 
 /// Imports the certificates of one group on the replicas of the other group that answer and lack them.
-fn trusts<'a>(here: &'a Group, there: &'a Group) -> impl Iterator<Item = Step> + 'a {
-    let partners = there.facts.iter().filter_map(|(name, facts)| Some((name, facts.server.certificate.as_ref()?)));
-    let partners: Vec<_> = partners.collect();
-    here.facts.iter().flat_map(move |(name, facts)| {
-        let lacking = partners.clone().into_iter().filter(|(partner, certificate)| {
+fn trusts(here: &Group, there: &Group) -> Vec<Step> {
+    let mut steps = Vec::new();
+    for (name, facts) in &here.facts {
+        for (partner, its) in &there.facts {
+            let Some(certificate) = &its.server.certificate else { continue };
             let known = facts.trusted.get(&trust_of(&there.namespace, partner));
-            known.is_none_or(|trust| trust.certificate.as_ref() != Some(*certificate) || !trust.admitted)
-        });
-        lacking
-            .map(|(partner, certificate)| {
-                Step::Sql(SqlStep::TrustPartner {
-                    at: at(here, name),
-                    partner: at(there, partner),
-                    certificate: certificate.clone(),
-                })
-            })
-            .collect::<Vec<_>>()
-    })
+            if known.is_none_or(|trust| trust.certificate.as_ref() != Some(certificate) || !trust.admitted) {
+                let (at, partner) = (at(here, name), at(there, partner));
+                steps.push(Step::Sql(SqlStep::TrustPartner { at, partner, certificate: certificate.clone() }));
+            }
+        }
+    }
+    steps
 }
 
 /// Carries over the logins of production that a replica of the stage lacks, or has with different properties.
 fn logins(production: &Facts, stage: &Group) -> Vec<Step> {
     let mut steps = Vec::new();
-    for name in stage.with_data() {
-        let Some(facts) = stage.facts.get(name) else { continue };
-        for (login, wanted) in
-            production.logins.iter().filter(|(login, wanted)| facts.logins.get(*login) != Some(wanted))
-        {
+    for (name, facts) in stage.answering() {
+        let lacking = production.logins.iter().filter(|(login, wanted)| facts.logins.get(*login) != Some(wanted));
+        for (login, wanted) in lacking {
             let (at, login, facts) = (at(stage, name), login.clone(), wanted.clone());
             steps.push(Step::Sql(SqlStep::CarryLogin { at, login, facts }));
         }
@@ -123,13 +110,11 @@ pub fn seed(view: &View<'_>) -> Plan {
     if let Some(plan) = held_back(view) {
         return plan;
     }
-    match behind(view) {
-        Some(what) => view.wait(Reason::Seeding, what),
-        None => {
-            let next = if is_held_by_rehearsal(view) { UpgradeStep::Rehearsing } else { UpgradeStep::EndpointsOffline };
-            view.next(next, Reason::Seeding, "every database follows on every replica of the stage")
-        }
+    if let Some(what) = behind(view) {
+        return view.wait(Reason::Seeding, what);
     }
+    let next = if is_held_by_rehearsal(view) { UpgradeStep::Rehearsing } else { UpgradeStep::EndpointsOffline };
+    view.next(next, Reason::Seeding, "every database follows on every replica of the stage")
 }
 
 fn is_held_by_rehearsal(view: &View<'_>) -> bool {
@@ -186,18 +171,15 @@ fn progress(sender: &Facts, database: &DatabaseName) -> String {
 /// Routes the traffic Service to production, and waits until the new version has pods.
 pub fn endpoints(view: &View<'_>) -> Plan {
     let (production, stage) = (&view.observation.production.endpoint, &view.observation.stage.endpoint);
-    let Some(selector) = production.selector.clone().filter(|selector| !selector.is_empty()) else {
+    let Some(selector) = production.target() else {
         return view.wait(Reason::EndpointsMissing, format!("Service {} does not exist; apply it", production.name));
     };
-    match &view.observation.traffic {
-        Some(traffic) if !traffic.ours => {
-            return view.wait(Reason::NameTaken, "spec.traffic.service exists and is not this upgrade's; delete it");
-        }
-        _ if view.led(&selector).is_some() => {}
-        _ => {
-            let lead = view.lead(Slot::Production, selector);
-            return view.wait(Reason::EndpointsMissing, "the traffic Service is made").wave([lead]).recheck(SOON);
-        }
+    if view.observation.traffic.as_ref().is_some_and(|traffic| !traffic.ours) {
+        return view.wait(Reason::NameTaken, "spec.traffic.service exists and is not this upgrade's; delete it");
+    }
+    if view.led(&selector).is_none() {
+        let lead = view.lead(Slot::Production, selector);
+        return view.wait(Reason::EndpointsMissing, "the traffic Service is made").wave([lead]).recheck(SOON);
     }
     if let Some(message) = without_pods(stage) {
         return view.wait(Reason::EndpointsMissing, message);
@@ -212,10 +194,7 @@ pub fn without_pods(endpoint: &Endpoint) -> Option<String> {
 
 /// Waits for the approval `Start`, for days if necessary, and checks in each pass that everything is still prepared.
 pub fn ready(view: &View<'_>) -> Plan {
-    if let Some(plan) = held_back(view) {
-        return plan;
-    }
-    if let Some(plan) = changed(view) {
+    if let Some(plan) = held_back(view).or_else(|| changed(view)) {
         return plan;
     }
     if is_held_by_rehearsal(view) {
@@ -233,7 +212,7 @@ pub fn ready(view: &View<'_>) -> Plan {
     }
     let cutover = Cutover::ReadOnly(Window { since: view.observation.at, until: None });
     let record = Record { cutover, ..view.record.to(UpgradeStep::ReadOnly, view.observation.at) };
-    view.write(record, Reason::Fencing, "production becomes read-only")
+    Plan::write(record, Reason::Fencing, "production becomes read-only")
 }
 
 /// Follows changes of the script and of production's databases, while the upgrade waits. `None`: there are none.
@@ -249,18 +228,11 @@ pub fn changed(view: &View<'_>) -> Option<Plan> {
     }
     if inputs != view.record.inputs {
         let record = Record { inputs, ..view.record.to(UpgradeStep::Seeding, view.observation.at) };
-        return Some(view.write(
-            record,
-            Reason::Seeding,
-            "the script or production's databases changed: checked again",
-        ));
+        let message = "the script or production's databases changed: checked again";
+        return Some(Plan::write(record, Reason::Seeding, message));
     }
     let problems = script_problems(view.observation);
     (!problems.is_empty()).then(|| view.wait(Reason::PreflightFailed, problems.join("; ")))
-}
-
-fn is_long(session: &Session) -> bool {
-    session.oldest_transaction.is_some_and(|age| age > OPEN_LIMIT)
 }
 
 /// Says what would prolong the read-only time, or make a step fail during it.
@@ -280,9 +252,8 @@ fn late(view: &View<'_>) -> Option<String> {
         return Some(what);
     }
     let (primary, own) = view.production.primary()?;
-    if let Some((id, session)) =
-        sessions::foreign(view, view.production).into_iter().find(|(_, session)| is_long(session))
-    {
+    let is_long = |session: &Session| session.oldest_transaction.is_some_and(|age| age > OPEN_LIMIT);
+    if let Some((id, session)) = sessions::foreign(view, view.production).into_iter().find(|(_, it)| is_long(it)) {
         return Some(format!(
             "session {id} of login {} on {primary} has had a transaction open for more than {} s; wait for it, or end it",
             session.login,

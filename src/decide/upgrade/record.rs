@@ -7,22 +7,11 @@ use super::{
 use crate::model::{DatabaseName, Lsn, upgrade::Approval};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use strum::{Display, VariantArray};
 
 /// The steps of an upgrade, as users see them in the status (docs/design/upgrades.md, "Steps").
 #[derive(
-    Clone,
-    Copy,
-    Debug,
-    Default,
-    PartialEq,
-    Eq,
-    PartialOrd,
-    Ord,
-    Hash,
-    Serialize,
-    Deserialize,
-    strum::Display,
-    strum::VariantArray,
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Display, VariantArray,
 )]
 pub enum UpgradeStep {
     /// Queries only.
@@ -121,7 +110,7 @@ pub enum Cutover {
     Pending,
     /// Production is being fenced, or is read-only.
     ReadOnly(Window),
-    /// The link may be dropped on production. From here on the stage can only be promoted, or copied again from scratch.
+    /// The link may be dropped on production. From here on the stage can only be promoted, or seeded from scratch.
     Terminated(Window, Barrier),
     /// Users may be on the stage. From here on production no longer opens by itself.
     Switched(Window, Barrier),
@@ -351,6 +340,11 @@ impl Record {
             window.until = Some(at);
         }
         self
+    }
+
+    /// The rehearsal that has begun and is not over.
+    pub fn open_rehearsal(&self) -> Option<&Rehearsal> {
+        self.rehearsal.as_ref().filter(|rehearsal| !rehearsal.is_over())
     }
 
     /// What has to be done about rehearsals before production becomes read-only.

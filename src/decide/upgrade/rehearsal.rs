@@ -43,7 +43,7 @@ pub enum Phase {
     Running { since: i64, log_before: i64 },
     /// The queries of `spec.verify` run.
     Verifying { since: i64, measured: Measured },
-    /// The copies are dropped, and made again from the stage's primary.
+    /// The copies are dropped, and re-created from the stage's primary.
     Returning(Outcome),
     /// The stage is whole again.
     Over(Outcome),
@@ -69,7 +69,7 @@ pub struct Measured {
     pub log_bytes: i64,
     /// Bytes of log that the stage had not received or redone at the end.
     pub lag_bytes: i64,
-    /// Bytes a second at which the stage's primary made the copies again. `None`: SQL Server did not report it.
+    /// Bytes a second at which the stage's primary re-created the copies. `None`: SQL Server did not report it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rate: Option<i64>,
     /// The file that took longest. `None`: the Job is the user's own.
@@ -140,7 +140,7 @@ impl Measured {
     /// Says which limit the real run would exceed, with the remedy.
     fn too_long(&self, desired: &DesiredUpgrade) -> Option<String> {
         let (script, timeout) = (self.script_seconds(), desired.script_time.as_secs() as i64);
-        let (what, limit) = if self.predicted(desired) > desired.read_only.as_secs() as i64 {
+        let (what, limit) = if self.predicted(desired) > desired.read_only_limit() {
             (format!("{}; the script takes {script} s of them", self.in_words(desired)), "readOnly.maximumSeconds")
         } else if script > timeout {
             (

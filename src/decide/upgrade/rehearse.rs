@@ -12,7 +12,7 @@ use super::{
     view::{View, at},
 };
 use crate::model::{
-    ActiveUpgrade, DatabaseName, ReplicaName, Slot,
+    DatabaseName, ReplicaName,
     upgrade::{self, ScriptOrder},
 };
 use std::collections::BTreeSet;
@@ -26,9 +26,7 @@ pub fn rehearse(view: &View<'_>) -> Plan {
     if let Some(plan) = prepare::held_back(view) {
         return plan;
     }
-    let Some(rehearsal) = view.record.rehearsal.as_ref().filter(|rehearsal| !rehearsal.is_over()) else {
-        return between(view);
-    };
+    let Some(rehearsal) = view.record.open_rehearsal() else { return between(view) };
     let Some(facts) = view.stage.facts.get(&rehearsal.lent) else {
         return view.wait(Reason::Unreachable, format!("the rehearsal waits for {}", rehearsal.lent));
     };
@@ -74,15 +72,14 @@ fn begin(view: &View<'_>) -> Plan {
     if let Some(why) = prepare::behind(view) {
         return waits(why);
     }
-    let is_secondary = |name: &&ReplicaName| stage.facts.get(*name).is_some_and(|facts| !facts.leads());
-    let Some(lent) = stage.with_data().filter(is_secondary).last().cloned() else {
+    let Some((lent, _)) = stage.answering().filter(|(_, facts)| !facts.leads()).last() else {
         return waits("no secondary of the stage answers".into());
     };
     let message = format!("the script is rehearsed on {lent}");
     let (script, subject, timeout) = (inputs.script.clone(), subject(inputs), inputs.desired.script_time.as_secs());
     let rehearsal =
-        Some(Rehearsal { at: view.observation.at, script, subject, timeout, lent, phase: Phase::TakingOut });
-    view.write(Record { rehearsal, ..view.record.clone() }, Reason::Rehearsing, message)
+        Rehearsal { at: view.observation.at, script, subject, timeout, lent: lent.clone(), phase: Phase::TakingOut };
+    Plan::write(Record { rehearsal: Some(rehearsal), ..view.record.clone() }, Reason::Rehearsing, message)
 }
 
 /// A rehearsal that is under way, with the answer of its replica.
@@ -100,7 +97,7 @@ impl Run<'_> {
 
     fn to(&self, phase: Phase, message: &str) -> Plan {
         let rehearsal = Some(Rehearsal { phase, ..self.rehearsal.clone() });
-        self.view.write(Record { rehearsal, ..self.view.record.clone() }, Reason::Rehearsing, message)
+        Plan::write(Record { rehearsal, ..self.view.record.clone() }, Reason::Rehearsing, message)
     }
 
     fn wait(&self, message: impl Into<String>) -> Plan {
@@ -114,7 +111,7 @@ impl Run<'_> {
 
     /// Waits no longer than the real run could.
     fn unless_late(&self, since: i64, waits: Plan) -> Plan {
-        let limit = self.view.observation.desired.read_only.as_secs() as i64;
+        let limit = self.view.observation.desired.read_only_limit();
         let is_late = self.view.observation.at.saturating_sub(since) > limit * 1_000;
         if is_late { self.fail(&format!("after {limit} s: {}", waits.message)) } else { waits }
     }
@@ -125,13 +122,6 @@ impl Run<'_> {
         let is_corrected = matches!(&self.view.observation.script, Script::Ready(hash) if *hash != inputs.script);
         let is_unwanted = inputs.desired.rehearsal.is_none() || self.rehearsal.subject != subject(inputs);
         is_corrected || is_unwanted || self.facts.group.is_none() || self.facts.leads()
-    }
-
-    /// Tells the stage's group whether the replica is lent. `None`: it knows.
-    fn claim(&self, is_lent: bool) -> Option<Step> {
-        let lent = is_lent.then(|| self.rehearsal.lent.clone());
-        let active = ActiveUpgrade { lent, ..self.view.active(Slot::Stage, None) };
-        (self.view.stage.upgrade.as_ref() != Some(&active)).then(|| Step::Claim(Slot::Stage, Some(Box::new(active))))
     }
 
     /// Bytes of log in all lent copies. `None`: one of them was not read.
@@ -150,7 +140,7 @@ impl Run<'_> {
         // The Job of the last rehearsal has stayed for its log.
         let old = (view.observation.job != Job::Absent).then_some(Step::ForgetRehearsal);
         let plan = self.wait(format!("the copies on {lent} leave the group and are recovered"));
-        let plan = plan.wave(self.claim(true)).wave(old).wave(copies);
+        let plan = plan.wave(view.claim_stage(Some(lent.clone()))).wave(old).wave(copies);
         match self.log_bytes().filter(|_| plan.waves.is_empty()) {
             Some(log_before) => {
                 self.to(Phase::Running { since: view.observation.at, log_before }, "the script is started")
@@ -171,8 +161,7 @@ impl Run<'_> {
                 };
                 let (barrier, hash) = (self.token(), self.rehearsal.script.clone());
                 let completion = Mark::Completion.value(&view.observation.desired.name, &barrier);
-                let links =
-                    view.stage.facts.get(lent).into_iter().flat_map(links::to_twin).chain([view.link()]).collect();
+                let links = links::to_twin(self.facts).chain([view.link()]).collect();
                 let order = ScriptOrder { database, barrier, completion, hash, links, lent: Some(lent.clone()) };
                 self.wait("the script is started").waves(release::starts(view, lent, order))
             }
@@ -213,7 +202,7 @@ impl Run<'_> {
         }
     }
 
-    /// Drops the copies. The stage's own controller then has them made again, as for any replica that lacks one.
+    /// Drops the copies. The stage's own controller then has them re-created, as for any replica that lacks one.
     fn give_back(&self, outcome: &Outcome) -> Plan {
         let (view, lent) = (self.view, &self.rehearsal.lent);
         let with_outcome = |plan: Plan| match outcome {
@@ -224,7 +213,7 @@ impl Run<'_> {
             }
             Outcome::Passed(_) | Outcome::Abandoned => plan,
         };
-        let release = self.claim(false);
+        let release = view.claim_stage(None);
         // Once the replica is lent no more, a copy that is RESTORING is the new one.
         let drops = drops(view.stage, lent, &view.record.inputs.databases, release.is_some());
         if !drops.is_empty() {
@@ -281,9 +270,7 @@ fn drops(stage: &Group, lent: &ReplicaName, databases: &BTreeSet<DatabaseName>, 
 
 /// Drops the login of a rehearsal that is under way, and deletes its Job unless that has ended.
 pub fn stops(view: &View<'_>) -> Vec<Step> {
-    let Some(rehearsal) = view.record.rehearsal.as_ref().filter(|rehearsal| !rehearsal.is_over()) else {
-        return vec![];
-    };
+    let Some(rehearsal) = view.record.open_rehearsal() else { return vec![] };
     // Its users go with the copies.
     let (at, attempt, databases) = (at(view.stage, &rehearsal.lent), release::attempt(view), BTreeSet::new());
     let has_ended = matches!(view.observation.job, Job::Complete { .. } | Job::Failed(_));
@@ -293,6 +280,5 @@ pub fn stops(view: &View<'_>) -> Vec<Step> {
 
 /// Drops the recovered copies of an attempt that was given up during its rehearsal.
 pub fn left_over(stage: &Group, record: &Record) -> Vec<Step> {
-    let under_way = record.rehearsal.iter().filter(|rehearsal| !rehearsal.is_over());
-    under_way.flat_map(|it| drops(stage, &it.lent, &record.inputs.databases, false)).collect()
+    record.open_rehearsal().map(|it| drops(stage, &it.lent, &record.inputs.databases, false)).unwrap_or_default()
 }

@@ -13,7 +13,7 @@ use crate::{
     decide::diagnose::utc,
     model::{
         ActiveUpgrade, DatabaseName, FenceState, ReplicaName, Slot,
-        upgrade::{Approval, Script, ScriptOrder},
+        upgrade::{Approval, ScriptOrder},
     },
 };
 use std::time::Duration;
@@ -72,7 +72,7 @@ pub fn starts(view: &View<'_>, replica: &ReplicaName, order: ScriptOrder) -> Vec
 fn ended(view: &View<'_>, primary: &ReplicaName, its: &Facts, database: &DatabaseName, how: &str) -> Plan {
     if its.marks(database).is_some_and(|marks| marks.completion.as_ref() == Some(&view.value(Mark::Completion))) {
         let record = Record { failure: None, ..view.record.to(UpgradeStep::Verifying, view.observation.at) };
-        return view.write(record, Reason::Verifying, how);
+        return Plan::write(record, Reason::Verifying, how);
     }
     // A Job from the user's own template does not write this mark, nor does an administrator who completes the script by hand.
     let mark = write_mark(view.stage, primary, database, Mark::Completion, &view.value(Mark::Completion));
@@ -86,12 +86,11 @@ fn pause(view: &View<'_>, words: &str) -> Plan {
     let mut record = Record { failure: Some(failure), ..view.record.clone() };
     record.approved.remove(&Approval::Script);
     record.stale.extend(view.observation.desired.approved.get(&Approval::Script));
-    let message = paused(view, words);
-    view.write(record, Reason::ScriptFailed, message.clone()).wave([Step::EmitEvent(Reason::ScriptFailed, message)])
+    Plan::write(record, Reason::ScriptFailed, paused(view, words)).announce()
 }
 
 fn paused(view: &View<'_>, words: &str) -> String {
-    let limit = utc(view.read_only_since() + view.observation.desired.read_only.as_secs() as i64);
+    let limit = utc(view.read_only_since() + view.observation.desired.read_only_limit());
     format!(
         "{words}; production stays read-only until {limit} at most: do on the stage what is left of the script, then add \
          Script to spec.approved; or set spec.abort"
@@ -100,11 +99,7 @@ fn paused(view: &View<'_>, words: &str) -> String {
 
 /// The database in which the script starts.
 pub fn start<'a>(view: &View<'a>) -> Option<&'a DatabaseName> {
-    let named = match &view.observation.desired.script {
-        Script::Files { database, .. } => database.as_ref(),
-        Script::Job(_) => None,
-    };
-    named.or_else(|| view.record.inputs.databases.first())
+    view.observation.desired.script.database().or_else(|| view.record.inputs.databases.first())
 }
 
 /// The part of the login's name that identifies this attempt.
@@ -165,10 +160,9 @@ pub fn verify(view: &View<'_>) -> Plan {
 
 /// Drops the script's login and deletes its Job.
 pub fn forget_script(view: &View<'_>) -> Vec<Step> {
-    let attempt = attempt(view);
     let drop = view.stage.primary().map(|(primary, _)| {
         let databases = view.record.inputs.databases.clone();
-        Step::Sql(SqlStep::DropRunner { at: at(view.stage, primary), attempt, databases })
+        Step::Sql(SqlStep::DropRunner { at: at(view.stage, primary), attempt: attempt(view), databases })
     });
     drop.into_iter().chain([Step::ForgetScript]).collect()
 }
@@ -193,11 +187,10 @@ pub fn switch(view: &View<'_>, window: Window, barrier: &Barrier) -> Plan {
         let message = format!("waiting until the logon trigger on {} has no time limit", names.join(", "));
         return view.wait(Reason::Switching, message);
     }
-    if let Some(plan) = unchanged(view, (primary, own), window, barrier) {
+    if let Some(plan) = unchanged(view, primary, own, window, barrier) {
         return plan;
     }
-    let Some(selector) = view.observation.stage.endpoint.selector.clone().filter(|selector| !selector.is_empty())
-    else {
+    let Some(selector) = view.observation.stage.endpoint.target() else {
         return view.wait(Reason::Switching, "the stage's Service is gone; apply it again");
     };
     if view.stage.primary().is_none() {
@@ -214,12 +207,7 @@ pub fn switch(view: &View<'_>, window: Window, barrier: &Barrier) -> Plan {
 
 /// Checks that production has committed nothing since the barrier. If it has a twin, it is then marked as superseded, and
 /// that mark has to arrive there: nobody may make the old version the leader once users are on the new one. `None`: all is done.
-fn unchanged(
-    view: &View<'_>,
-    (primary, own): (&ReplicaName, &Facts),
-    window: Window,
-    barrier: &Barrier,
-) -> Option<Plan> {
+fn unchanged(view: &View<'_>, primary: &ReplicaName, own: &Facts, window: Window, barrier: &Barrier) -> Option<Plan> {
     let is_marking = view.production.twin.is_some() && !barrier.superseded;
     let value = view.value(Mark::Superseded);
     for (database, last) in &barrier.last_commits {
@@ -238,17 +226,12 @@ fn unchanged(
         return twins::lacks(view, Mark::Superseded).map(|waits| view.wait(Reason::Switching, waits));
     }
     let message = "production is marked as superseded";
-    Some(match twins::after_marks(view, own, barrier) {
-        Some(barrier) => view.write(
-            Record { cutover: Cutover::Terminated(window, barrier), ..view.record.clone() },
-            Reason::Switching,
-            message,
-        ),
-        None => view
-            .wait(Reason::Switching, message)
-            .wave(twins::marks(view, view.production, Mark::Superseded))
-            .recheck(Duration::from_millis(50)),
-    })
+    if let Some(barrier) = twins::after_marks(view, own, barrier) {
+        let record = Record { cutover: Cutover::Terminated(window, barrier), ..view.record.clone() };
+        return Some(Plan::write(record, Reason::Switching, message));
+    }
+    let marks = twins::marks(view, view.production, Mark::Superseded);
+    Some(view.wait(Reason::Switching, message).wave(marks).recheck(Duration::from_millis(50)))
 }
 
 /// The switch is recorded: whatever happens now, production stays fenced and users go to the stage.
@@ -260,7 +243,7 @@ pub fn lead(view: &View<'_>) -> Plan {
     if let Some(plan) = twins::shuts_out(view) {
         return plan;
     }
-    let Some(selector) = endpoint.selector.clone().filter(|selector| !selector.is_empty()) else {
+    let Some(selector) = endpoint.target() else {
         return view.wait(Reason::Switching, "the stage's Service is gone; apply it again");
     };
     let Some(traffic) = view.led(&selector) else {
@@ -273,8 +256,7 @@ pub fn lead(view: &View<'_>) -> Plan {
         return view.wait(Reason::Switching, message);
     }
     let record = view.record.to(UpgradeStep::Soaking, view.observation.at).writable(view.observation.at);
-    let message = format!("users are on {}", endpoint.name);
-    view.write(record, Reason::Switched, message.clone()).wave([Step::EmitEvent(Reason::Switched, message)])
+    Plan::write(record, Reason::Switched, format!("users are on {}", endpoint.name)).announce()
 }
 
 /// Waits for the approval `Retire`, while users are on the new version and production stays fenced. A production that was
@@ -291,20 +273,15 @@ pub fn soak(view: &View<'_>) -> Plan {
     if !marks.is_empty() {
         return view.wait(Reason::Switched, format!("users are on {online}")).wave(marks);
     }
+    let hint = discard::hint(view.observation);
     let needed = view.observation.unprotected().or_else(|| twins::lacks_switch(view));
     if let Some(why) = needed.filter(|_| view.observation.production.found.is_some()) {
-        let hint = discard::hint(view.observation);
         return view.wait(Reason::Switched, format!("users are on {online}; keep the old version, since {why}{hint}"));
     }
     if !view.record.allows(Approval::Retire) && view.observation.production.found.is_some() {
-        let hint = discard::hint(view.observation);
+        let old = &view.production.name;
         let online = match twins::was_switched_by_twin(view) {
-            true => {
-                format!(
-                    "{online}; {} may have taken writes that the new version lacks: save them",
-                    view.production.name
-                )
-            }
+            true => format!("{online}; {old} may have taken writes that the new version lacks: save them"),
             false => online.clone(),
         };
         let message = format!("users are on {online}; when the old version may go, add Retire to spec.approved{hint}");
@@ -319,5 +296,5 @@ pub fn retire(view: &View<'_>) -> Plan {
         return view.wait(Reason::Retired, "the stage's group is a group like any other").wave([release]);
     }
     let message = "manifests of the old version may be removed; its group stays fenced";
-    view.next(UpgradeStep::Succeeded, Reason::Retired, message).wave([Step::EmitEvent(Reason::Retired, message.into())])
+    view.next(UpgradeStep::Succeeded, Reason::Retired, message).announce()
 }

@@ -1,7 +1,7 @@
 //! RollingBack: production gets its writers back before anything else. This needs no answer from the stage or the Job.
 
 use super::{
-    Plan, Reason, Step, UpgradeStep, discard,
+    Plan, Reason, UpgradeStep, discard,
     give_up::{give_up, lift_fence},
     links, rehearse, release,
     view::{SOON, View},
@@ -20,7 +20,7 @@ pub fn if_required(view: &View<'_>) -> Option<Plan> {
     if record.aborted {
         return Some(give_up(view, Reason::Aborted, "spec.abort is true".into()));
     }
-    let limit = view.observation.desired.read_only.as_secs() as i64;
+    let limit = view.observation.desired.read_only_limit();
     if let Some(seconds) = record.read_only_seconds(view.observation.at).filter(|seconds| *seconds > limit) {
         let message = format!("production has been read-only for {seconds} s, allowed are {limit} s");
         return Some(give_up(view, Reason::ReadOnlyTooLong, message));
@@ -46,14 +46,13 @@ pub fn roll(view: &View<'_>) -> Plan {
     {
         steps.push(view.lead(Slot::Production, selector.clone()));
     }
-    let drops = links::drops(view.production, &view.link());
-    steps.extend(drops);
+    steps.extend(links::drops(view.production, &view.link()));
     if ours.is_some_and(|upgrade| upgrade.fence.is_some()) || view.production.readers {
         return view.wait(Reason::RollingBack, "waiting for production to be writable").wave(steps).recheck(SOON);
     }
     if view.record.cutover.window().is_some_and(|window| window.until.is_none()) {
         let record = view.record.clone().writable(view.observation.at);
-        return view.write(record, Reason::RollingBack, "production is writable again").wave(steps);
+        return Plan::write(record, Reason::RollingBack, "production is writable again").wave(steps);
     }
     if !steps.is_empty() || view.production.facts.is_empty() {
         return view.wait(Reason::RollingBack, "the link is cut on production").wave(steps).recheck(SOON);
@@ -65,8 +64,7 @@ pub fn roll(view: &View<'_>) -> Plan {
         true => format!("users are on production as it was at the switch; {}", discard::KEPT),
         false => "users are on production as before; nothing was lost".to_string(),
     };
-    let done = view.next(UpgradeStep::RolledBack, Reason::RolledBack, message.clone());
     // If this last wave fails, the login and the Job stay for an administrator who examines the stage.
     let forgets = release::forget_script(view).into_iter().chain(rehearse::stops(view));
-    done.wave([Step::EmitEvent(Reason::RolledBack, message)]).wave(forgets)
+    view.next(UpgradeStep::RolledBack, Reason::RolledBack, message).announce().wave(forgets)
 }

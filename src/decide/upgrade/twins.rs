@@ -39,14 +39,10 @@ fn heard_of<'a>(view: &View<'a>) -> Option<Result<&'a Following, String>> {
 
 /// Why the other region is not ready for this script.
 fn unready(observation: &Observation, heard: Result<&Following, String>, script: &str) -> Option<String> {
-    let groups = || observation.slots().filter_map(|(_, slot)| slot.found.as_ref());
-    if let Some(group) = groups().find(|group| !group.leads()) {
-        return Some(format!(
-            "{} does not lead its twin; production and stage have to lead in one cluster",
-            group.name
-        ));
+    if let Some(Group { name, .. }) = observation.groups().find(|group| !group.leads()) {
+        return Some(format!("{name} does not lead its twin; production and stage have to lead in one cluster"));
     }
-    if let Some(why) = groups().find_map(|group| group.twin.as_ref()?.problem.clone()) {
+    if let Some(why) = observation.groups().find_map(|group| group.twin.as_ref()?.problem.clone()) {
         return Some(why);
     }
     let there = match heard {
@@ -181,8 +177,8 @@ pub fn lost(view: &View<'_>) -> Option<Plan> {
         let record = failed(view, UpgradeStep::RolledBack, Reason::RegionLost, &message);
         let until = record.cutover.window().and_then(|window| window.until);
         let record = record.writable(until.unwrap_or(view.observation.at));
-        let plan = Plan::new(Reason::RegionLost, message.clone()).wave(view.release(Slot::Production));
-        return Some(plan.wave([Step::Record(Box::new(record))]).wave([Step::EmitEvent(Reason::RegionLost, message)]));
+        let plan = Plan::new(Reason::RegionLost, message).wave(view.release(Slot::Production));
+        return Some(plan.wave([Step::Record(Box::new(record))]).announce());
     }
     // Production stays closed until it is known whether the other region has switched its users.
     let waits = view.record.cutover.barrier().is_some() && heard_of(view).is_some_and(|heard| heard.is_err());

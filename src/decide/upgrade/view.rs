@@ -1,7 +1,7 @@
 //! What the rules of all steps ask about an upgrade, and the plans that they all need.
 
 use super::{
-    Facts, Instance, Mark, Observation, Plan, Reason, Record, Side, SqlStep, Step, UpgradeStep,
+    Facts, Instance, Mark, Observation, Plan, Reason, Record, SqlStep, Step, UpgradeStep,
     observation::{Group, Traffic},
 };
 use crate::model::{
@@ -44,12 +44,7 @@ impl View<'_> {
 
     /// Goes on to another step by writing it into the record.
     pub fn next(&self, step: UpgradeStep, reason: Reason, message: impl Into<String>) -> Plan {
-        self.write(self.record.to(step, self.observation.at), reason, message)
-    }
-
-    /// Writes another record. The next pass follows at once.
-    pub fn write(&self, record: Record, reason: Reason, message: impl Into<String>) -> Plan {
-        Plan::new(reason, message).wave([Step::Record(Box::new(record))]).recheck(Duration::ZERO)
+        Plan::write(self.record.to(step, self.observation.at), reason, message)
     }
 
     /// Stays in the same step.
@@ -60,12 +55,18 @@ impl View<'_> {
 
     /// Asks production's group for a fence in this state.
     pub fn claim(&self, state: FenceState) -> Step {
-        let fence = self.fence(state);
-        Step::Claim(Slot::Production, Some(Box::new(self.active(Slot::Production, Some(fence)))))
+        self.claim_with(Slot::Production, Some(self.fence(state)))
     }
 
-    pub fn active(&self, slot: Slot, fence: Option<Fence>) -> ActiveUpgrade {
-        self.observation.desired.claim(slot, fence)
+    /// Makes a group take part in this upgrade, with this fence.
+    pub fn claim_with(&self, slot: Slot, fence: Option<Fence>) -> Step {
+        Step::Claim(slot, Some(Box::new(self.observation.desired.claim(slot, fence))))
+    }
+
+    /// Makes the stage take part, with this replica lent to a rehearsal. `None`: its group has that claim already.
+    pub fn claim_stage(&self, lent: Option<ReplicaName>) -> Option<Step> {
+        let active = ActiveUpgrade { lent, ..self.observation.desired.claim(Slot::Stage, None) };
+        (self.stage.upgrade.as_ref() != Some(&active)).then(|| Step::Claim(Slot::Stage, Some(Box::new(active))))
     }
 
     /// When production became read-only, or else now, in seconds since 1970.
@@ -78,7 +79,7 @@ impl View<'_> {
         let until = match state {
             // Shortly before the switch, the time at which the fence opens by itself is moved to the year 9999.
             FenceState::On if self.record.step == UpgradeStep::Switching => NEVER,
-            FenceState::On => since + self.observation.desired.read_only.as_secs() as i64 + MARGIN,
+            FenceState::On => since + self.observation.desired.read_only_limit() + MARGIN,
             FenceState::Prepared | FenceState::Kept | FenceState::Lifted => 0,
         };
         self.fence_of(self.production, state, until)
@@ -127,17 +128,12 @@ impl View<'_> {
 pub fn unfenced<'a>(group: &'a Group, fence: &Fence, databases: &BTreeSet<DatabaseName>) -> Vec<&'a str> {
     let (mark, enabled) = (fence.mark(databases), fence.state != FenceState::Prepared);
     let has = |facts: &Facts| facts.fence.as_ref().is_some_and(|there| there.enabled == enabled && there.mark == mark);
-    let answering = group.with_data().filter_map(|name| Some((name, group.facts.get(name)?)));
-    answering.filter(|(_, facts)| !has(facts)).map(|(name, _)| name.as_str()).collect()
+    group.answering().filter(|(_, facts)| !has(facts)).map(|(name, _)| name.as_str()).collect()
 }
 
 /// Names one replica of a group as the target of a step.
 pub fn at(group: &Group, replica: &ReplicaName) -> Instance {
     Instance { namespace: group.namespace.clone(), group: group.name.clone(), replica: replica.clone() }
-}
-
-pub fn side(group: &Group) -> Side {
-    Side { group: group.name.clone(), namespace: group.namespace.clone() }
 }
 
 /// The name of an upgrade's link. It contains the upgrade's UID, so that no two upgrades share a link.
