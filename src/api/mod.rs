@@ -10,5 +10,5 @@ pub mod v1alpha1;
 
 pub use crd::{crd_of, crds, to_yaml};
 pub use parse::{FieldError, FieldErrors, effective, parse, parse_upgrade};
-pub use upgrade::{approver, upgrade_from_status, upgrade_to_merge, upgrade_to_status};
+pub use upgrade::{approver, upgrade_from_status, upgrade_to_merge};
 pub use v1alpha1::{AvailabilityGroup, Backup, Failover, RollingUpgrade};

@@ -1,41 +1,20 @@
 //! Converts `status.upgrade` of a group from and to the model, and finds out who approved an upgrade.
 
-use super::{
-    RollingUpgrade,
-    v1alpha1::status::{FenceStatus, Upgrade},
-};
+use super::{RollingUpgrade, v1alpha1::status::Upgrade};
 use crate::model::{ActiveUpgrade, Fence, FenceState, LoginName, ReplicaName};
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 use serde_json::{Value, json};
 
-/// The value for a status.
-pub fn upgrade_to_status(upgrade: &ActiveUpgrade) -> Upgrade {
-    Upgrade {
-        name: upgrade.name.clone(),
-        namespace: upgrade.namespace.clone(),
-        uid: upgrade.uid.clone(),
-        slot: upgrade.slot,
-        switched: upgrade.switched,
-        emptying: upgrade.emptying,
-        lent: upgrade.lent.as_ref().map(ToString::to_string),
-        fence: upgrade.fence.as_ref().map(|fence| FenceStatus {
-            state: fence.state,
-            until: (fence.state == FenceState::On)
-                .then(|| Timestamp::from_second(fence.until).ok().map(Time))
-                .flatten(),
-            allowed_logins: fence.allowed.iter().map(|login| login.as_str().into()).collect(),
-        }),
-    }
-}
-
 /// The value for a merge patch, which names missing fields as null so that they are removed. `None`: removes all of it.
 pub fn upgrade_to_merge(upgrade: Option<&ActiveUpgrade>) -> Value {
-    let Some(status) = upgrade.map(upgrade_to_status) else { return Value::Null };
-    let fence =
-        status.fence.map(|it| json!({ "state": it.state, "until": it.until, "allowedLogins": it.allowed_logins }));
+    let Some(upgrade) = upgrade else { return Value::Null };
+    let fence = upgrade.fence.as_ref().map(|fence| {
+        let until = Timestamp::from_second(fence.until).ok().filter(|_| fence.state == FenceState::On);
+        json!({ "state": fence.state, "until": until.map(Time), "allowedLogins": fence.allowed })
+    });
     json!({
-        "name": status.name, "namespace": status.namespace, "uid": status.uid, "slot": status.slot, "fence": fence,
-        "switched": status.switched.then_some(true), "lent": status.lent, "emptying": status.emptying.then_some(true),
+        "name": upgrade.name, "namespace": upgrade.namespace, "uid": upgrade.uid, "slot": upgrade.slot, "fence": fence,
+        "switched": upgrade.switched.then_some(true), "lent": upgrade.lent, "emptying": upgrade.emptying.then_some(true),
     })
 }
 
@@ -117,7 +96,8 @@ mod tests {
                     slot,
                     fence: Some(Fence { state, until, allowed }),
                 };
-                assert_eq!(upgrade_from_status(&upgrade_to_status(&upgrade)), upgrade);
+                let status = serde_json::from_value(upgrade_to_merge(Some(&upgrade))).unwrap();
+                assert_eq!(upgrade_from_status(&status), upgrade);
             }
         }
     }

@@ -76,9 +76,9 @@ impl Kube {
         }
         let slices: Api<EndpointSlice> = Api::namespaced(self.client(), namespace);
         let params = ListParams::default().labels(&format!("{SERVICE} in ({})", names.join(",")));
-        for slice in
-            self.read(api.namespace(), &format!("EndpointSlices in {namespace}"), slices.list(&params)).await?.items
-        {
+        let slices =
+            self.read(api.namespace(), &format!("EndpointSlices in {namespace}"), slices.list(&params)).await?;
+        for slice in slices {
             let service = slice.labels().get(SERVICE).and_then(|name| services.get_mut(name));
             let Some(service) = service else { continue };
             for endpoint in slice.endpoints {

@@ -106,7 +106,7 @@ fn complete(object: &mut Value, metadata: &str, field: &str, wanted: &BTreeMap<S
 
 /// The Service that users reach. It has the ports and the selector of the endpoint that is online. It stays when the
 /// upgrade is deleted, because users still connect through it.
-pub fn traffic_service(desired: &DesiredUpgrade, selector: &Value, ports: &[Value]) -> Value {
+pub fn traffic_service(desired: &DesiredUpgrade, selector: &BTreeMap<String, String>, ports: &[Value]) -> Value {
     let mut service = object(desired, "v1", "Service", &desired.traffic);
     if let Some(metadata) = service.get_mut("metadata").and_then(Value::as_object_mut) {
         metadata.remove("ownerReferences");

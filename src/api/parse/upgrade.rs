@@ -23,25 +23,19 @@ pub fn parse_upgrade(object: &RollingUpgrade) -> Result<DesiredUpgrade, FieldErr
     let read_only = spec.read_only.clone().unwrap_or_default();
     let seconds =
         |value: Option<i32>, unless: i32| Duration::from_secs(value.unwrap_or(unless).max(0).unsigned_abs().into());
-    let UpgradeSlot { availability_group, endpoint } = &spec.production;
-    let production = slot(&mut validator, "spec.production", availability_group, endpoint);
-    let UpgradeSlot { availability_group, endpoint } = &spec.stage;
-    let stage = slot(&mut validator, "spec.stage", availability_group, endpoint);
+    let production = slot(&mut validator, "spec.production", &spec.production);
+    let stage = slot(&mut validator, "spec.stage", &spec.stage);
     differ(&mut validator, spec);
     names::object(&mut validator, "spec.traffic.service", &spec.traffic.service);
+    let (Some(production), Some(stage)) = (production, stage) else { return Err(FieldErrors(validator.0)) };
+    let Some(script) = script(&mut validator, &spec.script) else { return Err(FieldErrors(validator.0)) };
     let desired = DesiredUpgrade {
         name: object.metadata.name.clone().unwrap_or_default(),
         namespace: object.metadata.namespace.clone().unwrap_or_default(),
         uid: object.metadata.uid.clone().unwrap_or_default(),
-        slots: match (production, stage) {
-            (Some(production), Some(stage)) => [production, stage],
-            _ => return Err(FieldErrors(validator.0)),
-        },
+        slots: [production, stage],
         traffic: spec.traffic.service.clone(),
-        script: match script(&mut validator, &spec.script) {
-            Some(script) => script,
-            None => return Err(FieldErrors(validator.0)),
-        },
+        script,
         script_time: seconds(spec.script.timeout_seconds, SCRIPT_SECONDS),
         pauses: spec.script.on_failure == Some(OnFailure::Pause),
         verify: verifications(&mut validator, &spec.verify),
@@ -68,10 +62,10 @@ pub fn parse_upgrade(object: &RollingUpgrade) -> Result<DesiredUpgrade, FieldErr
     if validator.0.is_empty() { Ok(desired) } else { Err(FieldErrors(validator.0)) }
 }
 
-fn slot(validator: &mut Validator, field: &str, group: &str, endpoint: &str) -> Option<(GroupName, String)> {
-    let endpoint = endpoint.trim();
+fn slot(validator: &mut Validator, field: &str, slot: &UpgradeSlot) -> Option<(GroupName, String)> {
+    let endpoint = slot.endpoint.trim();
     names::object(validator, &format!("{field}.endpoint"), endpoint);
-    match GroupName::new(group) {
+    match GroupName::new(&slot.availability_group) {
         Ok(name) => Some((name, endpoint.to_owned())),
         Err(error) => {
             validator.reject(format!("{field}.availabilityGroup"), error.to_string(), "name an AvailabilityGroup");
@@ -120,14 +114,11 @@ fn script(validator: &mut Validator, script: &spec::Script) -> Option<Script> {
 }
 
 fn verifications(validator: &mut Validator, all: &[spec::Verification]) -> Vec<Verification> {
-    let mut found = Vec::new();
-    for (i, wanted) in all.iter().enumerate() {
-        let Some(database) = names::database(validator, &format!("spec.verify[{i}].database"), &wanted.database) else {
-            continue;
-        };
-        found.push(Verification { database, query: wanted.query.clone(), expect: wanted.expect.clone() });
-    }
-    found
+    let verification = |(i, wanted): (usize, &spec::Verification)| {
+        let database = names::database(validator, &format!("spec.verify[{i}].database"), &wanted.database)?;
+        Some(Verification { database, query: wanted.query.clone(), expect: wanted.expect.clone() })
+    };
+    all.iter().enumerate().filter_map(verification).collect()
 }
 
 fn manual(spec: &spec::RollingUpgradeSpec) -> BTreeSet<Approval> {

@@ -1,6 +1,6 @@
 //! The steps of plans for upgrades: how they are sent, and how they ended. `controller/execute.rs` executes them.
 
-use super::{observe::Observed, slot::Slot, state::State};
+use super::{observe::Observed, state::State};
 use crate::{
     api::{self, RollingUpgrade},
     controller::{
@@ -20,7 +20,7 @@ use crate::{
     k8s,
     leader::Permits,
     model::{
-        self, ActiveUpgrade, LoginName, ReplicaName,
+        ActiveUpgrade, LoginName, ReplicaName, Slot,
         upgrade::{Script, ScriptOrder},
     },
     resources::{self, PASSWORD, upgrade::ScriptRun},
@@ -120,9 +120,9 @@ impl Executor for Actor<'_> {
     async fn batches(&mut self, step: &Step) -> Result<(Instances, Vec<sql::Batch>), Error> {
         let Step::Sql(statement) = step else { return Err(Error::Retry("it is a step in Kubernetes".into())) };
         let at = statement.at();
-        let mut slots = self.observation.slots.values();
-        let slot = slots.find(|slot| slot.group.name == at.group && slot.group.namespace == at.namespace);
-        let instances = slot.ok_or_else(|| Error::Retry("its group is gone".into()))?.instances.clone();
+        let mut all = self.observation.instances.values();
+        let instances = all.find(|it| it.group.name == at.group && it.group.namespace == at.namespace);
+        let instances = instances.ok_or_else(|| Error::Retry("its group is gone".into()))?.clone();
         Ok((instances, self.statements(statement).await?))
     }
 
@@ -159,10 +159,9 @@ impl Actor<'_> {
         if matches!(step, SqlStep::CarryLogin { .. }) && self.hashes.is_none() {
             self.hashes = Some(self.hashes().await);
         }
-        let none = Hashes::new();
         let hashes = match (step, &self.hashes) {
             (SqlStep::CarryLogin { .. }, Some(hashes)) => hashes.as_ref().map_err(Clone::clone)?,
-            _ => &none,
+            _ => &Hashes::new(),
         };
         let runner = match step {
             SqlStep::CreateRunner { .. } => Some(self.runner().await.map_err(|error| Error::Retry(error.to_string()))?),
@@ -175,11 +174,11 @@ impl Actor<'_> {
 
     /// Reads the password hashes of production's logins.
     async fn hashes(&self) -> Result<Hashes, Error> {
-        let production = self.observation.slots.get(&model::Slot::Production);
-        let Some((slot, (primary, _))) = production.and_then(|slot| Some((slot, slot.group.primary()?))) else {
+        let primary = self.observation.production.found.as_ref().and_then(|group| group.primary());
+        let Some((instances, (primary, _))) = self.observation.instances.get(&Slot::Production).zip(primary) else {
             return Err(Error::Retry("production's primary does not answer".into()));
         };
-        let answer = slot.instances.run(primary, Login::Admin, None, PROGRAM, &hashes_batch(), HASHES).await?;
+        let answer = instances.run(primary, Login::Admin, None, PROGRAM, &hashes_batch(), HASHES).await?;
         read_hashes(&answer)
     }
 
@@ -200,25 +199,19 @@ impl Actor<'_> {
     }
 
     async fn kubernetes(&mut self, step: &Step) -> Result<(), k8s::Error> {
+        let desired = &self.observation.desired;
         match step {
             Step::Record(record) => self.record(record).await,
             Step::Claim(slot, upgrade) => self.claim(*slot, upgrade.as_deref()).await,
             Step::Lead { endpoint, selector } => {
                 self.state.observer.expire();
-                let (desired, endpoint) =
-                    (&self.observation.desired, self.observation.surroundings.services.get(endpoint));
-                let ports = endpoint.map(|service| service.ports.clone()).unwrap_or_default();
-                let selector = serde_json::to_value(selector).unwrap_or_default();
-                let service = resources::upgrade::traffic_service(desired, &selector, &ports);
+                let ports = self.observation.services.get(endpoint).map(|it| it.ports.as_slice()).unwrap_or_default();
+                let service = resources::upgrade::traffic_service(desired, selector, ports);
                 self.shared.kube.apply(&self.labelled(service)).await.map(drop)
             }
             Step::RunScript(order) => self.run_script(order).await,
             Step::ForgetScript | Step::ForgetRehearsal => {
-                let job = resources::upgrade::bare_job(
-                    &self.observation.desired,
-                    self.attempt(),
-                    *step == Step::ForgetRehearsal,
-                );
+                let job = resources::upgrade::bare_job(desired, self.attempt(), *step == Step::ForgetRehearsal);
                 self.shared.kube.remove(&job).await.map(drop)
             }
             Step::EmitEvent(reason, message) => {
@@ -237,7 +230,7 @@ impl Actor<'_> {
     }
 
     /// Writes into a group in which upgrade it takes part. A group that takes part in another upgrade is refused.
-    async fn claim(&self, slot: model::Slot, upgrade: Option<&ActiveUpgrade>) -> Result<(), k8s::Error> {
+    async fn claim(&self, slot: Slot, upgrade: Option<&ActiveUpgrade>) -> Result<(), k8s::Error> {
         let desired = &self.observation.desired;
         let (name, _) = desired.slot(slot);
         let Some(group) = self.shared.kube.group(&desired.namespace, name.as_str()).await? else {
@@ -256,14 +249,14 @@ impl Actor<'_> {
 
     /// The object with the labels and annotations that production's spec asks for on every object.
     fn labelled(&self, object: Value) -> Value {
-        match self.observation.slots.get(&model::Slot::Production) {
-            Some(slot) => resources::upgrade::as_of(&slot.desired, object),
+        match self.observation.instances.get(&Slot::Production) {
+            Some(production) => resources::upgrade::as_of(&production.group, object),
             None => object,
         }
     }
 
     async fn run_script(&self, order: &ScriptOrder) -> Result<(), k8s::Error> {
-        let Some(Slot { desired: stage, .. }) = self.observation.slots.get(&model::Slot::Stage) else {
+        let Some(Instances { group: stage, .. }) = self.observation.instances.get(&Slot::Stage) else {
             return Err(k8s::Error::Retry("the group of the stage is gone".into()));
         };
         let (desired, attempt) = (&self.observation.desired, self.attempt());

@@ -1,9 +1,9 @@
 //! Builds the observation of a pass over an upgrade.
 
-use super::slot::{self, SlotObserver};
+use super::slot::SlotObserver;
 use crate::{
     api::{self, RollingUpgrade},
-    controller::{objects::text, shared::Shared, trouble},
+    controller::{instances::Instances, objects::text, shared::Shared, trouble},
     decide::upgrade::{
         self, Observation, Record, UpgradeStep,
         observation::{self, Answer, Endpoint, Job, Script, Traffic},
@@ -15,9 +15,9 @@ use crate::{
         upgrade::{JobView, ServiceView},
     },
     model::{
-        DatabaseName, ReplicaName, Slot,
+        ReplicaName, Slot,
         name::hash,
-        upgrade::{self as model, DesiredUpgrade, Verification},
+        upgrade::{self as model, DesiredUpgrade},
     },
     resources::{
         PASSWORD,
@@ -25,11 +25,8 @@ use crate::{
     },
     sql::{self, Secret, script},
 };
-use futures::future::join_all;
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use futures::future::{join, join_all};
+use std::{collections::BTreeMap, time::Duration};
 use tokio::time::Instant;
 
 /// While no step depends on the endpoints and the script, they are read again after this time.
@@ -39,21 +36,20 @@ const VERIFY: Duration = Duration::from_secs(30);
 
 /// What an upgrade needs besides its groups: Services and the script.
 #[derive(Clone)]
-pub struct Surroundings {
+struct Surroundings {
     /// The traffic Service and the endpoints, by name.
-    pub services: BTreeMap<String, ServiceView>,
+    services: BTreeMap<String, ServiceView>,
     /// The script as it is now.
     script: Script,
 }
 
 /// The observation of a pass, and access to the instances.
 pub struct Observed {
-    /// The observation from which the policy decides.
     pub observation: Observation,
-    /// The groups that exist.
-    pub slots: BTreeMap<Slot, slot::Slot>,
-    /// Services and the script.
-    pub surroundings: Surroundings,
+    /// The instances of the groups that exist.
+    pub instances: BTreeMap<Slot, Instances>,
+    /// The traffic Service and the endpoints, by name.
+    pub services: BTreeMap<String, ServiceView>,
 }
 
 impl std::ops::Deref for Observed {
@@ -66,7 +62,8 @@ impl std::ops::Deref for Observed {
 /// What earlier passes have observed.
 #[derive(Default)]
 pub struct Observer {
-    slots: BTreeMap<Slot, SlotObserver>,
+    production: SlotObserver,
+    stage: SlotObserver,
     /// The generation of the spec for which `surroundings` was read.
     generation: Option<i64>,
     surroundings: Option<(Instant, Surroundings)>,
@@ -91,7 +88,10 @@ impl Observer {
             self.expire();
         }
         let databases = record.as_ref().map(|record| record.inputs.databases.clone()).unwrap_or_default();
-        let slots = self.slots(shared, &desired, &databases).await;
+        let [(old, _), (new, _)] = &desired.slots;
+        let production = self.production.observe(shared, (&desired.namespace, old), &databases);
+        let stage = self.stage.observe(shared, (&desired.namespace, new), &databases);
+        let (production, stage) = Box::pin(join(production, stage)).await;
         let step = UpgradeStep::of(record.as_ref());
         let surroundings = self.surroundings(shared, &desired, step).await?;
         let job = match record.as_ref().filter(|record| record.cutover.leader().is_none()) {
@@ -99,9 +99,11 @@ impl Observer {
             Some(record) if rehearsal(record).is_some() => job(shared, &desired, record.attempt, true).await,
             _ => Job::Absent,
         };
-        let [production, stage] = [Slot::Production, Slot::Stage].map(|slot| {
+        let mut instances = BTreeMap::new();
+        let [production, stage] = [(Slot::Production, production), (Slot::Stage, stage)].map(|(slot, observed)| {
             let (group, service) = desired.slot(slot);
-            let found = slots.get(&slot).map(|slot| slot.group.clone());
+            let (found, access) = observed.unzip();
+            instances.extend(access.map(|access| (slot, access)));
             observation::Slot { group: group.to_string(), found, endpoint: endpoint(&surroundings, service) }
         });
         let mut observation = Observation {
@@ -110,7 +112,7 @@ impl Observer {
             production,
             stage,
             traffic: traffic(&surroundings, &desired),
-            script: surroundings.script.clone(),
+            script: surroundings.script,
             job,
             answers: Vec::new(),
             answered_in: 0,
@@ -120,31 +122,12 @@ impl Observer {
             desired,
             approver: api::approver(object).map(Into::into),
         };
-        observation.answers = self.answers(shared, &observation, slots.get(&Slot::Stage)).await;
+        observation.answers = self.answers(shared, &observation, instances.get(&Slot::Stage)).await;
         observation.answered_in = self.answered_in;
         self.quiesced_passes = if upgrade::is_quiesced(&observation) { self.quiesced_passes + 1 } else { 0 };
         self.in_sync_passes = if upgrade::is_in_sync(&observation) { self.in_sync_passes + 1 } else { 0 };
         (observation.quiesced_passes, observation.in_sync_passes) = (self.quiesced_passes, self.in_sync_passes);
-        Ok(Observed { observation, slots, surroundings })
-    }
-
-    /// Observes both groups at the same time.
-    async fn slots(
-        &mut self,
-        shared: &Shared,
-        desired: &DesiredUpgrade,
-        databases: &BTreeSet<DatabaseName>,
-    ) -> BTreeMap<Slot, slot::Slot> {
-        let both = [Slot::Production, Slot::Stage].map(|slot| {
-            let (mut observer, (group, _)) = (self.slots.remove(&slot).unwrap_or_default(), desired.slot(slot));
-            async move { (slot, observer.observe(shared, (&desired.namespace, group), databases).await, observer) }
-        });
-        let mut found = BTreeMap::new();
-        for (slot, group, observer) in join_all(both).await {
-            self.slots.insert(slot, observer);
-            found.extend(group.map(|group| (slot, group)));
-        }
-        found
+        Ok(Observed { observation, instances, services: surroundings.services })
     }
 
     /// Reads the Services and the script. It does so in every pass of a step that depends on them, and every few seconds in
@@ -178,13 +161,12 @@ impl Observer {
 
     /// The answers to the queries, while the stage or a rehearsal is verified. The operator repeats the queries until it has an
     /// answer to each of them.
-    async fn answers(&mut self, shared: &Shared, observation: &Observation, stage: Option<&slot::Slot>) -> Vec<Answer> {
+    async fn answers(&mut self, shared: &Shared, observation: &Observation, stage: Option<&Instances>) -> Vec<Answer> {
         let Some(record) = observation.own_record() else { return Vec::new() };
+        let primary = observation.stage.found.as_ref().and_then(|group| Some(group.primary()?.0));
         let (since, replica) = match rehearsal(record) {
             Some(Rehearsal { phase: Phase::Verifying { since, .. }, lent, .. }) => (*since, Some(lent)),
-            _ if record.step == UpgradeStep::Verifying => {
-                (record.since, stage.and_then(|it| Some(it.group.primary()?.0)))
-            }
+            _ if record.step == UpgradeStep::Verifying => (record.since, primary),
             _ => return Vec::new(),
         };
         let known = self.answers.0 == since && self.answers.1.len() == observation.desired.verify.len();
@@ -192,7 +174,7 @@ impl Observer {
             return self.answers.1.clone();
         }
         let began = Instant::now();
-        let answers = ask(shared, observation, record.attempt, stage.zip(replica)).await;
+        let answers = ask(shared, &observation.desired, record.attempt, stage.zip(replica)).await;
         self.answered_in = began.elapsed().as_millis() as i64;
         self.answers = (since, answers.clone());
         answers
@@ -206,7 +188,7 @@ impl Observer {
 
 /// The rehearsal that is under way.
 fn rehearsal(record: &Record) -> Option<&Rehearsal> {
-    record.rehearsal.as_ref().filter(|rehearsal| record.step == UpgradeStep::Rehearsing && !rehearsal.is_over())
+    record.open_rehearsal().filter(|_| record.step == UpgradeStep::Rehearsing)
 }
 
 async fn script(shared: &Shared, desired: &DesiredUpgrade) -> Script {
@@ -245,15 +227,12 @@ fn flaw(template: &serde_json::Value) -> Option<&'static str> {
 
 fn endpoint(surroundings: &Surroundings, name: &str) -> Endpoint {
     let service = surroundings.services.get(name);
-    let pods = |ready: bool| {
-        let pods = service.into_iter().flat_map(|service| service.pods.values());
-        u32::try_from(pods.filter(|is| **is || !ready).count()).unwrap_or(u32::MAX)
-    };
+    let pods = || service.into_iter().flat_map(|service| service.pods.values());
     Endpoint {
         name: name.into(),
         selector: service.map(|service| service.selector.clone()),
-        ready: pods(true),
-        pods: pods(false),
+        ready: pods().filter(|is_ready| **is_ready).count() as u32,
+        pods: pods().count() as u32,
     }
 }
 
@@ -262,9 +241,8 @@ fn traffic(surroundings: &Surroundings, desired: &DesiredUpgrade) -> Option<Traf
     let service = here(&desired.traffic)?;
     let mut leads_to = BTreeMap::new();
     for pod in service.pods.iter().filter(|(_, ready)| **ready).map(|(pod, _)| pod) {
-        let endpoints = desired.slots.iter().map(|(_, endpoint)| endpoint);
-        let mut whose = endpoints.filter(|name| here(name).is_some_and(|endpoint| endpoint.pods.contains_key(pod)));
-        let whose = whose.next();
+        let mut endpoints = desired.slots.iter().map(|(_, endpoint)| endpoint);
+        let whose = endpoints.find(|name| here(name).is_some_and(|endpoint| endpoint.pods.contains_key(pod)));
         *leads_to.entry(whose.cloned().unwrap_or_default()).or_insert(0) += 1;
     }
     let label = |name: &str| service.labels.get(name).map(String::as_str);
@@ -289,11 +267,10 @@ async fn job(shared: &Shared, desired: &DesiredUpgrade, attempt: u32, rehearses:
 /// Runs the queries as the login of the script, so that they have no more rights than the stage's databases give.
 async fn ask(
     shared: &Shared,
-    observation: &Observation,
+    desired: &DesiredUpgrade,
     attempt: u32,
-    at: Option<(&slot::Slot, &ReplicaName)>,
+    at: Option<(&Instances, &ReplicaName)>,
 ) -> Vec<Answer> {
-    let desired = &observation.desired;
     let silent = |why: &str| vec![Answer::Silent(why.into()); desired.verify.len()];
     let Some((stage, replica)) = at else { return silent("the primary of the stage does not answer") };
     let secret = match shared.kube.secret(&desired.namespace, &script_name(desired, attempt)).await {
@@ -303,21 +280,13 @@ async fn ask(
     let password = secret.and_then(|secret| text(&secret, PASSWORD));
     let Some(password) = password.map(Secret::new) else { return silent("the login of the script is not there yet") };
     let login = runner(&sql_step::attempt(&desired.name, attempt));
-    let asked = desired.verify.iter().map(|Verification { database, query, .. }| {
-        let (login, password) = (&login, &password);
-        async move { query_of(stage, replica, (login, password), database, query).await }
-    });
-    join_all(asked).await
+    let asked =
+        desired.verify.iter().map(|it| stage.run_as(replica, (&login, &password), &it.database, &it.query, VERIFY));
+    join_all(asked).await.into_iter().map(answer).collect()
 }
 
-async fn query_of(
-    stage: &slot::Slot,
-    replica: &ReplicaName,
-    login: (&str, &Secret),
-    database: &DatabaseName,
-    query: &str,
-) -> Answer {
-    match stage.instances.run_as(replica, login, database, query, VERIFY).await {
+fn answer(result: Result<sql::Answer, sql::Error>) -> Answer {
+    match result {
         Ok(answer) => sql::upgrade::first_cell(&answer).map_or_else(Answer::Error, |value| {
             // `expect` has at most 1024 characters, so a longer answer can never be equal to it.
             Answer::Value(value.chars().take(1_025).collect())

@@ -1,6 +1,5 @@
 //! One of the groups of an upgrade: the object as the watch delivered it, and a probe of every replica.
 
-use crate::model::condition::ConditionType;
 use crate::{
     api::{
         AvailabilityGroup,
@@ -23,7 +22,7 @@ use crate::{
             observation::{Group, Twin},
         },
     },
-    model::{self, DatabaseName, GroupName, ReplicaName, twin::State},
+    model::{self, DatabaseName, GroupName, ReplicaName, condition::ConditionType, twin::State},
     sql::{Error, Login, statement::PROGRAM, upgrade::ProbeQuery},
 };
 use futures::future::join_all;
@@ -49,23 +48,14 @@ pub struct SlotObserver {
     desired: Option<Arc<model::Group>>,
 }
 
-/// A group, and access to its instances.
-pub struct Slot {
-    /// The group as the policy sees it.
-    pub group: Group,
-    /// What the group's own spec asks for.
-    pub desired: Arc<model::Group>,
-    pub instances: Instances,
-}
-
 impl SlotObserver {
-    /// Observes a group. Returns `None` if the group does not exist, or if its spec cannot be read.
+    /// Observes a group, and gives access to its instances. `None`: the group does not exist, or its spec cannot be read.
     pub async fn observe(
         &mut self,
         shared: &Shared,
         (namespace, name): (&str, &GroupName),
         databases: &BTreeSet<DatabaseName>,
-    ) -> Option<Slot> {
+    ) -> Option<(Group, Instances)> {
         let guarded = shared.stores.group(&(namespace.into(), name.to_string()))?;
         let object = guarded.0.as_ref().ok()?;
         if self.uid != object.metadata.uid {
@@ -97,7 +87,7 @@ impl SlotObserver {
             twin: twin(object),
             readers: snapshot.selects_readers(),
         };
-        Some(Slot { group, desired, instances })
+        Some((group, instances))
     }
 
     /// Probes all replicas at the same time. The pass waits only a moment for one that was silent the last time.
@@ -108,15 +98,11 @@ impl SlotObserver {
     ) -> BTreeMap<ReplicaName, Facts> {
         let mut pending = std::mem::take(&mut self.pending_probes);
         let waits = instances.group.replicas.keys().map(|replica| {
-            let task = pending.remove(replica).unwrap_or_else(|| {
-                let (all, whose, databases) = (instances.clone(), replica.clone(), databases.clone());
-                Task::spawn(async move { probed(&all, &whose, &databases).await })
-            });
+            let mut task = pending
+                .remove(replica)
+                .unwrap_or_else(|| Task::spawn(probed(instances.clone(), replica.clone(), databases.clone())));
             let patience = if self.silent.contains_key(replica) { AGAIN } else { WAIT + AGAIN };
-            async move {
-                let mut task = task;
-                (replica.clone(), task.within(patience).await, task)
-            }
+            async move { (replica.clone(), task.within(patience).await, task) }
         });
         let mut facts = BTreeMap::new();
         for (replica, answer, task) in join_all(waits).await {
@@ -176,13 +162,9 @@ fn recoverable(object: &AvailabilityGroup) -> Result<(), String> {
     if is_true(found) { Ok(()) } else { Err(found.message.clone()) }
 }
 
-async fn probed(
-    instances: &Instances,
-    replica: &ReplicaName,
-    databases: &BTreeSet<DatabaseName>,
-) -> Result<Facts, Error> {
-    let query = ProbeQuery { group: &instances.group.name, databases };
-    let answer = instances.run(replica, Login::Look, None, PROGRAM, &query.batch(), PROBE_LIMIT).await?;
+async fn probed(instances: Instances, replica: ReplicaName, databases: BTreeSet<DatabaseName>) -> Result<Facts, Error> {
+    let query = ProbeQuery { group: &instances.group.name, databases: &databases };
+    let answer = instances.run(&replica, Login::Look, None, PROGRAM, &query.batch(), PROBE_LIMIT).await?;
     let facts = query.read(&answer)?;
     if facts.server.name.eq_ignore_ascii_case(replica.as_str()) {
         Ok(facts)

@@ -25,27 +25,24 @@ pub fn read(object: &RollingUpgrade) -> Result<(Option<Record>, DesiredUpgrade, 
     // After an attempt that was rolled back, the present spec belongs to the next attempt. An object that follows makes none.
     let attempt =
         record.as_ref().filter(|record| record.step != UpgradeStep::RolledBack && record.cutover.leader().is_none());
-    let Some(frozen) = attempt.map(|record| record.inputs.desired.clone()) else {
-        let desired = api::parse_upgrade(object).map_err(|errors| errors.to_string())?;
-        return Ok((record, desired, None));
+    let parsed = api::parse_upgrade(object).map_err(|errors| errors.to_string());
+    let Some(attempt) = attempt else { return Ok((record, parsed?, None)) };
+    let frozen = attempt.inputs.desired.clone();
+    let desired = match parsed {
+        Ok(desired) => desired,
+        Err(errors) => return Ok((record, frozen, Some(errors))),
     };
-    Ok(match api::parse_upgrade(object) {
-        Ok(desired) => {
-            let rehearses = |record: &Record| desired.rehearsal.is_some() || record.rehearsal.is_some();
-            let mine =
-                frozen.amended(&desired, attempt.is_some_and(|record| record.is_preparing() && rehearses(record)));
-            let over = record.as_ref().is_some_and(|record| record.step == UpgradeStep::Succeeded);
-            let rest = if over { "for the rest apply another RollingUpgrade" } else { "the rest in the next attempt" };
-            let ignored = (mine != desired).then(|| {
-                format!(
-                    "spec was changed after the attempt began: of the changes only approved, abort, discardStageWrites, \
-                     more approvals and what concerns a rehearsal count now, {rest}"
-                )
-            });
-            (record, mine, ignored)
-        }
-        Err(errors) => (record, frozen, Some(errors.to_string())),
-    })
+    let rehearses = desired.rehearsal.is_some() || attempt.rehearsal.is_some();
+    let mine = frozen.amended(&desired, attempt.is_preparing() && rehearses);
+    let over = attempt.step == UpgradeStep::Succeeded;
+    let rest = if over { "for the rest apply another RollingUpgrade" } else { "the rest in the next attempt" };
+    let ignored = (mine != desired).then(|| {
+        format!(
+            "spec was changed after the attempt began: of the changes only approved, abort, discardStageWrites, \
+             more approvals and what concerns a rehearsal count now, {rest}"
+        )
+    });
+    Ok((record, mine, ignored))
 }
 
 /// Whether a recorded spec belongs to this object. A client that may write a status could name the groups of others

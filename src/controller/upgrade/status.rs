@@ -1,6 +1,5 @@
 //! Builds the status of an upgrade that users see.
 
-use crate::model::condition::ConditionType;
 use crate::{
     api::{
         RollingUpgrade,
@@ -11,16 +10,13 @@ use crate::{
         },
     },
     decide::upgrade::{
-        Approved, Observation, Plan, Reason, Record, UpgradeStep,
+        Observation, Plan, Reason, Record, UpgradeStep,
         facts::CopyFacts,
         link_name,
         observation::Slot,
         rehearsal::{Outcome, Phase},
     },
-    model::{
-        DatabaseName, FenceState,
-        upgrade::{Approval, RehearsalMode},
-    },
+    model::{DatabaseName, FenceState, condition::ConditionType, upgrade::RehearsalMode},
 };
 use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::{Condition, Time},
@@ -45,7 +41,7 @@ pub fn status(
     let message = sentences.map(|sentence| sentence.trim_end_matches('.')).collect::<Vec<_>>().join("; ");
     RollingUpgradeStatus {
         observed_generation: Some(generation),
-        conditions: renew(before, conditions(observation, record, step, plan.reason, &message), generation, wall),
+        conditions: renew(before, conditions(observation, record, plan.reason, &message), generation, wall),
         step: Some(step.to_string()),
         attempt: record.and_then(|record| i32::try_from(record.attempt).ok()),
         online: online(observation),
@@ -72,13 +68,8 @@ pub fn refused(object: &RollingUpgrade, reason: Reason, why: &str, wall: Timesta
     }
 }
 
-fn conditions(
-    observation: &Observation,
-    record: Option<&Record>,
-    step: UpgradeStep,
-    reason: Reason,
-    message: &str,
-) -> Vec<Condition> {
+fn conditions(observation: &Observation, record: Option<&Record>, reason: Reason, message: &str) -> Vec<Condition> {
+    let step = UpgradeStep::of(record);
     let made = |kind, holds: bool| condition(kind, holds, reason, message);
     let switched = matches!(step, UpgradeStep::Soaking | UpgradeStep::Retiring | UpgradeStep::Succeeded);
     // With `rehearsal: Only`, this is all that was asked for.
@@ -96,29 +87,22 @@ fn conditions(
     all.extend(stalled.then(|| made(ConditionType::Stalled, true)));
     let fact = |kind, holds: bool, [yes, no]: [&str; 2]| condition(kind, holds, step, if holds { yes } else { no });
     let Some(record) = record else { return all };
-    let retire = ["the old version is not needed any more", "users may still be led back to the old version"];
-    let ends =
-        [fact(ConditionType::SafeToRetire, matches!(step, UpgradeStep::Retiring | UpgradeStep::Succeeded), retire)];
-    let ends =
-        ends.into_iter().chain(step.is_last().then(|| made(ConditionType::Succeeded, step == UpgradeStep::Succeeded)));
-    if record.cutover.leader().is_some() {
-        return all.into_iter().chain(ends).collect();
+    if record.cutover.leader().is_none() {
+        let claim = observation.production.found.as_ref().and_then(|group| group.claim(&observation.desired.uid));
+        let kept = claim.and_then(|claim| claim.fence.as_ref()).is_some_and(|fence| fence.state == FenceState::Kept);
+        let fenced = kept || record.cutover.window().is_some_and(|window| switched || window.until.is_none());
+        let read_only = ["writers are kept out of production", "production takes writes"];
+        all.push(fact(ConditionType::ProductionReadOnly, fenced, read_only));
+        let is_in_sync = observation.in_sync_passes > 0 || record.cutover.barrier().is_some();
+        let sync = ["the stage has everything that production has", "the stage does not have everything yet"];
+        all.push(fact(ConditionType::StageSynchronized, is_in_sync, sync));
+        let back =
+            ["spec.abort gives production its writers back, and nothing is lost", "users were switched, or it is over"];
+        all.push(fact(ConditionType::RollbackPossible, !record.cutover.has_switched() && !step.is_last(), back));
     }
-    let claim = observation.production.found.as_ref().and_then(|group| group.claim(&observation.desired.uid));
-    let kept = claim.and_then(|claim| claim.fence.as_ref()).is_some_and(|fence| fence.state == FenceState::Kept);
-    let fenced = kept || record.cutover.window().is_some_and(|window| switched || window.until.is_none());
-    let read_only = ["writers are kept out of production", "production takes writes"];
-    all.push(fact(ConditionType::ProductionReadOnly, fenced, read_only));
-    let sync_messages = ["the stage has everything that production has", "the stage does not have everything yet"];
-    all.push(fact(
-        ConditionType::StageSynchronized,
-        observation.in_sync_passes > 0 || record.cutover.barrier().is_some(),
-        sync_messages,
-    ));
-    let back =
-        ["spec.abort gives production its writers back, and nothing is lost", "users were switched, or it is over"];
-    all.push(fact(ConditionType::RollbackPossible, !record.cutover.has_switched() && !step.is_last(), back));
-    all.extend(ends);
+    let retire = ["the old version is not needed any more", "users may still be led back to the old version"];
+    all.push(fact(ConditionType::SafeToRetire, matches!(step, UpgradeStep::Retiring | UpgradeStep::Succeeded), retire));
+    all.extend(step.is_last().then(|| made(ConditionType::Succeeded, step == UpgradeStep::Succeeded)));
     all
 }
 
@@ -188,7 +172,7 @@ fn read_only(record: &Record, at: i64) -> Option<ReadOnlyStatus> {
 
 fn rehearsal(record: &Record, at: i64) -> Option<RehearsalStatus> {
     let (rehearsal, desired) = (record.rehearsal.as_ref()?, &record.inputs.desired);
-    let allowed = desired.read_only.as_secs() as i64;
+    let allowed = desired.read_only_limit();
     let plain = |result: &str| RehearsalStatus {
         result: result.into(),
         at: time(rehearsal.at),
@@ -214,7 +198,7 @@ fn rehearsal(record: &Record, at: i64) -> Option<RehearsalStatus> {
 }
 
 fn databases(observation: &Observation, record: &Record) -> Vec<CopyStatus> {
-    let own = observation.production.found.as_ref().and_then(|group| group.primary()).map(|(_, facts)| facts);
+    let own = observation.production.primary();
     let link = own.and_then(|facts| facts.links.get(&link_name(&observation.desired.uid)));
     let line = |name: &DatabaseName| {
         let remote = link.and_then(|link| link.databases.get(name));
@@ -249,12 +233,8 @@ fn state(record: &Record, remote: Option<&CopyFacts>, seeding: bool) -> &'static
 }
 
 fn approvals(record: &Record) -> Vec<ApprovalStatus> {
-    let line = |(step, approved): (&Approval, &Approved)| ApprovalStatus {
-        step: step.to_string(),
-        by: approved.by.clone(),
-        at: time(approved.at),
-    };
-    record.approved.iter().map(line).collect()
+    let all = record.approved.iter();
+    all.map(|(step, it)| ApprovalStatus { step: step.to_string(), by: it.by.clone(), at: time(it.at) }).collect()
 }
 
 /// All steps in order, each with its duration. The present step has none yet.
