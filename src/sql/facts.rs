@@ -177,7 +177,7 @@ fn read_endpoint(endpoints: &[Row], setup: &mut Setup) -> Result<(), String> {
 
 /// The state of the group on this instance, without members and databases.
 fn read_state(row: &Cells<'_>) -> Result<GroupFacts, String> {
-    let role = row.number("role")?.and_then(|number| u8::try_from(number).ok()).and_then(Role::from_number);
+    let role = row.role()?;
     let pending = row.number("operational_state")? == Some(PENDING_FAILOVER);
     let commit_quorum = row.number("commit_quorum")?.unwrap_or(0);
     let waiting = row.number("commit_pending")?;
@@ -209,9 +209,7 @@ fn read_members(rows: &[Row]) -> Result<BTreeMap<ReplicaName, Member>, String> {
         let Some(name) = row.text("replica_server_name")?.and_then(|name| ReplicaName::new(name).ok()) else {
             continue;
         };
-        let number = row.number("availability_mode")?;
-        let mode = number.and_then(|number| u8::try_from(number).ok()).and_then(Mode::from_number);
-        let mode = mode.ok_or_else(|| format!("availability mode {number:?} of {name}"))?;
+        let mode = row.mode(name.as_str())?;
         let connected = row.number("connected_state")? == Some(1);
         // Configuration-only replicas hold no data to be seeded.
         let seeded_by_hand = mode.holds_data() && row.number("seeding_mode")? == Some(1);
@@ -336,6 +334,18 @@ impl Cells<'_> {
             ColumnData::I64(value) => Ok(*value),
             cell => Err(Self::wrong(column, cell)),
         }
+    }
+
+    /// The column `role` of a replica.
+    pub fn role(&self) -> Result<Option<Role>, String> {
+        Ok(self.number("role")?.and_then(|number| u8::try_from(number).ok()).and_then(Role::from_number))
+    }
+
+    /// The column `availability_mode` of this member of a group.
+    pub fn mode(&self, member: &str) -> Result<Mode, String> {
+        let number = self.number("availability_mode")?;
+        let mode = number.and_then(|number| u8::try_from(number).ok()).and_then(Mode::from_number);
+        mode.ok_or_else(|| format!("availability mode {number:?} of {member}"))
     }
 
     /// Any character type.

@@ -18,7 +18,7 @@ pub(super) fn row(answer: &Answer, set: usize) -> Result<Cells<'_>, String> {
 }
 
 /// A number, a text or a GUID as text. `None`: NULL.
-pub(super) fn shown(cell: &ColumnData<'_>) -> Result<Option<String>, String> {
+pub(in crate::sql) fn shown(cell: &ColumnData<'_>) -> Result<Option<String>, String> {
     Ok(match cell {
         ColumnData::Bit(value) => value.map(|value| u8::from(value).to_string()),
         ColumnData::U8(value) => value.map(|value| value.to_string()),

@@ -4,7 +4,7 @@
 //! No batch takes the lock of the operator's batches, because an election must not wait for a backup. None uses TRY: inside
 //! of it, a BACKUP or RESTORE that fails reports only that it failed (3013), and not why.
 
-mod cells;
+pub(super) mod cells;
 pub mod probe;
 pub mod reports;
 pub mod restore;

@@ -100,11 +100,7 @@ pub(super) fn drop(group: &GroupName, link: &GroupName, as_what: DropAs) -> Batc
             role(Role::Secondary, guard::CHANGED, "its side of the link is not the secondary one"),
             not_connected(link),
         ],
-        DropAs::Leftover => vec![refuse_unless(
-            &is_here(group, &format!("g.is_distributed = 0 AND rs.role = {}", Role::Secondary.number())),
-            guard::CHANGED,
-            "not a secondary of its group",
-        )],
+        DropAs::Leftover => vec![only_where_it_follows(group)],
     };
     let lines = [
         format!("IF {}\nBEGIN", is_defined(link)),
@@ -195,4 +191,10 @@ pub(super) fn indented(lines: &[String]) -> String {
 /// Refuses unless this instance is the primary replica of its group.
 pub(super) fn only_where_it_leads(group: &GroupName) -> String {
     refuse_unless(&leads(group), guard::CHANGED, "not the primary of its group")
+}
+
+/// Refuses unless this instance is a secondary replica of its group.
+pub(super) fn only_where_it_follows(group: &GroupName) -> String {
+    let follows = is_here(group, &format!("g.is_distributed = 0 AND rs.role = {}", Role::Secondary.number()));
+    refuse_unless(&follows, guard::CHANGED, "not a secondary of its group")
 }

@@ -7,6 +7,7 @@ pub use query::ProbeQuery;
 
 use super::{
     Error, Secret,
+    backup::cells::shown,
     facts::{Cells, upper_hex},
     statement::name::SA,
 };
@@ -31,20 +32,9 @@ pub fn first_cell(answer: &[Vec<Row>]) -> Result<String, String> {
     let row = answer.iter().find_map(|rows| rows.first());
     let Some((column, cell)) = row.and_then(|row| row.cells().next()) else { return Ok(String::new()) };
     let text = match cell {
-        ColumnData::U8(value) => value.map(|value| value.to_string()),
-        ColumnData::I16(value) => value.map(|value| value.to_string()),
-        ColumnData::I32(value) => value.map(|value| value.to_string()),
-        ColumnData::I64(value) => value.map(|value| value.to_string()),
-        ColumnData::F32(value) => value.map(|value| value.to_string()),
-        ColumnData::F64(value) => value.map(|value| value.to_string()),
-        ColumnData::Bit(value) => value.map(|value| u8::from(value).to_string()),
-        ColumnData::String(value) => value.as_ref().map(ToString::to_string),
-        ColumnData::Guid(value) => value.map(|value| value.to_string()),
         ColumnData::Numeric(value) => value.map(|value| value.to_string()),
-        _ => {
-            let name = column.name();
-            return Err(format!("the type of column {name:?} has no one text; CAST it to nvarchar"));
-        }
+        _ => shown(cell)
+            .map_err(|_| format!("the type of column {:?} has no one text; CAST it to nvarchar", column.name()))?,
     };
     Ok(text.unwrap_or_default())
 }

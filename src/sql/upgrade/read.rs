@@ -8,7 +8,7 @@ use crate::{
             Server, Session, Trust,
         },
     },
-    model::{DatabaseName, GroupName, LoginName, Lsn, Mode, ReplicaName, Role},
+    model::{DatabaseName, GroupName, LoginName, Lsn, ReplicaName, Role},
     sql::{
         facts::{Cells, read_fence, upper_hex},
         hex,
@@ -21,14 +21,10 @@ use tiberius::Row;
 /// Number of result sets before those with the marks of databases.
 const FIXED: usize = 12;
 
-type Sets<'a> = [&'a [Row]; FIXED];
-
 /// The facts in an answer to the probe of an instance of `group`.
 pub fn read(group: &GroupName, answer: &[Vec<Row>]) -> Result<Facts, String> {
-    let sets: Vec<&[Row]> = answer.iter().map(Vec::as_slice).collect();
     let few = || format!("{} result sets where at least {FIXED} were asked for", answer.len());
-    let (fixed, insides) = sets.split_at_checked(FIXED).ok_or_else(few)?;
-    let fixed: Sets<'_> = fixed.try_into().map_err(|_| few())?;
+    let (fixed, insides) = answer.split_first_chunk::<FIXED>().ok_or_else(few)?;
     let [
         server,
         certificates,
@@ -88,16 +84,12 @@ fn read_trust(facts: &mut Facts, certificates: &[Row], trusted: &[Row]) -> Resul
     Ok(())
 }
 
-fn role(row: &Cells<'_>) -> Result<Role, String> {
-    let role = row.number("role")?.and_then(|number| u8::try_from(number).ok()).and_then(Role::from_number);
-    // A member for which SQL Server shows no role yet counts as RESOLVING.
-    Ok(role.unwrap_or(Role::Resolving))
-}
-
 fn read_groups(facts: &mut Facts, own: &GroupName, rows: &[Row]) -> Result<(), String> {
     for row in rows.iter().map(Cells) {
         let Some(name) = group_name(&row, "name")? else { continue };
-        let (role, connected) = (role(&row)?, row.number("connected_state")? == Some(1));
+        // A member for which SQL Server shows no role yet counts as RESOLVING.
+        let role = row.role()?.unwrap_or(Role::Resolving);
+        let connected = row.number("connected_state")? == Some(1);
         if row.number("is_distributed")? == Some(1) {
             let link = LinkFacts { role, connected, members: BTreeMap::new(), databases: BTreeMap::new() };
             facts.links.insert(name, link);
@@ -116,9 +108,7 @@ fn read_members(facts: &mut Facts, rows: &[Row]) -> Result<(), String> {
     for row in rows.iter().map(Cells) {
         let Some(group) = group_name(&row, "group_name")? else { continue };
         let Some(name) = row.text("replica_server_name")? else { continue };
-        let number = row.number("availability_mode")?;
-        let mode = number.and_then(|number| u8::try_from(number).ok()).and_then(Mode::from_number);
-        let mode = mode.ok_or_else(|| format!("availability mode {number:?} of {name}"))?;
+        let mode = row.mode(&name)?;
         let connected = row.number("connected_state")?.map(|state| state == 1);
         if let Some(link) = facts.links.get_mut(&group) {
             let Ok(name) = GroupName::new(name) else { continue };
@@ -194,7 +184,9 @@ struct Transfer {
     database: Option<String>,
     machine: Option<String>,
     source: bool,
-    facts: Seeding,
+    bytes: Option<i64>,
+    total: Option<i64>,
+    failure: Option<String>,
 }
 
 /// Whether a machine belongs to a replica, or to a Service of a group.
@@ -203,38 +195,28 @@ fn is_at(machine: Option<&str>, partner: &str) -> bool {
     host.strip_prefix(partner).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', ':', '-']))
 }
 
-fn read_transfers(rows: &[Row]) -> Result<Vec<Transfer>, String> {
-    let transfer = |row: &Row| {
-        let row = Cells(row);
-        Ok(Transfer {
-            database: row.text("local_database_name")?,
-            machine: row.text("remote_machine_name")?,
-            source: row.text("role_desc")?.is_some_and(|role| role.eq_ignore_ascii_case("source")),
-            facts: Seeding {
-                bytes: row.number("transferred_size_bytes")?,
-                total: row.number("database_size_bytes")?,
-                failure: row.text("failure_message")?,
-                ..Seeding::default()
-            },
-        })
-    };
-    rows.iter().map(transfer).collect()
+fn read_transfer(row: Cells<'_>) -> Result<Transfer, String> {
+    Ok(Transfer {
+        database: row.text("local_database_name")?,
+        machine: row.text("remote_machine_name")?,
+        source: row.text("role_desc")?.is_some_and(|role| role.eq_ignore_ascii_case("source")),
+        bytes: row.number("transferred_size_bytes")?,
+        total: row.number("database_size_bytes")?,
+        failure: row.text("failure_message")?,
+    })
 }
 
 /// Seedings in the order of their start, each with the transfer that matches it best. Database and direction have to
 /// match. A transfer with the right partner is preferred, then the one that began last.
 fn read_seedings(rows: &[Row], transfers: &[Row]) -> Result<Vec<Seeding>, String> {
-    let transfers = read_transfers(transfers)?;
-    let seeding = |row: &Row| {
-        let row = Cells(row);
+    let transfers = transfers.iter().map(Cells).map(read_transfer).collect::<Result<Vec<_>, _>>()?;
+    let seeding = |row: Cells<'_>| {
         let (database, partner) = (row.text("database_name")?, row.text("partner")?);
         let source = row.number("is_source")? == Some(1);
         let fits = |transfer: &&Transfer| transfer.source == source && transfer.database == database;
         let with =
             |transfer: &&Transfer| partner.as_ref().is_some_and(|partner| is_at(transfer.machine.as_deref(), partner));
-        let named = transfers.iter().filter(fits).rfind(with);
-        let facts = named.or_else(|| transfers.iter().rfind(fits)).map(|transfer| transfer.facts.clone());
-        let facts = facts.unwrap_or_default();
+        let transfer = transfers.iter().filter(fits).rfind(with).or_else(|| transfers.iter().rfind(fits));
         Ok(Seeding {
             group: group_name(&row, "group_name")?,
             database: database.and_then(|name| DatabaseName::new(name).ok()),
@@ -242,11 +224,12 @@ fn read_seedings(rows: &[Row], transfers: &[Row]) -> Result<Vec<Seeding>, String
             source,
             state: row.text("current_state")?.unwrap_or_default(),
             took: row.number("took")?,
-            failure: facts.failure.clone().or(row.text("failure_state_desc")?),
-            ..facts
+            bytes: transfer.and_then(|it| it.bytes),
+            total: transfer.and_then(|it| it.total),
+            failure: transfer.and_then(|it| it.failure.clone()).or(row.text("failure_state_desc")?),
         })
     };
-    rows.iter().map(seeding).collect()
+    rows.iter().map(Cells).map(seeding).collect()
 }
 
 fn read_sessions(rows: &[Row]) -> Result<BTreeMap<i64, Session>, String> {
@@ -286,8 +269,8 @@ pub(in crate::sql) fn read_logins(rows: &[Row]) -> Result<BTreeMap<LoginName, Lo
 }
 
 /// The number of result sets of a database is not known in advance, so every row names its database.
-fn read_insides(facts: &mut Facts, sets: &[&[Row]]) -> Result<(), String> {
-    for row in sets.iter().copied().flatten() {
+fn read_insides(facts: &mut Facts, sets: &[Vec<Row>]) -> Result<(), String> {
+    for row in sets.iter().flatten() {
         let has = |column: &str| row.columns().iter().any(|known| known.name() == column);
         let (error, mark) = (has("number"), has("value"));
         let row = Cells(row);

@@ -12,9 +12,6 @@ use crate::{decide::upgrade::Instance, model::DatabaseName, sql::error::guard};
 /// On a stage that was promoted, the primary's copy is first removed from its group, and all its sessions are ended.
 /// Copies on other replicas, and those of a stage that was never promoted, are RESTORING and in no group.
 pub(super) fn discard(at: &Instance, database: &DatabaseName, mark: Option<&str>) -> Batch {
-    let (quoted, text) = (database.quoted(), database.literal());
-    let is =
-        |condition: &str| format!("EXISTS (SELECT 1 FROM sys.databases AS d WHERE d.name = {text} AND {condition})");
     let linked = "EXISTS (SELECT 1 FROM sys.availability_groups AS g WHERE g.is_distributed = 1)";
     let mut lines = vec![refuse_if(linked, guard::TAKEN, "a link is defined here")];
     match mark {
@@ -22,19 +19,36 @@ pub(super) fn discard(at: &Instance, database: &DatabaseName, mark: Option<&str>
             only_where_it_leads(&at.group),
             only_stage(database, mark),
             format!(
-                "IF {}\n    ALTER AVAILABILITY GROUP {} REMOVE DATABASE {quoted};",
-                is("d.replica_id IS NOT NULL"),
-                at.group.quoted()
+                "IF {}\n    ALTER AVAILABILITY GROUP {} REMOVE DATABASE {};",
+                is(database, "d.replica_id IS NOT NULL"),
+                at.group.quoted(),
+                database.quoted()
             ),
-            kill_all(&format!("s.is_user_process = 1 AND s.session_id <> @@SPID AND s.database_id = DB_ID({text})")),
+            kill_users(database),
         ]),
         None => lines.push(refuse_unless(
-            &is("d.state = 1 AND d.replica_id IS NULL"),
+            &is(database, "d.state = 1 AND d.replica_id IS NULL"),
             guard::NOT_A_STAGE,
             &format!("database {database} is not RESTORING outside of any group"),
         )),
     }
-    lines.push(format!("DROP DATABASE {quoted};"));
-    let text = format!("IF DB_ID({text}) IS NOT NULL\nBEGIN\n{}\nEND;", indented(&lines));
+    drop_after(lines, database)
+}
+
+/// A condition on the database's row `d` of `sys.databases`.
+pub(super) fn is(database: &DatabaseName, condition: &str) -> String {
+    format!("EXISTS (SELECT 1 FROM sys.databases AS d WHERE d.name = {} AND {condition})", database.literal())
+}
+
+/// Ends the sessions of clients in a database.
+pub(super) fn kill_users(database: &DatabaseName) -> String {
+    let name = database.literal();
+    kill_all(&format!("s.is_user_process = 1 AND s.session_id <> @@SPID AND s.database_id = DB_ID({name})"))
+}
+
+/// Runs these lines and drops the database, if it exists.
+pub(super) fn drop_after(mut lines: Vec<String>, database: &DatabaseName) -> Batch {
+    lines.push(format!("DROP DATABASE {};", database.quoted()));
+    let text = format!("IF DB_ID({}) IS NOT NULL\nBEGIN\n{}\nEND;", database.literal(), indented(&lines));
     Batch::new(Login::Admin, in_turn(&[text])).within(30)
 }

@@ -2,24 +2,20 @@
 //! group").
 
 use super::{
-    super::role::{in_turn, is_here, refuse_if, refuse_unless},
-    Batch, Login, Unbuildable, indented,
+    super::role::{in_turn, refuse_if, refuse_unless},
+    Batch, Login, Unbuildable,
+    discard::{drop_after, is, kill_users},
     mark::{self, only_stage},
-    session::kill_all,
+    only_where_it_follows,
 };
 use crate::{
     decide::upgrade::{Instance, Mark},
-    model::{DatabaseName, GroupName, Role},
+    model::{DatabaseName, GroupName},
     sql::error::guard,
 };
 
 /// Seconds for the recovery, which redoes the log that has arrived and undoes open transactions.
 const RECOVERY: u64 = 3_600;
-
-/// A condition on the database's row `d` of `sys.databases`.
-fn is(database: &DatabaseName, condition: &str) -> String {
-    format!("EXISTS (SELECT 1 FROM sys.databases AS d WHERE d.name = {} AND {condition})", database.literal())
-}
 
 /// Refuses unless the group has a database of this name. No other database can have that name on one of its replicas.
 fn only_of(group: &GroupName, database: &DatabaseName) -> String {
@@ -46,9 +42,8 @@ pub(super) fn only_taken_out(group: &GroupName, database: &DatabaseName) -> Stri
 /// operator's batches, because an election cannot wait for it.
 pub(super) fn take_out(at: &Instance, database: &DatabaseName, token: &str) -> Result<Vec<Batch>, Unbuildable> {
     let (group, quoted) = (&at.group, database.quoted());
-    let follows = is_here(group, &format!("g.is_distributed = 0 AND rs.role = {}", Role::Secondary.number()));
     let leave = [
-        refuse_unless(&follows, guard::CHANGED, "not a secondary of its group"),
+        only_where_it_follows(group),
         only_of(group, database),
         format!("IF {}\n    ALTER DATABASE {quoted} SET HADR OFF;", is(database, "d.replica_id IS NOT NULL")),
     ];
@@ -69,13 +64,6 @@ pub(super) fn take_out(at: &Instance, database: &DatabaseName, token: &str) -> R
 
 /// Ends the sessions in the copy, and drops it.
 pub(super) fn drop(at: &Instance, database: &DatabaseName, token: Option<&str>) -> Batch {
-    let name = database.literal();
-    let lines = [
-        token.map_or_else(|| only_of(&at.group, database), |token| only_stage(database, token)),
-        only_outside(database),
-        kill_all(&format!("s.is_user_process = 1 AND s.session_id <> @@SPID AND s.database_id = DB_ID({name})")),
-        format!("DROP DATABASE {};", database.quoted()),
-    ];
-    let text = format!("IF DB_ID({name}) IS NOT NULL\nBEGIN\n{}\nEND;", indented(&lines));
-    Batch::new(Login::Admin, in_turn(&[text])).within(30)
+    let proof = token.map_or_else(|| only_of(&at.group, database), |token| only_stage(database, token));
+    drop_after(vec![proof, only_outside(database), kill_users(database)], database)
 }

@@ -27,7 +27,7 @@ pub use context::Context;
 
 use super::{
     Batch, Login, Unbuildable,
-    link::{self, indented, leads, only_where_it_leads},
+    link::{self, indented, leads, only_where_it_follows, only_where_it_leads},
 };
 use crate::{
     decide::upgrade::{DropAs, Side, SqlStep},
