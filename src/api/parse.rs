@@ -78,12 +78,11 @@ pub fn parse(object: &AvailabilityGroup, prepare_image: &str) -> Result<Group, F
 
 /// Every value of a group that was computed or taken from a default, as the status shows it.
 pub fn effective(group: &Group) -> Effective {
-    let quorum = group.wanted_commit_quorum();
     let pods = &group.pods;
     let seconds = |time: Duration| i32::try_from(time.as_secs()).unwrap_or(i32::MAX);
     Effective {
-        required_synchronized_secondaries_to_commit: i32::try_from(quorum.value).unwrap_or(i32::MAX),
-        required_synchronized_secondaries_to_commit_computed: quorum.computed,
+        required_synchronized_secondaries_to_commit: i32::try_from(group.wanted_commit_quorum()).unwrap_or(i32::MAX),
+        required_synchronized_secondaries_to_commit_computed: group.commit_quorum.is_none(),
         edition: pods.edition.clone(),
         configuration_only_edition: pods
             .by_mode

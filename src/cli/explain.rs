@@ -92,10 +92,9 @@ fn in_words(observation: &Observation, plan: &Plan) -> String {
     let _ = writeln!(out, "{}/{}: {epoch}", observation.group.namespace, observation.group.name);
     for replica in &report.replicas {
         let number = replica.sequence_number.as_deref().unwrap_or("-");
-        let _ = writeln!(out, "  {:<20} {:<10} sequence number {number}", replica.name.as_str(), replica.role);
-        if !replica.message.is_empty() {
-            out += &wrapped("    ", &replica.message);
-        }
+        let role = replica.role.as_deref().unwrap_or_default();
+        let _ = writeln!(out, "  {:<20} {role:<10} sequence number {number}", replica.name);
+        out.extend(replica.message.iter().map(|message| wrapped("    ", message)));
     }
     let primary = report.primary.as_ref().and_then(|primary| observation.member(primary));
     for (database, copies) in primary.iter().flat_map(|primary| &primary.databases) {

@@ -145,7 +145,7 @@ pub(super) fn trouble(status: &AvailabilityGroupStatus) -> Option<&Condition> {
 
 /// The cause of a condition's reason, what Quorate does, and what a person does.
 pub(super) fn explained(condition: &Condition) -> Option<[&'static str; 3]> {
-    Reason::ALL.iter().find(|known| known.as_str() == condition.reason).map(|reason| reason.explained())
+    condition.reason.parse().ok().map(Reason::explained)
 }
 
 /// Whether the status speaks of the present spec.

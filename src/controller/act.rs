@@ -221,7 +221,6 @@ impl Actor<'_> {
         let context = Context {
             group: &self.observation.group,
             partners,
-            certificates: &self.observation.certificates,
             look: &access.password(Login::Look, replica),
             act: &access.password(Login::Act, replica),
             admin: &access.password(Login::Admin, replica),

@@ -156,8 +156,8 @@ fn announce_others(status: &AvailabilityGroupStatus, before: Option<&Availabilit
 fn announce_warnings(status: &AvailabilityGroupStatus, before: Option<&AvailabilityGroupStatus>, writes: &Writes) {
     let known = before.map(|status| status.warnings.as_slice()).unwrap_or_default();
     for warning in status.warnings.iter().filter(|warning| !known.iter().any(|old| old.reason == warning.reason)) {
-        if let Some(reason) = Reason::ALL.iter().find(|reason| reason.as_str() == warning.reason) {
-            writes.announce(*reason, &warning.message);
+        if let Ok(reason) = warning.reason.parse() {
+            writes.announce(reason, &warning.message);
         }
     }
 }

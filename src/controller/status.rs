@@ -1,14 +1,13 @@
 //! Translates the report of a pass into the status that users see.
 
 use super::{protection::status as protection, twin::status as twin, update::revision_of};
-use crate::model::condition::ConditionType;
+use crate::model::{condition::ConditionType, status::time};
 use crate::{
     api::{
         self, AvailabilityGroup,
         condition::{condition, find, is_true, renew, stalled},
         v1alpha1::status::{
-            AvailabilityGroupStatus, DatabaseStatus, FailedPod, FailoverStep, LastFailover, ReplicaStatus, Update,
-            Warning,
+            AvailabilityGroupStatus, DatabaseStatus, FailedPod, FailoverStep, LastFailover, Update, Warning,
         },
     },
     decide::{
@@ -23,6 +22,9 @@ use k8s_openapi::{
 };
 use std::{collections::BTreeSet, time::Duration};
 use tokio::time::Instant;
+
+/// The previous status.
+type Before<'a> = Option<&'a AvailabilityGroupStatus>;
 
 /// The status that this process has written last. It is newer than what a watch may have delivered.
 #[derive(Default)]
@@ -55,7 +57,7 @@ pub fn status(
     report: &Report,
     spec_error: Option<&str>,
     last: Option<LastFailover>,
-    before: Option<&AvailabilityGroupStatus>,
+    before: Before<'_>,
     wall: Timestamp,
 ) -> AvailabilityGroupStatus {
     // If the objects of a new spec are not applied yet, a group that serves still runs with
@@ -66,10 +68,9 @@ pub fn status(
         _ => object.metadata.generation.unwrap_or_default(),
     };
     let connected = report.replicas.iter().filter(|replica| replica.connected).count();
-    let quorum = if report.commit_quorum == report.wanted_commit_quorum {
-        report.commit_quorum.to_string()
-    } else {
-        format!("{} -> {}", report.commit_quorum, report.wanted_commit_quorum)
+    let quorum = match observation.group.wanted_commit_quorum() {
+        wanted if wanted == report.commit_quorum => wanted.to_string(),
+        wanted => format!("{} -> {wanted}", report.commit_quorum),
     };
     let of_twin = decide::twin::report(observation);
     let mut conditions = [conditions(report, spec_error), protection::conditions(observation, before)].concat();
@@ -85,7 +86,7 @@ pub fn status(
         connected: Some(format!("{connected}/{}", observation.group.replicas.len())),
         sequence_number: report.sequence_number.clone(),
         version: report.version.clone(),
-        replicas: replicas(report),
+        replicas: report.replicas.clone(),
         databases: databases(observation, report, before),
         logins: logins(observation),
         election: None,
@@ -133,47 +134,17 @@ fn failover_word(report: &Report) -> String {
     ready.map_or("Unknown", |ready| if ready.status == Some(true) { "Ready" } else { ready.reason.as_str() }).into()
 }
 
-fn replicas(report: &Report) -> Vec<ReplicaStatus> {
-    let lines = report.replicas.iter().map(|replica| ReplicaStatus {
-        name: replica.name.to_string(),
-        role: Some(replica.role.clone()),
-        mode: Some(replica.mode.to_string()),
-        synchronized: replica.synchronized,
-        connected: replica.connected,
-        sequence_number: replica.sequence_number.clone(),
-        version: replica.version.clone(),
-        reseeding: replica.reseeding.iter().map(ToString::to_string).collect(),
-        silent_since: replica.silent_since.and_then(|since| Timestamp::from_second(since).ok()).map(Time),
-        message: (!replica.message.is_empty()).then(|| replica.message.clone()),
-    });
-    lines.collect()
-}
-
 /// Databases of the spec, and all others that were ever in the group. A database that was
 /// observed there stays known for ever.
-fn databases(
-    observation: &Observation,
-    report: &Report,
-    before: Option<&AvailabilityGroupStatus>,
-) -> Vec<DatabaseStatus> {
+fn databases(observation: &Observation, report: &Report, before: Before<'_>) -> Vec<DatabaseStatus> {
     let in_group: BTreeSet<_> = observation.members().flat_map(|(_, _, group)| group.databases.keys()).collect();
-    let known = |name: &str| {
-        observation.known_databases.iter().any(|known| known.as_str() == name)
-            || in_group.iter().any(|known| known.as_str() == name)
-    };
-    let mut lines: Vec<_> = report
-        .databases
-        .iter()
-        .map(|line| DatabaseStatus {
-            name: line.name.clone(),
-            state: Some(line.state.into()),
-            synchronized: i32::try_from(line.synchronized).ok(),
-            known: known(&line.name),
-            last_log_backup: last_log_backup(&line.name, observation, before),
-        })
-        .collect();
-    let elsewhere = observation.known_databases.iter().chain(in_group.iter().copied()).collect::<BTreeSet<_>>();
-    for name in elsewhere {
+    let known: BTreeSet<_> = observation.known_databases.iter().chain(in_group.iter().copied()).collect();
+    let mut lines = report.databases.clone();
+    for line in &mut lines {
+        line.known = known.iter().any(|name| name.as_str() == line.name);
+        line.last_log_backup = last_log_backup(&line.name, observation, before);
+    }
+    for name in known {
         if !lines.iter().any(|line| line.name == name.as_str()) {
             let state = in_group.contains(name).then(|| "Unlisted".into());
             lines.push(DatabaseStatus { name: name.to_string(), state, known: true, ..DatabaseStatus::default() });
@@ -190,21 +161,16 @@ fn logins(observation: &Observation) -> Vec<String> {
 }
 
 /// The last log backup. An operator that has not read it yet keeps the value from the previous status.
-fn last_log_backup(name: &str, observation: &Observation, before: Option<&AvailabilityGroupStatus>) -> Option<Time> {
+fn last_log_backup(name: &str, observation: &Observation, before: Before<'_>) -> Option<Time> {
     let read = observation.log_backups.iter().flatten().find(|(known, _)| known.as_str() == name);
     match read {
-        Some((_, backup)) => backup.last.and_then(|last| Timestamp::from_second(last).ok()).map(Time),
+        Some((_, backup)) => backup.last.and_then(time),
         None if observation.group.protection.backup.is_some() => None,
         None => before?.databases.iter().find(|line| line.name == name)?.last_log_backup.clone(),
     }
 }
 
-fn update(
-    observation: &Observation,
-    report: &Report,
-    before: Option<&AvailabilityGroupStatus>,
-    wall: Timestamp,
-) -> Option<Update> {
+fn update(observation: &Observation, report: &Report, before: Before<'_>, wall: Timestamp) -> Option<Update> {
     let progress = report.update.as_ref()?;
     let before = before.and_then(|status| status.update.as_ref());
     Some(Update {
@@ -225,7 +191,7 @@ fn update(
     })
 }
 
-fn warnings(observation: &Observation, report: &Report, before: Option<&AvailabilityGroupStatus>) -> Vec<Warning> {
+fn warnings(observation: &Observation, report: &Report, before: Before<'_>) -> Vec<Warning> {
     let unread = observation.log_backups.is_none();
     let known = before.map(|status| status.warnings.as_slice()).unwrap_or_default();
     let kept = known.iter().filter(|warning| unread && warning.reason == Reason::LogBackupOverdue.as_str());
@@ -245,12 +211,8 @@ pub fn last_failover(observation: &Observation, record: &Election, parts: &[(Par
         (None, false) => "Unplanned",
     };
     let numbers: Vec<_> = observation.members().map(|(name, _, group)| format!("{name} at {}", group.number)).collect();
-    let silent: Vec<_> = observation
-        .replicas
-        .iter()
-        .filter(|(_, replica)| matches!(replica.probe, Probe::Silent { .. }))
-        .map(|(name, _)| name.as_str())
-        .collect();
+    let silent = observation.replicas.iter().filter(|(_, replica)| matches!(replica.probe, Probe::Silent { .. }));
+    let silent: Vec<_> = silent.map(|(name, _)| name.as_str()).collect();
     let missing = if silent.is_empty() { String::new() } else { format!("; missing: {}", silent.join(", ")) };
     LastFailover {
         epoch: i64::try_from(record.epoch).ok(),
@@ -265,7 +227,7 @@ pub fn last_failover(observation: &Observation, record: &Election, parts: &[(Par
             .iter()
             .map(|(part, took)| FailoverStep { name: part.to_string(), seconds: seconds(*took) })
             .collect(),
-        at: record.times.settled.and_then(|at| Timestamp::from_second(at.div_euclid(1_000)).ok()).map(Time),
+        at: record.times.settled.and_then(|at| time(at.div_euclid(1_000))),
     }
 }
 

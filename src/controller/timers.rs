@@ -7,7 +7,7 @@ use crate::{
         observation::{Probe, Replica},
         outdated, rejoin,
     },
-    model::{ReplicaName, Role, SequenceNumber},
+    model::{ReplicaName, SequenceNumber},
 };
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::Instant;
@@ -86,7 +86,7 @@ fn since(timer: &mut Option<Instant>, holds: bool, now: Instant) -> Duration {
 /// The election whose candidate is primary but which is not settled yet, and the sequence number of that primary.
 fn promoted(observation: &Observation) -> Option<(u64, SequenceNumber)> {
     let record = observation.record.as_ref().filter(|record| matches!(record.phase, Phase::Elected { .. }))?;
-    let own = View { observation, record }.primary().filter(|own| own.role == Role::Primary)?;
+    let own = View { observation, record }.serving()?;
     Some((record.epoch, own.number))
 }
 

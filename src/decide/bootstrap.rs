@@ -12,7 +12,7 @@ use super::{
     requirements, setup,
     timing::{FIRST_START, POLL, WATCH},
 };
-use crate::model::{Role, quorum};
+use crate::model::{ReplicaName, Role, quorum};
 use std::time::Duration;
 
 /// Decides for a group without a record. The record of an existing group is restored or created first; otherwise the
@@ -25,7 +25,7 @@ pub fn without_record(observation: &Observation) -> Plan {
     if let Some((reason, message)) = setup::refused(observation).or_else(|| requirements::unmet(observation)) {
         return Plan::new(reason, message).wave(steps).recheck(WATCH);
     }
-    let silent = observation.replicas.iter().filter(|(_, replica)| replica.wanted && replica.facts().is_none());
+    let silent = observation.wanted().filter(|(_, replica)| replica.facts().is_none());
     // One trouble is enough for a sentence, because the others are usually alike. The status names that of each replica.
     let mut is_reported = false;
     let waiting = silent.map(|(name, replica)| match (replica.pod.trouble.as_str(), &replica.probe) {
@@ -63,13 +63,8 @@ fn restored(observation: &Observation) -> Option<Plan> {
     let answers: Vec<_> = observation.replicas.values().filter_map(|replica| replica.facts()).collect();
     let newest = |record: &&Election| (record.epoch, record.twin.as_ref().map(|twin| twin.serial));
     let settled = answers.iter().filter_map(|facts| facts.stored.settled.as_ref()).max_by_key(newest)?;
-    let voices = observation
-        .replicas
-        .iter()
-        .filter(|(name, replica)| {
-            settled.voters.contains(*name) && replica.facts().is_some_and(|facts| facts.stored.epoch > 0)
-        })
-        .count() as u32;
+    let has_epoch = |name: &&ReplicaName| observation.facts(name).is_some_and(|facts| facts.stored.epoch > 0);
+    let voices = settled.voters.iter().filter(has_epoch).count() as u32;
     let need = quorum::need(settled.voters.len() as u32, settled.commit_quorum);
     if voices < need {
         let message = format!(
@@ -79,21 +74,13 @@ fn restored(observation: &Observation) -> Option<Plan> {
     }
     let believed = answers.iter().map(|facts| facts.stored.epoch).filter(|epoch| epoch.abs_diff(settled.epoch) <= FAR);
     let newest = believed.max().unwrap_or(0);
-    let mut record = settled.clone();
-    if newest > settled.epoch {
-        record = record.raised(newest);
-    }
+    let record = if newest > settled.epoch { settled.raised(newest) } else { settled.clone() };
     let message = format!(
         "the record of elections is back from {voices} instances: {} is the primary of epoch {}",
         record.primary(),
         record.epoch
     );
-    Some(
-        Plan::new(Reason::RecordRestored, message.clone())
-            .record(record)
-            .wave(vec![Step::EmitEvent { reason: Reason::RecordRestored, message }])
-            .recheck(Duration::ZERO),
-    )
+    Some(Plan::new(Reason::RecordRestored, message).record(record).announce().recheck(Duration::ZERO))
 }
 
 /// Handles a group that exists in SQL Server but was never recorded. The operator takes over its primary only if there
@@ -113,11 +100,8 @@ fn found(observation: &Observation) -> Option<Plan> {
         if followers.len() as u32 + 1 > group.voters().count() as u32 / 2 {
             let leadership = Leadership { primary: (*name).clone(), process: view.process_of(name), followers };
             let record = blank.adopt(view.next_epoch(), leadership);
-            return Some(
-                Plan::new(Reason::PrimaryAdopted, format!("{name} is primary of a group that was there: taken over"))
-                    .record(record)
-                    .recheck(POLL),
-            );
+            let message = format!("{name} is primary of a group that was there: taken over");
+            return Some(Plan::new(Reason::PrimaryAdopted, message).record(record).recheck(POLL));
         }
     }
     let message = "instances hold a group, the object has no record of its elections, and no primary is followed by a majority; to go on: start the missing replicas, or make one primary by hand".to_string();

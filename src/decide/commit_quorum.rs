@@ -1,6 +1,6 @@
 //! Decides on the commit quorum and sets it (docs/design/promotion.md, section 1).
 
-use super::{Election, databases, diagnose::View, plan::Step};
+use super::{Election, databases, diagnose::View, observation::QuorumRefused, plan::Step};
 use crate::model::{Mode, ReplicaName, quorum};
 
 /// The commit quorum that fits both the present members and those in the spec. It is therefore lowered before a replica
@@ -36,7 +36,7 @@ pub fn set(view: &View<'_>, record: &mut Election) -> Option<Step> {
     record.commit_quorum = record.commit_quorum.min(wanted).min(own.commit_quorum);
     let settled = view.record.is_settled();
     let allowed = wanted < own.commit_quorum || synchronized_followers(view) >= wanted;
-    let accepts = refused(view).is_none();
+    let accepts = refused_in_words(view).is_none();
     let differs = settled && wanted != own.commit_quorum && allowed && accepts && databases::all_there(view);
     differs.then(|| Step::SetCommitQuorum {
         replica: view.record.primary().clone(),
@@ -45,20 +45,17 @@ pub fn set(view: &View<'_>, record: &mut Election) -> Option<Step> {
     })
 }
 
-/// The error with which SQL Server refused the commit quorum that is due now. `None`: it did not refuse it, or the
-/// circumstances have changed since.
-pub fn refused<'a>(view: &View<'a>) -> Option<&'a str> {
+/// A sentence about the error with which SQL Server refused the commit quorum that is due now, and what a user can do.
+/// `None`: it did not refuse it, or the circumstances have changed since.
+pub fn refused_in_words(view: &View<'_>) -> Option<String> {
     let own = view.primary()?;
-    let refused = view.observation.commit_quorum_refused.as_ref()?;
-    let same = refused.primary == *view.record.primary() && refused.members.iter().eq(own.members.keys());
-    (same && refused.value == wanted(view)).then_some(refused.why.as_str())
-}
-
-/// A message about the commit quorum that is in force instead, and what a user can do.
-pub fn refused_message(view: &View<'_>, in_force: u32, why: &str) -> String {
-    format!(
-        "SQL Server refuses commit quorum {}: {why}; {in_force} is in force; to go on: set \
-         spec.requiredSynchronizedSecondariesToCommit to {in_force}, or take it out",
-        wanted(view)
-    )
+    let QuorumRefused { value, primary, members, why } = view.observation.commit_quorum_refused.as_ref()?;
+    let same = primary == view.record.primary() && members.iter().eq(own.members.keys());
+    (same && *value == wanted(view)).then(|| {
+        let in_force = own.commit_quorum;
+        format!(
+            "SQL Server refuses commit quorum {value}: {why}; {in_force} is in force; to go on: set \
+             spec.requiredSynchronizedSecondariesToCommit to {in_force}, or take it out"
+        )
+    })
 }

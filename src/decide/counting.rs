@@ -81,7 +81,7 @@ fn target_is_awaited(view: &View<'_>, counted: &Counted) -> bool {
 fn close(view: &View<'_>, old_primary: OldPrimary) -> Option<Plan> {
     let record = view.record;
     let Phase::Open { last, unsettled: None, .. } = &record.phase else { return None };
-    let witness = view.connected_to_primary().first().map(|name| (*name).clone());
+    let witness = view.connected_to_primary().first().copied();
     let why = match (view.primary_serves(), witness) {
         (true, _) if old_primary == OldPrimary::HandsOver && view.observation.election_age < ROLE_CHANGE => {
             return None;
@@ -91,9 +91,8 @@ fn close(view: &View<'_>, old_primary: OldPrimary) -> Option<Plan> {
         (false, _) => return None,
     };
     let message = format!("election {} closed: {why}", record.epoch);
-    let announcement = Step::EmitEvent { reason: Reason::ElectionClosed, message: message.clone() };
     let closed = record.close(view.next_epoch());
-    Some(Plan::new(Reason::ElectionClosed, message).record(closed).wave(vec![announcement]).recheck(Duration::ZERO))
+    Some(Plan::new(Reason::ElectionClosed, message).record(closed).announce().recheck(Duration::ZERO))
 }
 
 /// Asks the gate for a verdict. Returns it with the record to which it applies.

@@ -7,9 +7,9 @@ use super::{
     protection::restore,
     timing::{INCOMPLETE, YOUNG},
 };
-use crate::model::{Database, DatabaseName, Management, Mode, ReplicaName};
+use crate::model::{Database, DatabaseName, Management, Mode, ReplicaName, name::bracket};
 
-fn managed<'a>(view: &View<'a>) -> impl Iterator<Item = &'a Database> {
+pub fn managed<'a>(view: &View<'a>) -> impl Iterator<Item = &'a Database> {
     view.observation.group.databases.iter().filter(|database| database.management == Management::Managed)
 }
 
@@ -54,8 +54,7 @@ pub fn problem(view: &View<'_>) -> Option<(Reason, String)> {
     let suspended: Vec<_> =
         own.databases.iter().filter(|(_, database)| database.suspended).map(|(name, _)| name.as_str()).collect();
     if !suspended.is_empty() {
-        let resume =
-            suspended.iter().map(|name| format!("ALTER DATABASE [{}] SET HADR RESUME;", name.replace(']', "]]")));
+        let resume = suspended.iter().map(|name| format!("ALTER DATABASE {} SET HADR RESUME;", bracket(name)));
         let message = format!(
             "data movement of {} is suspended; to go on, on {}: {}",
             suspended.join(", "),
@@ -99,19 +98,17 @@ pub fn copied_to<'a>(view: &View<'a>, name: &ReplicaName) -> impl Iterator<Item 
     own.filter(move |(_, database)| database.seeding.contains(name)).map(|(name, _)| name)
 }
 
-/// Copies that a forced failover suspended, on secondaries that follow the primary.
-fn left_behind<'a>(view: &View<'a>) -> impl Iterator<Item = (&'a ReplicaName, &'a DatabaseName, &'a GroupDatabase)> {
+/// The copies on secondaries that follow the primary.
+fn copies<'a>(view: &View<'a>) -> impl Iterator<Item = (&'a ReplicaName, &'a DatabaseName, &'a GroupDatabase)> {
     let primary = view.record.primary();
     let followers = view.observation.members().filter(move |(_, _, group)| follows(group, primary));
-    followers.flat_map(|(name, _, group)| {
-        let copies = group.databases.iter().filter(|(_, copy)| copy.left_behind);
-        copies.map(move |(database, copy)| (name, database, &**copy))
-    })
+    followers.flat_map(|(name, _, group)| group.databases.iter().map(move |(database, copy)| (name, database, &**copy)))
 }
 
 fn left_behind_in_words(view: &View<'_>) -> Option<String> {
     let end = |copy: &GroupDatabase| copy.end_of_log.clone().unwrap_or_else(|| "?".into());
-    let copies: Vec<_> = left_behind(view)
+    let copies: Vec<_> = copies(view)
+        .filter(|(_, _, copy)| copy.left_behind)
         .map(|(name, database, copy)| format!("{database} on {name} (its log ends at {})", end(copy)))
         .collect();
     let remedy = if view.record.may_discard() {
@@ -161,21 +158,11 @@ pub fn resume(view: &View<'_>) -> Vec<Step> {
         let (replica, database, epoch) = (replica.clone(), database.clone(), view.record.epoch);
         Step::Resume { replica, database, epoch, left_behind }
     };
-    let forced = left_behind(view).filter(|_| view.record.may_discard());
+    let forced = copies(view).filter(|(_, _, copy)| copy.left_behind && view.record.may_discard());
     let forced = forced.map(|(name, database, _)| resume(name, database, true));
-    let updated =
-        suspended_by_server(view).filter(|(name, _)| view.observation.update.since.is_some() && !is_older(view, name));
-    forced.chain(updated.map(|(name, database)| resume(name, database, false))).collect()
-}
-
-/// Copies that SQL Server itself suspended, on secondaries that follow the primary.
-fn suspended_by_server<'a>(view: &View<'a>) -> impl Iterator<Item = (&'a ReplicaName, &'a DatabaseName)> {
-    let primary = view.record.primary();
-    let followers = view.observation.members().filter(move |(_, _, group)| follows(group, primary));
-    followers.flat_map(|(name, _, group)| {
-        let copies = group.databases.iter().filter(|(_, copy)| copy.suspended_by_server);
-        copies.map(move |(database, _)| (name, database))
-    })
+    let updates = view.observation.update.since.is_some();
+    let updated = copies(view).filter(|(name, _, copy)| copy.suspended_by_server && updates && !is_older(view, name));
+    forced.chain(updated.map(|(name, database, _)| resume(name, database, false))).collect()
 }
 
 /// Whether a replica has an older version of SQL Server than the primary.
@@ -186,7 +173,7 @@ fn is_older(view: &View<'_>, name: &ReplicaName) -> bool {
 /// Whether a replica gets no data because it has an older version than the primary. SQL Server suspends its copies until
 /// it has the same version (SQL Server docs, "High availability for SQL Server on Linux").
 pub fn is_too_old(view: &View<'_>, name: &ReplicaName) -> bool {
-    is_older(view, name) && suspended_by_server(view).any(|(suspended, _)| suspended == name)
+    is_older(view, name) && copies(view).any(|(whose, _, copy)| whose == name && copy.suspended_by_server)
 }
 
 /// The same for a replica whose pod restarts with another version in this update.
@@ -236,16 +223,10 @@ pub fn may_be_followed(view: &View<'_>) -> bool {
 
 /// Whether a member follows the primary but lacks a copy of a database, and no copy is on its way.
 pub fn lacks_copy(view: &View<'_>, name: &ReplicaName) -> bool {
-    let Some((facts, group)) = view.observation.facts(name).and_then(|facts| Some((facts, facts.group.as_ref()?)))
-    else {
-        return false;
-    };
+    let Some(Facts { group: Some(group), databases, .. }) = view.observation.facts(name) else { return false };
     follows(group, view.record.primary())
         && view.mode_of(name).holds_data()
-        && group
-            .databases
-            .iter()
-            .any(|(database, copy)| copy.local.is_none() || !facts.databases.contains_key(database))
+        && group.databases.iter().any(|(database, copy)| copy.local.is_none() || !databases.contains_key(database))
         && copied_to(view, name).next().is_none()
 }
 

@@ -6,21 +6,13 @@ use super::{
     timing::{LATE, NODE_LOST},
 };
 use crate::model::{Mode, ReplicaName, Role, SequenceNumber, quorum, update::UpdateMode, version::parts};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// An observation, together with the record of elections that applies to it.
 #[derive(Clone, Copy)]
 pub struct View<'a> {
     pub observation: &'a Observation,
     pub record: &'a Election,
-}
-
-/// A voter whose answer is missing, and the reason.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Missing {
-    pub replica: ReplicaName,
-    /// For example `silent since ..` or `not a member`.
-    pub why: String,
 }
 
 /// Whether the primary is silent while enough voters answer and none of them is connected to it. When this has lasted
@@ -76,17 +68,12 @@ impl<'a> View<'a> {
 
     /// Synchronous secondaries that could become primary without losing a commit.
     pub fn synchronized_secondaries(&self) -> impl Iterator<Item = &'a ReplicaName> {
-        let primary = self.record.primary();
         let own = self.primary();
-        self.answering()
-            .filter(move |(name, _, group)| {
-                let mode = own.and_then(|own| own.members.get(*name)).map(|member| member.mode);
-                *name != primary
-                    && mode == Some(Mode::Synchronous)
-                    && follows(group, primary)
-                    && own.is_some_and(|own| own.synchronized(name))
-            })
-            .map(|(name, _, _)| name)
+        let is_synchronized = move |name: &&ReplicaName| {
+            let mode = own.and_then(|own| own.members.get(*name)).map(|member| member.mode);
+            mode == Some(Mode::Synchronous) && own.is_some_and(|own| own.synchronized(name))
+        };
+        self.connected_to_primary().into_iter().filter(is_synchronized)
     }
 
     /// Whether enough voters answer for a promotion.
@@ -99,9 +86,13 @@ impl<'a> View<'a> {
         self.observation.member(self.record.primary())
     }
 
-    /// Whether the recorded primary answers and has the role PRIMARY.
+    /// The same, only if it has the role PRIMARY.
+    pub fn serving(&self) -> Option<&'a GroupFacts> {
+        self.primary().filter(|own| own.role == Role::Primary)
+    }
+
     pub fn primary_serves(&self) -> bool {
-        self.primary().is_some_and(|group| group.role == Role::Primary)
+        self.serving().is_some()
     }
 
     /// The process of SQL Server that a replica runs in. `None`: its pod or its instance was not observed.
@@ -115,29 +106,27 @@ impl<'a> View<'a> {
         self.observation.replicas.get(name).is_some_and(|replica| replica.pod.deleting)
     }
 
-    /// Why a silent replica does not run, as far as Kubernetes knows. Empty if its container runs.
-    pub fn trouble_of(&self, name: &ReplicaName) -> String {
+    /// Why a silent replica does not run, as far as Kubernetes knows. `None`: its container runs.
+    pub fn trouble_of(&self, name: &ReplicaName) -> Option<String> {
         if let Some(lost) = self.lost_node(name) {
-            return lost;
+            return Some(lost);
         }
-        let Some(replica) = self.observation.replicas.get(name) else { return String::new() };
+        let replica = self.observation.replicas.get(name)?;
         let pod = &replica.pod;
         if replica.is_in_upgrade() {
-            return "SQL Server upgrades its system databases".into();
+            return Some("SQL Server upgrades its system databases".into());
         }
         // Kubernetes may return text of any length, and the text becomes part of the record.
-        let trouble: String = pod.trouble.chars().take(300).collect();
-        // Otherwise it may be made from the former settings again.
+        let mut trouble: String = pod.trouble.chars().take(300).collect();
+        // Otherwise it may be re-created from the former settings.
         let stays =
             self.observation.group.update.mode == UpdateMode::Manual && self.observation.update.former.is_none();
-        match stays && pod.exists && pod.outdated && !pod.running && !trouble.is_empty() {
-            true => {
-                format!(
-                    "{trouble}; its pod was made from older settings: delete pod {name}, and it is made again from the present ones"
-                )
-            }
-            false => trouble,
+        if stays && pod.exists && pod.outdated && !pod.running {
+            trouble += &format!(
+                "; its pod was made from older settings: delete pod {name}, and it is made again from the present ones"
+            );
         }
+        (!pod.trouble.is_empty()).then_some(trouble)
     }
 
     /// The name of the upgrade that rehearses its script on this replica, if one does.
@@ -166,7 +155,7 @@ impl<'a> View<'a> {
 
     /// A sentence about the node of a replica, if the node does not report to Kubernetes. After two minutes it also
     /// says what a user can do if the machine is off for good.
-    pub fn lost_node(&self, name: &ReplicaName) -> Option<String> {
+    fn lost_node(&self, name: &ReplicaName) -> Option<String> {
         let replica = self.observation.replicas.get(name)?;
         let node = replica.pod.node.as_ref()?;
         let since = replica.pod.node_silent_since?;
@@ -231,11 +220,6 @@ impl<'a> View<'a> {
         all.into_iter().filter(|name| !trusted(name) && !shows_itself(name)).cloned().collect()
     }
 
-    /// The sequence number of a replica, for messages.
-    pub fn number_of(&self, name: &ReplicaName) -> String {
-        self.observation.member(name).map_or_else(|| "?".into(), |group| group.number.to_string())
-    }
-
     /// The mode of a replica: from its own copy of the group's configuration, otherwise from the spec.
     pub fn mode_of(&self, name: &ReplicaName) -> Mode {
         let own = self.observation.member(name).and_then(|group| group.members.get(name)).map(|member| member.mode);
@@ -296,12 +280,10 @@ impl<'a> View<'a> {
     }
 
     /// Members that report PRIMARY although the record names another primary.
-    pub fn other_primaries(&self) -> impl Iterator<Item = (&'a ReplicaName, &'a GroupFacts)> {
+    pub fn other_primaries(&self) -> impl Iterator<Item = &'a ReplicaName> {
         let recorded = self.record.primary();
-        self.observation
-            .members()
-            .filter(move |(name, _, group)| *name != recorded && group.role == Role::Primary)
-            .map(|(name, _, group)| (name, group))
+        let others = self.observation.members().filter(move |(name, _, _)| *name != recorded);
+        others.filter(|(_, _, group)| group.role == Role::Primary).map(|(name, _, _)| name)
     }
 
     /// The highest sequence number of the voters that answer, without the recorded primary and without replicas that a
@@ -326,13 +308,10 @@ impl<'a> View<'a> {
     }
 
     /// Voters whose answer is missing, each with the reason.
-    pub fn missing(&self) -> Vec<Missing> {
-        let answering: BTreeSet<_> = self.answering().map(|(name, _, _)| name.clone()).collect();
-        self.voter_names()
-            .into_iter()
-            .filter(|name| !answering.contains(name))
-            .map(|name| Missing { why: self.why_missing(&name), replica: name })
-            .collect()
+    pub fn missing(&self) -> BTreeMap<ReplicaName, String> {
+        let answering: BTreeSet<_> = self.answering().map(|(name, _, _)| name).collect();
+        let missing = self.voter_names().into_iter().filter(|name| !answering.contains(name));
+        missing.map(|name| (name.clone(), self.why_missing(&name))).collect()
     }
 
     fn why_missing(&self, name: &ReplicaName) -> String {
@@ -342,8 +321,7 @@ impl<'a> View<'a> {
             Probe::Answered(_) => "answers without a usable sequence number".into(),
             Probe::LoginRefused => "refuses the operator's logins".into(),
             Probe::Silent { why, .. } => {
-                let trouble = Some(self.trouble_of(name)).filter(|trouble| !trouble.is_empty());
-                let trouble = trouble.unwrap_or_else(|| why.chars().take(300).collect());
+                let trouble = self.trouble_of(name).unwrap_or_else(|| why.chars().take(300).collect());
                 match replica.silent_since {
                     Some(since) => format!("silent since {}: {trouble}", utc(since)),
                     None => format!("silent: {trouble}"),
@@ -354,16 +332,12 @@ impl<'a> View<'a> {
 
     /// A summary such as `1 of 2 sequence numbers seen (orders-1 at 1:7); missing: orders-2 (silent since ..)`.
     pub fn count_in_words(&self) -> String {
-        let observation: Vec<_> =
-            self.answering().map(|(name, _, group)| format!("{name} at {}", group.number)).collect();
-        let missing: Vec<_> = self.missing().into_iter().map(|m| format!("{} ({})", m.replica, m.why)).collect();
+        let seen: Vec<_> = self.answering().map(|(name, _, group)| format!("{name} at {}", group.number)).collect();
+        let missing: Vec<_> = self.missing().iter().map(|(name, why)| format!("{name} ({why})")).collect();
         let need = self.need();
-        let count = if observation.len() < need as usize {
-            format!("{} of {need}", observation.len())
-        } else {
-            observation.len().to_string()
-        };
-        let numbers = format!("{count} sequence numbers seen{}", in_brackets(&observation));
+        let of = if seen.len() < need as usize { format!(" of {need}") } else { String::new() };
+        let list = if seen.is_empty() { String::new() } else { format!(" ({})", seen.join(", ")) };
+        let numbers = format!("{}{of} sequence numbers seen{list}", seen.len());
         if missing.is_empty() { numbers } else { format!("{numbers}; missing: {}", missing.join(", ")) }
     }
 }
@@ -376,8 +350,4 @@ pub fn follows(group: &GroupFacts, primary: &ReplicaName) -> bool {
 /// Formats a second of the wall clock for messages.
 pub fn utc(second: i64) -> String {
     jiff::Timestamp::from_second(second).map_or_else(|_| format!("second {second}"), |time| time.to_string())
-}
-
-fn in_brackets(items: &[String]) -> String {
-    if items.is_empty() { String::new() } else { format!(" ({})", items.join(", ")) }
 }

@@ -45,7 +45,7 @@ pub struct Election {
 }
 
 /// How far an election has got.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, strum::IntoStaticStr)]
 pub enum Phase {
     /// The voters are being counted, each with its sequence number. No replica may be promoted yet.
     Open {
@@ -108,17 +108,10 @@ pub struct Cause {
     pub again: Option<i64>,
 }
 
-impl Leadership {
-    /// A primary whose process is unknown.
-    pub fn new(primary: ReplicaName, followers: BTreeSet<ReplicaName>) -> Self {
-        Self { primary, process: None, followers }
-    }
-}
-
 impl Election {
     /// The first record of a new group. It is written before CREATE AVAILABILITY GROUP.
     pub fn first(primary: ReplicaName, at: i64) -> Self {
-        let last = Leadership::new(primary.clone(), BTreeSet::new());
+        let last = Leadership { primary: primary.clone(), process: None, followers: BTreeSet::new() };
         Self {
             epoch: 1,
             voters: BTreeSet::from([primary.clone()]),
@@ -164,11 +157,7 @@ impl Election {
 
     /// The name of the phase: `Open`, `Elected` or `Settled`.
     pub fn state(&self) -> &'static str {
-        match self.phase {
-            Phase::Open { .. } => "Open",
-            Phase::Elected { .. } => "Elected",
-            Phase::Settled(_) => "Settled",
-        }
+        (&self.phase).into()
     }
 
     /// Opens the next election at the time `at`. The old primary has been silent since `since`, or was asked to go

@@ -5,7 +5,7 @@ use super::{
     election::{Cause, Election, Leadership, OldPrimary, Phase},
     housekeeping,
     opening::{blocked, open_election, waiting_for_answers},
-    plan::{Plan, Reason, Step},
+    plan::{Plan, Reason},
     serving,
     timing::{LISTENING, LISTENS, POLL, WATCH},
 };
@@ -63,7 +63,7 @@ fn adopt(view: &View<'_>) -> Option<Plan> {
     if view.primary_serves() {
         return None;
     }
-    let (name, _) = view.other_primaries().next()?;
+    let name = view.other_primaries().next()?;
     let followers = view.followers_of(name);
     if view.other_primaries().count() > 1
         || view.record.left_behind.contains_key(name)
@@ -76,8 +76,7 @@ fn adopt(view: &View<'_>) -> Option<Plan> {
     let record = view.record.adopt(view.next_epoch(), leadership);
     let message =
         format!("{name} is primary and a majority follows it, though nobody elected it here: taken over from {before}");
-    let announcement = Step::EmitEvent { reason: Reason::PrimaryAdopted, message: message.clone() };
-    Some(Plan::new(Reason::PrimaryAdopted, message).record(record).wave(vec![announcement]).recheck(POLL))
+    Some(Plan::new(Reason::PrimaryAdopted, message).record(record).announce().recheck(POLL))
 }
 
 /// Why a primary that answers cannot accept writes any more. `None`: it can, or too few voters answer to judge it.

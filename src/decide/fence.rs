@@ -33,8 +33,7 @@ pub fn is_closed(observation: &Observation) -> bool {
 /// does not know about it. This happens when the object was deleted and applied again. Only a user may let writers back
 /// into the old version.
 fn outlived(observation: &Observation) -> bool {
-    let primary = observation.record.as_ref().and_then(|record| observation.facts(record.primary()));
-    let trigger = primary.and_then(|facts| facts.fence.as_ref());
+    let trigger = observation.primary().and_then(|facts| facts.fence.as_ref());
     observation.upgrade.is_none() && trigger.is_some_and(|trigger| trigger.lasts && trigger.enabled)
 }
 

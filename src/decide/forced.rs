@@ -54,13 +54,8 @@ fn came_to_nothing(record: &Election) -> String {
 }
 
 fn refused(plan: Plan, request: &Request, reason: Reason, message: String) -> Plan {
-    plan.wave(vec![Step::UpdateFailoverStatus {
-        request: request.name.clone(),
-        epoch: None,
-        finished: Some(false),
-        reason,
-        message,
-    }])
+    let request = request.name.clone();
+    plan.wave([Step::UpdateFailoverStatus { request, epoch: None, finished: Some(false), reason, message }])
 }
 
 fn begin(view: &View<'_>, request: &Request) -> Plan {
@@ -159,13 +154,13 @@ fn close(view: &View<'_>, why: &str) -> Plan {
 /// What is known about the replicas when one is forced: their sequence numbers, where their logs end, and which
 /// replicas did not answer.
 fn evidence(view: &View<'_>) -> String {
-    let observation = view.observation.members().map(|(name, _, group)| {
+    let seen = view.observation.members().map(|(name, _, group)| {
         let logs = group.databases.iter().filter_map(|(database, copy)| Some((database, copy.end_of_log.as_ref()?)));
         let logs: Vec<_> = logs.map(|(database, end)| format!(", log of {database} to {end}")).collect();
         format!("{name} at {}{}", group.number, logs.concat())
     });
-    let missing: Vec<_> = view.missing().into_iter().map(|m| format!("{} ({})", m.replica, m.why)).collect();
-    let observation: Vec<_> = observation.collect();
+    let missing: Vec<_> = view.missing().iter().map(|(name, why)| format!("{name} ({why})")).collect();
+    let seen: Vec<_> = seen.collect();
     let missing = if missing.is_empty() { "nobody".into() } else { missing.join(", ") };
-    format!("{}; not seen: {missing}", observation.join("; "))
+    format!("{}; not seen: {missing}", seen.join("; "))
 }

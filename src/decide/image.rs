@@ -75,13 +75,13 @@ fn unusable(view: &View<'_>, node: &str, answer: &ImageCheck) -> Option<String> 
     }
 }
 
-/// The nodes on which the image could not be tried, in words for the end of a message. Empty: there are none.
+/// The first node on which the image could not be tried, in words for the end of a message. Empty: there is none.
 pub fn untried(view: &View<'_>) -> String {
-    let mut found = view.observation.update.image.iter().filter_map(|(node, answer)| match answer {
+    let found = view.observation.update.image.iter().find_map(|(node, answer)| match answer {
         ImageCheck::Untried(why) => Some(format!("; the image could not be tried on {node}: {why}")),
         _ => None,
     });
-    found.next().unwrap_or_default()
+    found.unwrap_or_default()
 }
 
 const MIB: i64 = 1 << 20;

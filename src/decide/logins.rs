@@ -18,18 +18,16 @@ pub fn steps(view: &View<'_>) -> Vec<Step> {
 /// Creates a login with the same SID on all replicas. The SID on the primary counts. If the primary does not have the
 /// login, the SID of the first replica that has it counts.
 fn login_steps(view: &View<'_>, primary: &ReplicaName, own: &Facts, login: &Login) -> Vec<Step> {
-    let anywhere = || view.observation.members().find_map(|(_, facts, _)| facts.logins.get(&login.name));
-    let Some(sid) = own.logins.get(&login.name) else {
-        let sid = anywhere().cloned();
-        return vec![Step::EnsureLogin { replica: primary.clone(), login: login.name.clone(), sid }];
+    let ensure = |replica: &ReplicaName, sid: Option<&String>| Step::EnsureLogin {
+        replica: replica.clone(),
+        login: login.name.clone(),
+        sid: sid.cloned(),
     };
-    let mut steps = Vec::new();
-    for (name, facts, _) in view.observation.members() {
-        let data = view.observation.replicas.get(name).is_some_and(|replica| replica.mode.holds_data());
-        if data && !facts.logins.contains_key(&login.name) {
-            steps.push(Step::EnsureLogin { replica: name.clone(), login: login.name.clone(), sid: Some(sid.clone()) });
-        }
-    }
+    let Some(sid) = own.logins.get(&login.name) else {
+        let anywhere = view.observation.members().find_map(|(_, facts, _)| facts.logins.get(&login.name));
+        return vec![ensure(primary, anywhere)];
+    };
+    let mut steps: Vec<_> = lacking(view, login).map(|name| ensure(name, Some(sid))).collect();
     // While a fence is closed, the operator writes nothing to the databases. An upgrade would mistake it for a late
     // commit.
     if !fence::is_closed(view.observation) && unlike_users(own, login).next().is_some() {
@@ -37,6 +35,13 @@ fn login_steps(view: &View<'_>, primary: &ReplicaName, own: &Facts, login: &Logi
         steps.push(Step::EnsureUsers { replica: primary.clone(), login: login.name.clone() });
     }
     steps
+}
+
+/// The members that hold data and do not have a login.
+fn lacking<'a>(view: &'a View<'_>, login: &'a Login) -> impl Iterator<Item = &'a ReplicaName> {
+    let lacks = |facts: &Facts| facts.group.is_some() && !facts.logins.contains_key(&login.name);
+    let with_data = view.observation.replicas.iter().filter(|(_, replica)| replica.mode.holds_data());
+    with_data.filter(move |(_, replica)| replica.facts().is_some_and(lacks)).map(|(name, _)| name)
 }
 
 /// Sentences about the fixed roles that users of a login lose because the spec does not list them.
@@ -53,10 +58,7 @@ fn taken_roles<'a>(own: &'a Facts, login: &'a Login) -> impl Iterator<Item = Str
 pub fn missing_login(view: &View<'_>) -> Option<String> {
     let own = view.observation.facts(view.record.primary())?;
     view.observation.group.logins.iter().find_map(|login| {
-        let lacks = |facts: &Facts| !facts.logins.contains_key(&login.name);
-        let data = |name: &ReplicaName| view.observation.replicas.get(name).is_some_and(|replica| replica.mode.holds_data());
-        let members = view.observation.members().filter(|(name, facts, _)| data(name) && lacks(facts));
-        let without: Vec<_> = members.map(|(name, _, _)| name.as_str()).collect();
+        let without: Vec<_> = lacking(view, login).map(ReplicaName::as_str).collect();
         let (secret, key) = &login.password_secret;
         if !without.is_empty() {
             return Some(format!(
@@ -91,12 +93,10 @@ fn unlike_users<'a>(own: &'a Facts, login: &'a Login) -> impl Iterator<Item = &'
 /// A sentence about logins whose SID on a replica differs from that on the primary. After a failover to that replica,
 /// the login could not use its databases.
 pub fn differing_logins(view: &View<'_>) -> Option<String> {
+    let primary = view.observation.facts(view.record.primary())?;
     let mut found = Vec::new();
     for login in &view.observation.group.logins {
-        let Some(own) = view.observation.facts(view.record.primary()).and_then(|facts| facts.logins.get(&login.name))
-        else {
-            continue;
-        };
+        let Some(own) = primary.logins.get(&login.name) else { continue };
         for (name, facts, _) in view.observation.members() {
             if facts.logins.get(&login.name).is_some_and(|sid| sid != own) {
                 found.push(format!("{} on {name}", login.name));

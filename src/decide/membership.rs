@@ -85,10 +85,8 @@ pub fn steps(view: &View<'_>, record: &mut Election) -> Vec<Step> {
         }
     }
     let lowered = own.commit_quorum <= commit_quorum::wanted(view);
-    for name in
-        own.members.keys().filter(|name| !view.observation.group.replicas.contains_key(*name) && *name != primary)
-    {
-        if lowered {
+    for name in own.members.keys() {
+        if lowered && name != primary && !view.observation.group.replicas.contains_key(name) {
             steps.push(Step::RemoveReplica { primary: primary.clone(), replica: name.clone() });
         }
     }
@@ -102,8 +100,8 @@ pub fn difference(view: &View<'_>) -> Option<String> {
     let own = view.primary()?;
     let wanted = &view.observation.group.replicas;
     let comes = wanted.keys().filter(|name| !own.members.contains_key(*name)).map(|name| match view.trouble_of(name) {
-        trouble if trouble.is_empty() => format!("{name} is to join"),
-        trouble => format!("{name} is to join ({trouble})"),
+        None => format!("{name} is to join"),
+        Some(trouble) => format!("{name} is to join ({trouble})"),
     });
     let goes = own.members.keys().filter(|name| !wanted.contains_key(*name)).map(|name| format!("{name} is to leave"));
     let all: Vec<_> = comes.chain(goes).collect();

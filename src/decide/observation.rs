@@ -230,6 +230,10 @@ pub struct Request {
     pub message: Option<String>,
 }
 
+/// The operator does not believe an epoch that is higher than the recorded one by more than this. An attacker who
+/// controls an instance could store the highest possible number, and no further election could be opened.
+pub const FAR: u64 = 10_000;
+
 impl Observation {
     /// An observation of a group of which nothing is known but its spec.
     pub fn new(group: Group) -> Self {
@@ -280,13 +284,7 @@ impl Observation {
     pub fn silence(&self, replica: &Replica) -> Duration {
         replica.silent_since.map_or(Duration::ZERO, |since| self.since(since))
     }
-}
 
-/// The operator does not believe an epoch that is higher than the recorded one by more than this. An attacker who
-/// controls an instance could store the highest possible number, and no further election could be opened.
-pub const FAR: u64 = 10_000;
-
-impl Observation {
     /// Treats an instance as silent if its epoch cannot be true.
     pub fn disbelieve(&mut self) {
         let Some(newest) = self.record.as_ref().map(|record| record.epoch.saturating_add(FAR)) else { return };
@@ -301,8 +299,7 @@ impl Observation {
     /// Replaces the names of databases in the spec by their spelling on the primary or in the status. SQL Server's
     /// usual collations ignore case, but comparisons in this program do not.
     pub fn respell(&mut self) {
-        let primary = self.record.as_ref().and_then(|record| self.facts(record.primary()));
-        let there = primary.into_iter().flat_map(|facts| facts.databases.keys()).chain(&self.known_databases);
+        let there = self.primary().into_iter().flat_map(|facts| facts.databases.keys()).chain(&self.known_databases);
         let there: Vec<DatabaseName> = there.cloned().collect();
         let spelled = |name: &DatabaseName| {
             let alike = || there.iter().find(|known| is_same(known.as_str(), name.as_str()));
@@ -336,6 +333,16 @@ impl Observation {
                 *users = found.map(|(name, user)| (spelled(&name).unwrap_or(name), user)).collect();
             }
         }
+    }
+
+    /// The replicas that the spec asks for, sorted by name.
+    pub fn wanted(&self) -> impl Iterator<Item = (&ReplicaName, &Replica)> {
+        self.replicas.iter().filter(|(_, replica)| replica.wanted)
+    }
+
+    /// What the recorded primary answered. `None`: it did not answer, or there is no record.
+    pub fn primary(&self) -> Option<&Facts> {
+        self.facts(self.record.as_ref()?.primary())
     }
 
     /// What a replica answered. `None`: it did not answer.

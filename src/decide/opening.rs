@@ -4,17 +4,14 @@ use super::{
     diagnose::View,
     election::{Cause, Election, OldPrimary},
     housekeeping,
-    plan::{Plan, Reason, Step},
+    plan::{Plan, Reason},
     timing::WATCH,
 };
 use std::time::Duration;
 
 /// The plan for a group in which too few voters answer for an election. `None`: enough answer.
 pub fn waiting_for_answers(view: &View<'_>) -> Option<Plan> {
-    if view.enough_answer() {
-        return None;
-    }
-    Some(blocked(view, Reason::TooFewAnswers, view.count_in_words()))
+    (!view.enough_answer()).then(|| blocked(view, Reason::TooFewAnswers, view.count_in_words()))
 }
 
 /// The plan for a group in which no replica may be promoted. Its message says what is missing and what a user can do.
@@ -39,10 +36,7 @@ pub fn open_election(view: &View<'_>, old_primary: OldPrimary, cause: Cause, why
         ..view.record.open(epoch, old_primary, cause, view.observation.at - silent, view.observation.at)
     };
     let message = format!("{why}: election {epoch} opened; {}", view.count_in_words());
-    Plan::new(reason, message.clone())
-        .record(record)
-        .wave(vec![Step::EmitEvent { reason, message }])
-        .recheck(Duration::ZERO)
+    Plan::new(reason, message).record(record).announce().recheck(Duration::ZERO)
 }
 
 /// Opens another election after one that promoted no replica. The old candidate may still become primary, and the

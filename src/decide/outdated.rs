@@ -27,7 +27,7 @@ const FOLLOWED: Duration = Duration::from_secs(30 * 60);
 /// from a newer primary comes first. Then come replicas that do not vote, synchronous secondaries, those on nodes that
 /// will be drained, and the primary.
 pub fn outdated(view: &View<'_>) -> Vec<ReplicaName> {
-    let old = view.observation.replicas.iter().filter(|(_, replica)| replica.wanted && replica.pod.outdated);
+    let old = view.observation.wanted().filter(|(_, replica)| replica.pod.outdated);
     let mut old: Vec<_> = old.map(|(name, replica)| (name, replica.mode)).collect();
     let rank = |mode| match mode {
         Mode::Asynchronous => 0,
@@ -49,21 +49,15 @@ pub fn has_failed(observation: &Observation) -> bool {
 /// The first pod that did not come back with the new settings, apart from the `old` ones. A lost node is not their fault.
 pub fn failed(view: &View<'_>, old: &[ReplicaName]) -> Option<FailedPod> {
     let known = view.observation.update.failed.as_ref().filter(|failed| failed.is_current);
-    let new = view.observation.replicas.iter().filter(|(name, replica)| replica.wanted && !old.contains(name));
+    let new = view.observation.wanted().filter(|(name, _)| !old.contains(name));
     let here = new.filter(|(_, replica)| !replica.pod.deleting && replica.pod.node_silent_since.is_none());
     here.filter(|(name, _)| is_behind(view, name)).find_map(|(name, replica)| {
         let is_too_old = databases::is_too_old(view, name).then_some("has an older version than the primary");
         let Some(what) = is_too_old.or_else(|| failure(replica)) else {
             return known.filter(|failed| failed.name == *name).cloned();
         };
-        let trouble = Some(view.trouble_of(name)).filter(|trouble| !trouble.is_empty());
-        let trouble = trouble.map_or_else(String::new, |trouble| format!(" ({trouble})"));
-        Some(FailedPod {
-            name: name.clone(),
-            why: format!("{what}{trouble}"),
-            revision: String::new(),
-            is_current: true,
-        })
+        let why = view.trouble_of(name).map_or_else(|| what.into(), |trouble| format!("{what} ({trouble})"));
+        Some(FailedPod { name: name.clone(), why, revision: String::new(), is_current: true })
     })
 }
 
@@ -76,10 +70,8 @@ pub fn is_behind(view: &View<'_>, name: &ReplicaName) -> bool {
 fn failure(replica: &Replica) -> Option<&'static str> {
     let pod = &replica.pod;
     let behind = replica.rejoining_for.max(replica.incomplete_for);
-    let (starts, answers) = (
-        if pod.waits_for_node { FOLLOWED } else { STARTED },
-        if replica.is_in_upgrade() { UPGRADED } else { ANSWERED },
-    );
+    let starts = if pod.waits_for_node { FOLLOWED } else { STARTED };
+    let answers = if replica.is_in_upgrade() { UPGRADED } else { ANSWERED };
     if ends_again_and_again(replica) || !pod.running && replica.silent_for >= starts {
         Some("does not start")
     } else if pod.running && replica.silent_for >= answers {

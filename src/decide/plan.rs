@@ -60,4 +60,11 @@ impl Plan {
     pub fn record(self, record: Election) -> Self {
         self.wave([Step::Record(Box::new(record))])
     }
+
+    /// Adds a wave that creates an event with the reason and the message of the plan.
+    #[must_use]
+    pub fn announce(self) -> Self {
+        let event = Step::EmitEvent { reason: self.reason, message: self.message.clone() };
+        self.wave([event])
+    }
 }

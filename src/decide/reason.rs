@@ -6,9 +6,6 @@ mod rest;
 pub use define::Severity;
 pub(in crate::decide) use define::reasons;
 
-use serde::{Deserialize, Serialize};
-use std::fmt;
-
 reasons! {
     /// Why the operator decided what it did. Conditions, events, metrics and log lines of a group show these names and
     /// no others.

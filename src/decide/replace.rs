@@ -1,4 +1,4 @@
-//! The settings of pods that are created during an update, and pods that are made again because they do not work.
+//! The settings of pods that are created during an update, and pods that are re-created because they do not work.
 
 use super::{
     diagnose::View,
@@ -17,8 +17,6 @@ pub fn keeps_former(observation: &Observation) -> bool {
         return false;
     };
     let view = View { observation, record };
-    let mut pods =
-        observation.replicas.values().filter(|replica| replica.wanted && replica.pod.exists).map(|it| &it.pod);
     let is_open = || match observation.group.update.mode {
         UpdateMode::Manual => is_released(observation),
         // A correction of settings with which a pod has failed waits for no window.
@@ -29,14 +27,13 @@ pub fn keeps_former(observation: &Observation) -> bool {
         }
     };
     let may_begin = || is_open() && image::unproven(&view, &outdated(&view)).is_none();
-    has_failed(observation) || pods.any(|pod| pod.outdated) && !has_begun(observation) && !may_begin()
+    let is_due = observation.wanted().any(|(_, replica)| replica.pod.exists && replica.pod.outdated);
+    has_failed(observation) || is_due && !has_begun(observation) && !may_begin()
 }
 
 /// Whether a pod has the settings of the spec, and not those that all pods had before.
 fn has_begun(observation: &Observation) -> bool {
-    let mut pods =
-        observation.replicas.values().filter(|replica| replica.wanted && replica.pod.exists).map(|it| &it.pod);
-    pods.any(|pod| !pod.outdated && !pod.former)
+    observation.wanted().any(|(_, Replica { pod, .. })| pod.exists && !pod.outdated && !pod.former)
 }
 
 /// If people restart the pods: whether pods that are created now may have the settings of the spec. They say so with another

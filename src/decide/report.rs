@@ -3,8 +3,6 @@
 
 mod lines;
 
-pub use lines::{DatabaseReport, ReplicaReport};
-
 use super::{
     Election, Observation, Plan, Reason, Step, commit_quorum, databases,
     diagnose::View,
@@ -14,11 +12,15 @@ use super::{
     routing, spread, twin,
     update::{self, Progress},
 };
-use crate::model::{FailoverMode, Mode, ReplicaName, Role, condition::ConditionType, quorum};
-use serde::Serialize;
+use crate::model::{
+    FailoverMode, Mode, ReplicaName,
+    condition::ConditionType,
+    quorum,
+    status::{DatabaseStatus, ReplicaStatus},
+};
 
 /// A condition in the status. Some conditions are present only while they are True.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Condition {
     pub kind: ConditionType,
     /// `None`: nobody knows.
@@ -28,27 +30,30 @@ pub struct Condition {
     pub message: String,
 }
 
+impl Condition {
+    /// A condition that is True if its reason is `good`.
+    fn new(kind: ConditionType, good: Reason, (reason, message): (Reason, String)) -> Self {
+        Self { kind, status: Some(reason == good), reason, message }
+    }
+}
+
 /// The status of a group, without the record of elections and without facts that only Kubernetes has.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Report {
     /// The conditions, in the order in which users see them.
     pub conditions: Vec<Condition>,
-    /// The reason in the column REASON of `kubectl get`.
-    pub reason: Reason,
     /// The primary, if it serves or if only the operator cannot reach it.
     pub primary: Option<ReplicaName>,
     /// The replicas, sorted by name.
-    pub replicas: Vec<ReplicaReport>,
+    pub replicas: Vec<ReplicaStatus>,
     /// The databases, in the order of the spec.
-    pub databases: Vec<DatabaseReport>,
+    pub databases: Vec<DatabaseStatus>,
     /// The sequence number of the primary, as `major:minor`.
     pub sequence_number: Option<String>,
     /// How many synchronous secondaries are synchronized, of those that the spec asks for: `2/2`.
     pub synced: String,
     /// The commit quorum that is in force. While no primary serves, the one in the record.
     pub commit_quorum: u32,
-    /// The commit quorum that the spec asks for.
-    pub wanted_commit_quorum: u32,
     /// The product version of the primary.
     pub version: Option<String>,
     /// The warnings: the reason and one sentence for each.
@@ -62,32 +67,30 @@ pub fn report(observation: &Observation, plan: &Plan) -> Report {
     let blank = Election::first(observation.group.first().cloned().unwrap_or_else(unnamed), 0);
     let record = observation.record.as_ref().unwrap_or(&blank);
     let view = View { observation, record };
-    let serving = view.primary().filter(|own| own.role == Role::Primary && observation.record.is_some());
+    let serving = view.serving().filter(|_| observation.record.is_some());
     let routed = serving.is_some() && observation.routed.read_write.as_ref() == Some(record.primary());
     let wanted = observation.group.synchronous().saturating_sub(1);
     let wanted_now = |name: &&ReplicaName| observation.group.replicas.contains_key(*name);
     let synchronized =
         if serving.is_some() { view.synchronized_secondaries().filter(wanted_now).count() as u32 } else { 0 };
-    let mut report = Report {
-        conditions: vec![],
-        reason: plan.reason,
+    let update = update::progress(&view, plan);
+    let mut conditions = conditions(&view, plan, routed, synchronized, wanted);
+    conditions.push(updated(update.as_ref(), plan));
+    Report {
+        conditions,
         primary: (serving.is_some() || plan.reason == Reason::PrimaryUnreachable).then(|| record.primary().clone()),
         replicas: observation.replicas.keys().map(|name| lines::replica(&view, name)).collect(),
         databases: lines::databases(&view),
         sequence_number: serving.map(|own| own.number.to_string()),
         synced: format!("{synchronized}/{wanted}"),
         commit_quorum: serving.map_or(record.commit_quorum, |own| own.commit_quorum),
-        wanted_commit_quorum: observation.group.wanted_commit_quorum().value,
         version: observation
             .facts(record.primary())
             .map(|facts| facts.server.version.clone())
             .filter(|version| !version.is_empty()),
         warnings: super::warnings::warnings(&view),
-        update: update::progress(&view, plan),
-    };
-    report.conditions = conditions(&view, plan, routed, synchronized, wanted);
-    report.conditions.push(updated(report.update.as_ref(), plan));
-    report
+        update,
+    }
 }
 
 /// A group is Ready while its update waits for a person or a window. This condition shows when the update is over.
@@ -106,9 +109,10 @@ fn unnamed() -> ReplicaName {
 
 fn conditions(view: &View<'_>, plan: &Plan, routed: bool, synchronized: u32, wanted: u32) -> Vec<Condition> {
     let available = available(view, plan, routed);
-    let in_sync = synchronized_condition(view, plan, synchronized, wanted);
-    let ready_to_fail_over = failover_ready(view);
-    let quorum = commit_quorum_met(view, synchronized);
+    let healthy_if = |kind, found| Condition::new(kind, Reason::Healthy, found);
+    let in_sync = healthy_if(ConditionType::Synchronized, synchronization(view, plan, synchronized, wanted));
+    let ready_to_fail_over = healthy_if(ConditionType::FailoverReady, failover_ready(view));
+    let quorum = healthy_if(ConditionType::CommitQuorumMet, commit_quorum_met(view, synchronized));
     let stalled = plan.reason.severity() == Severity::Stalled;
     // Something that the spec asks for is not in force if its step fails again and again.
     let failing = super::warnings::failing(&view.observation.failing).filter(|_| view.observation.record.is_some());
@@ -117,36 +121,23 @@ fn conditions(view: &View<'_>, plan: &Plan, routed: bool, synchronized: u32, wan
         .filter(|_| matches!(plan.reason, Reason::Healthy | Reason::Following))
         .map(|fails| (Reason::StepFails, fails));
     let not_routed = routing::not_routed(view).map(|why| (Reason::NotRouted, why));
-    let (reason, why) = match not_routed.or(fails) {
-        Some(fails) => fails,
-        None => (plan.reason, plan.message.clone()),
-    };
+    let (reason, why) = not_routed.or(fails).unwrap_or_else(|| (plan.reason, plan.message.clone()));
     let complete = reason.is_rest() || reason == Reason::Paused && !view.observation.postponed;
     let all = available.status == Some(true) && in_sync.status == Some(true) && quorum.status == Some(true);
-    let healthy = || format!("{}; {}", available.message, in_sync.message);
     let message = match (why.is_empty(), failing) {
-        (true, _) => healthy(),
+        (true, _) => format!("{}; {}", available.message, in_sync.message),
         (false, Some(failing)) if reason == plan.reason => format!("{why}; {failing}"),
         (false, _) => why.clone(),
     };
     let ready = Condition { kind: ConditionType::Ready, status: (all && complete).into(), reason, message };
     let because = |kind| Condition { kind, status: Some(true), reason, message: why.clone() };
     let mut conditions = vec![ready, available, in_sync, ready_to_fail_over, quorum];
-    conditions.extend(spread::of(view.observation).map(|(reason, message)| Condition {
-        kind: ConditionType::Spread,
-        status: (reason == Reason::Spread).into(),
-        reason,
-        message,
-    }));
+    conditions.extend(spread::of(view.observation).map(|it| Condition::new(ConditionType::Spread, Reason::Spread, it)));
     conditions.extend((plan.reason.severity() == Severity::Blocked).then(|| because(ConditionType::FailoverBlocked)));
     conditions.extend((!complete && !stalled).then(|| because(ConditionType::Reconciling)));
     conditions.extend(stalled.then(|| because(ConditionType::Stalled)));
-    conditions.extend(logins::differing_logins(view).map(|message| Condition {
-        kind: ConditionType::LoginsDiffer,
-        status: Some(true),
-        reason: Reason::LoginsDiffer,
-        message,
-    }));
+    let differing = logins::differing_logins(view).map(|message| (Reason::LoginsDiffer, message));
+    conditions.extend(differing.map(|it| Condition::new(ConditionType::LoginsDiffer, Reason::LoginsDiffer, it)));
     conditions
 }
 
@@ -156,8 +147,7 @@ fn available(view: &View<'_>, plan: &Plan, routed: bool) -> Condition {
     if plan.reason == Reason::PrimaryUnreachable {
         return condition(None, Reason::PrimaryUnreachable, plan.message.clone());
     }
-    let own = view.primary().filter(|own| own.role == Role::Primary);
-    let Some(own) = own.filter(|_| routed) else {
+    let Some(own) = view.serving().filter(|_| routed) else {
         let (reason, message) = routing::not_routed(view)
             .map_or_else(|| (Reason::NoPrimary, plan.message.clone()), |why| (Reason::NotRouted, why));
         return condition(Some(false), reason, message);
@@ -179,28 +169,20 @@ fn available(view: &View<'_>, plan: &Plan, routed: bool) -> Condition {
         return condition(Some(false), Reason::CommitQuorumLost, message);
     }
     let present = view.connected_to_primary().len() as u32 + 1;
-    if own.commit_pending && present < quorum::majority(view.voters()) {
-        return condition(
-            Some(false),
-            Reason::ConfigurationQuorumLost,
-            format!(
-                "writes wait: only {present} of the {} voters (with the primary) that SQL Server needs to change the group's configuration are there; start a missing replica",
-                quorum::majority(view.voters())
-            ),
+    let majority = quorum::majority(view.voters());
+    if own.commit_pending && present < majority {
+        let message = format!(
+            "writes wait: only {present} of the {majority} voters (with the primary) that SQL Server needs to change the group's configuration are there; start a missing replica"
         );
+        return condition(Some(false), Reason::ConfigurationQuorumLost, message);
     }
     condition(Some(true), Reason::Healthy, format!("{} is primary", view.record.primary()))
 }
 
 fn below_commit_quorum(view: &View<'_>) -> Option<String> {
     let own = view.primary()?;
-    let there = own
-        .members
-        .iter()
-        .filter(|(name, member)| {
-            *name != view.record.primary() && member.mode == Mode::Synchronous && own.synchronized(name)
-        })
-        .count() as u32;
+    let secondaries = own.members.iter().filter(|(name, _)| *name != view.record.primary());
+    let there = secondaries.filter(|(name, it)| it.mode == Mode::Synchronous && own.synchronized(name)).count() as u32;
     (there < own.commit_quorum && !own.databases.is_empty()).then(|| {
         let quorum = own.commit_quorum;
         format!(
@@ -229,7 +211,7 @@ fn idle_copies(view: &View<'_>) -> String {
     )
 }
 
-fn synchronized_condition(view: &View<'_>, plan: &Plan, synchronized: u32, wanted: u32) -> Condition {
+fn synchronization(view: &View<'_>, plan: &Plan, synchronized: u32, wanted: u32) -> (Reason, String) {
     let good = synchronized >= wanted && databases::all_there(view);
     let reason = match plan.reason {
         _ if good => Reason::Healthy,
@@ -244,87 +226,57 @@ fn synchronized_condition(view: &View<'_>, plan: &Plan, synchronized: u32, wante
         true => "a database of the spec is not in the group".into(),
         false => format!("{synchronized} of {wanted} synchronous secondaries have every database synchronized"),
     };
-    Condition { kind: ConditionType::Synchronized, status: good.into(), reason, message }
+    (reason, message)
 }
 
 /// Whether another replica would be promoted if the primary failed now.
-fn failover_ready(view: &View<'_>) -> Condition {
-    let condition = |good: bool, reason, message: String| Condition {
-        kind: ConditionType::FailoverReady,
-        status: good.into(),
-        reason,
-        message,
-    };
+fn failover_ready(view: &View<'_>) -> (Reason, String) {
     let group = &view.observation.group;
     if group.paused {
-        return condition(false, Reason::Paused, "spec.paused is true".into());
+        return (Reason::Paused, "spec.paused is true".into());
     }
     let manual = group.failover.mode == FailoverMode::Manual
         || (group.failover.mode == FailoverMode::RequireCommitQuorum && view.record.commit_quorum == 0);
     if manual {
-        return condition(false, Reason::ManualFailoverOnly, "spec.failover.mode leaves it to a person".into());
+        return (Reason::ManualFailoverOnly, "spec.failover.mode leaves it to a person".into());
     }
     let survivors = view.connected_to_primary().len() as u32;
     if survivors < view.need() {
-        return condition(
-            false,
-            Reason::TooFewAnswers,
-            format!(
-                "if {} failed, only {survivors} of the {} voters that an election needs would answer",
-                view.record.primary(),
-                view.need()
-            ),
+        let message = format!(
+            "if {} failed, only {survivors} of the {} voters that an election needs would answer",
+            view.record.primary(),
+            view.need()
         );
+        return (Reason::TooFewAnswers, message);
     }
     let recorded = view.synchronized_secondaries().any(|name| view.record.last().followers.contains(name));
     if !recorded {
-        return condition(
-            false,
-            Reason::NotSynchronized,
-            "no synchronous secondary has every database synchronized".into(),
-        );
+        return (Reason::NotSynchronized, "no synchronous secondary has every database synchronized".into());
     }
     if view.observation.since_unplanned.is_some_and(|since| since < group.failover.minimum_interval) {
-        return condition(
-            false,
-            Reason::AntiFlap,
-            format!(
-                "there was an unplanned failover less than {} s ago (spec.failover.minimumIntervalSeconds); another one \
-                 would wait for the rest",
-                group.failover.minimum_interval.as_secs()
-            ),
+        let message = format!(
+            "there was an unplanned failover less than {} s ago (spec.failover.minimumIntervalSeconds); another one \
+             would wait for the rest",
+            group.failover.minimum_interval.as_secs()
         );
+        return (Reason::AntiFlap, message);
     }
-    condition(true, Reason::Healthy, "a synchronized secondary can take over".into())
+    (Reason::Healthy, "a synchronized secondary can take over".into())
 }
 
-fn commit_quorum_met(view: &View<'_>, synchronized: u32) -> Condition {
-    let condition = |good: bool, reason, message: String| Condition {
-        kind: ConditionType::CommitQuorumMet,
-        status: good.into(),
-        reason,
-        message,
+fn commit_quorum_met(view: &View<'_>, synchronized: u32) -> (Reason, String) {
+    let wanted = view.observation.group.wanted_commit_quorum();
+    let Some(in_force) = view.serving().map(|own| own.commit_quorum) else {
+        return (Reason::Lost, "no primary".into());
     };
-    let wanted = view.observation.group.wanted_commit_quorum().value;
-    let Some(own) = view.primary().filter(|own| own.role == Role::Primary) else {
-        return condition(false, Reason::Lost, "no primary".into());
-    };
-    if let Some(why) = commit_quorum::refused(view) {
-        return condition(false, Reason::Refused, commit_quorum::refused_message(view, own.commit_quorum, why));
+    if let Some(message) = commit_quorum::refused_in_words(view) {
+        return (Reason::Refused, message);
     }
-    if own.commit_quorum != wanted {
-        return condition(
-            false,
-            Reason::WaitingForReplica,
-            format!("commit quorum {} is in force, {wanted} is wanted", own.commit_quorum),
-        );
+    if in_force != wanted {
+        return (Reason::WaitingForReplica, format!("commit quorum {in_force} is in force, {wanted} is wanted"));
     }
-    let met = synchronized >= own.commit_quorum;
-    condition(
-        met,
-        if met { Reason::Healthy } else { Reason::Lost },
-        format!("{synchronized} synchronized secondaries, commit quorum {}", own.commit_quorum),
-    )
+    let reason = if synchronized >= in_force { Reason::Healthy } else { Reason::Lost };
+    (reason, format!("{synchronized} synchronized secondaries, commit quorum {in_force}"))
 }
 
 /// Whether the group has ever had a primary that served, according to the record.

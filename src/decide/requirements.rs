@@ -8,7 +8,7 @@ use super::{
 use crate::model::{
     Mode, ReplicaName,
     name::is_same,
-    version::{self, major, parts},
+    version::{major, parts},
 };
 
 /// The first build that supports configuration-only replicas: SQL Server 2017 CU1.
@@ -18,8 +18,7 @@ const WITHOUT_GROUPS: [&str; 2] = ["Express", "Web"];
 
 /// The first requirement that an instance does not meet, and what a user can do about it.
 pub fn unmet(observation: &Observation) -> Option<(Reason, String)> {
-    let wanted = || observation.replicas.iter().filter(|(_, replica)| replica.wanted);
-    let mut problems = wanted().filter_map(|(name, replica)| {
+    let mut problems = observation.wanted().filter_map(|(name, replica)| {
         let server = &replica.facts()?.server;
         alone(name, replica.mode, server)
             .or_else(|| beside_configuration_only(observation, name, server))
@@ -54,9 +53,8 @@ fn alone(name: &ReplicaName, mode: Mode, server: &Server) -> Option<String> {
 /// A message for an image whose SQL Server shortens the name of its host. The replicas of a group may then all have the
 /// same name. The limit may be 15 characters (microsoft/mssql-docker issue 503). Other images were observed to keep 24.
 fn cut(observation: &Observation) -> Option<String> {
-    let wanted = || observation.replicas.iter().filter(|(_, replica)| replica.wanted);
-    let longest = wanted().map(|(name, _)| name.as_str().len()).max()?;
-    wanted().find_map(|(name, replica)| {
+    let longest = observation.wanted().map(|(name, _)| name.as_str().len()).max()?;
+    observation.wanted().find_map(|(name, replica)| {
         let Probe::Silent { server: Some(server), .. } = &replica.probe else { return None };
         let (name, server) = (name.as_str(), server.as_str());
         let begins = name.get(..server.len()).is_some_and(|begin| begin.eq_ignore_ascii_case(server));
@@ -114,7 +112,7 @@ fn basic(observation: &Observation) -> Option<String> {
         ));
     }
     let standard = |facts: &Facts| facts.server.edition.starts_with("Standard");
-    let mut replicas = observation.replicas.iter().filter(|(_, replica)| replica.wanted && replica.mode.holds_data());
+    let mut replicas = observation.wanted().filter(|(_, replica)| replica.mode.holds_data());
     let (name, _) = replicas.find(|(_, replica)| replica.facts().is_some_and(standard))?;
     Some(format!(
         "{name} runs Standard, whose groups hold two replicas with data and one database; {wanted}; to go on: delete the \
@@ -127,20 +125,16 @@ fn basic(observation: &Observation) -> Option<String> {
 /// upgraded one after the other.
 fn other_version(observation: &Observation) -> Option<String> {
     let primary = observation.record.as_ref().map(|record| record.primary()).or(observation.group.first());
-    let (leader, major) = primary
-        .and_then(|name| observation.facts(name))
-        .and_then(|facts| Some((facts, major(&facts.server.version)?)))?;
-    let newcomers = observation.replicas.iter().filter(|(_, replica)| replica.wanted).filter_map(|(name, replica)| {
-        let facts = replica.facts().filter(|facts| facts.group.is_none())?;
-        Some((name, facts))
-    });
-    let mut others =
-        newcomers.filter(|(_, facts)| version::major(&facts.server.version).is_some_and(|other| other != major));
-    others.next().map(|(name, facts)| {
+    let own = &observation.facts(primary?)?.server.version;
+    let own_major = major(own)?;
+    let answers = observation.wanted().filter_map(|(name, replica)| Some((name, replica.facts()?)));
+    let mut newcomers = answers.filter(|(_, facts)| facts.group.is_none());
+    let other = newcomers.find(|(_, facts)| major(&facts.server.version).is_some_and(|other| other != own_major));
+    other.map(|(name, facts)| {
         format!(
-            "{name} runs {}, the group {}: a replica of another major version cannot be added; to go on: one spec.image for \
+            "{name} runs {}, the group {own}: a replica of another major version cannot be added; to go on: one spec.image for \
              all, then delete the pod",
-            facts.server.version, leader.server.version
+            facts.server.version
         )
     })
 }
@@ -150,10 +144,9 @@ fn other_version(observation: &Observation) -> Option<String> {
 /// change the server collation").
 pub fn other_collation(observation: &Observation, whose: impl Fn(&Facts) -> bool) -> Option<String> {
     let wanted = &observation.group.pods.collation;
-    let replicas = observation.replicas.iter().filter(|(_, replica)| replica.wanted);
-    let mut others = replicas.filter_map(|(name, replica)| Some((name, replica.facts().filter(|facts| whose(facts))?)));
+    let mut answers = observation.wanted().filter_map(|(name, replica)| Some((name, replica.facts()?)));
     let is_other = |server: &Server| !server.collation.is_empty() && !is_same(&server.collation, wanted);
-    let (name, facts) = others.find(|(_, facts)| is_other(&facts.server))?;
+    let (name, facts) = answers.find(|(_, facts)| whose(facts) && is_other(&facts.server))?;
     let own = &facts.server.collation;
     Some(format!(
         "{name} has collation {own}, with which its volume was made, and spec.collation is {wanted}; to go on: delete the group, keep its \

@@ -13,6 +13,7 @@ use super::{
     twin, update,
 };
 use crate::model::{ReplicaName, Role, quorum};
+use std::ops::ControlFlow;
 
 /// The reasons of single replicas. The group reports the worst one, with the messages of all. Those that only take time
 /// come last, so that they hide no fault.
@@ -30,10 +31,10 @@ pub fn store_settled(view: &View<'_>, record: &Election) -> Vec<Step> {
 
 /// The plan for a group whose primary serves.
 pub fn maintain(view: &View<'_>) -> Plan {
-    let (refusal, plan) = switchover::plan_if_due(view);
-    if let Some(plan) = plan {
-        return plan;
-    }
+    let answer = match switchover::plan_if_due(view) {
+        ControlFlow::Break(plan) => return plan,
+        ControlFlow::Continue(answer) => answer,
+    };
     let primary = view.record.primary();
     let mut record = view.record.clone();
     let returned = view.returned();
@@ -46,7 +47,7 @@ pub fn maintain(view: &View<'_>) -> Plan {
     let process =
         view.process_of(primary).filter(|now| leadership.process.as_ref().is_none_or(|known| known.is_another(now)));
     leadership.process = process.or(leadership.process.take());
-    let mut steps = refusal;
+    let mut steps = Vec::from_iter(answer);
     steps.extend(membership::joins(view, &mut record));
     steps.extend(membership::steps(view, &mut record));
     steps.extend(commit_quorum::set(view, &mut record));
@@ -93,12 +94,8 @@ fn is_stored(view: &View<'_>) -> bool {
 /// Ends client sessions that are still on a former primary after the Services lead to the new one.
 fn left_sessions(view: &View<'_>) -> Vec<Step> {
     let gave_up = |name: &&ReplicaName| view.observation.member(name).is_some_and(|group| group.role != Role::Primary);
-    view.observation
-        .staying
-        .iter()
-        .filter(gave_up)
-        .filter_map(|name| fence::end_sessions(view.observation, name))
-        .collect()
+    let former = view.observation.staying.iter().filter(gave_up);
+    former.filter_map(|name| fence::end_sessions(view.observation, name)).collect()
 }
 
 /// The most severe fact about a group whose primary serves.
@@ -112,22 +109,21 @@ fn condition(view: &View<'_>) -> (Reason, String) {
     let Some(own) = view.primary() else { return (Reason::NoPrimary, String::new()) };
     // A replica that is not in the configuration has to join first. Another message reports that.
     let is_member = |name| name != view.record.primary() && own.members.contains_key(name);
-    let members = view.observation.replicas.iter().filter(|(name, replica)| replica.wanted && is_member(*name));
+    let members = view.observation.wanted().filter(|(name, _)| is_member(*name));
     let mut problems: Vec<_> = members.filter_map(|(name, replica)| problem_of(view, name, replica)).collect();
     problems.extend(databases::being_added(view).map(|message| (Reason::Seeding, message)));
     problems.sort_by_key(|(reason, _)| WORST_FIRST.iter().position(|other| other == reason));
     if let Some((reason, _)) = problems.first() {
         return (*reason, problems.iter().map(|(_, message)| message.as_str()).collect::<Vec<_>>().join("; "));
     }
-    if let Some(why) = commit_quorum::refused(view) {
-        return (Reason::Refused, commit_quorum::refused_message(view, own.commit_quorum, why));
+    if let Some(message) = commit_quorum::refused_in_words(view) {
+        return (Reason::Refused, message);
     }
+    let wanted = commit_quorum::wanted(view);
     // A new group gets its commit quorum when it has its databases.
-    if own.commit_quorum != commit_quorum::wanted(view) && !restore::is_new(view.observation) {
-        return (
-            Reason::WaitingForReplica,
-            format!("commit quorum {} is not in force yet, {} is", commit_quorum::wanted(view), own.commit_quorum),
-        );
+    if own.commit_quorum != wanted && !restore::is_new(view.observation) {
+        let message = format!("commit quorum {wanted} is not in force yet, {} is", own.commit_quorum);
+        return (Reason::WaitingForReplica, message);
     }
     not_in_force(view).unwrap_or((Reason::Healthy, String::new()))
 }
@@ -136,8 +132,7 @@ fn condition(view: &View<'_>) -> (Reason, String) {
 fn problem_of(view: &View<'_>, name: &ReplicaName, replica: &Replica) -> Option<(Reason, String)> {
     if replica.facts().is_none() {
         let since = replica.silent_since.map(utc).map_or_else(String::new, |since| format!(" since {since}"));
-        let trouble = Some(view.trouble_of(name)).filter(|trouble| !trouble.is_empty());
-        let trouble = trouble.map_or_else(String::new, |trouble| format!(": {trouble}"));
+        let trouble = view.trouble_of(name).map_or_else(String::new, |trouble| format!(": {trouble}"));
         Some((Reason::ReplicaDown, format!("{name} does not answer{since}{trouble}")))
     } else if !view.is_following(name) {
         Some((Reason::Rejoining, not_following(view, name)))

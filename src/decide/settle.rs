@@ -85,7 +85,7 @@ fn promoted_message(view: &View<'_>, settled: &Election) -> String {
     format!(
         "{} is primary{from} at {}; followed by {}{lost}",
         settled.primary(),
-        view.number_of(settled.primary()),
+        view.primary().map_or_else(|| "?".into(), |own| own.number.to_string()),
         if names.is_empty() { "nobody yet".into() } else { names.join(", ") }
     )
 }

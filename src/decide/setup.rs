@@ -13,7 +13,7 @@ use std::{collections::BTreeSet, time::Duration};
 /// Steps that prepare every answering instance for its membership. The operator uses them only while no election runs.
 pub fn steps(observation: &Observation) -> Vec<Step> {
     let mut steps = Vec::new();
-    for (name, replica) in observation.replicas.iter().filter(|(_, replica)| replica.wanted) {
+    for (name, replica) in observation.wanted() {
         match &replica.probe {
             Probe::LoginRefused => steps.extend(as_admin(replica).then(|| Step::Provision(name.clone()))),
             Probe::Silent { .. } => {}
@@ -99,15 +99,13 @@ pub fn rotate(view: &View<'_>) -> Vec<Step> {
     let Some(word) = observation.group.certificate_rotation.as_ref().filter(|_| observation.upgrade.is_none()) else {
         return vec![];
     };
-    let wanted = observation.replicas.iter().filter(|(_, replica)| replica.wanted);
-    let old = |name: &&ReplicaName| observation.facts(name).is_some_and(|facts| facts.setup.rotation != *word);
-    let names: Vec<_> = wanted.map(|(name, _)| name).collect();
-    let connected = |name: &&ReplicaName| *name == primary || view.is_following(name);
-    if !complete(observation) || !names.iter().all(connected) {
+    let connected = |(name, _): (&ReplicaName, _)| name == primary || view.is_following(name);
+    if !complete(observation) || !observation.wanted().all(connected) {
         return vec![];
     }
-    let may = |name: &&ReplicaName| observation.replicas.get(*name).is_some_and(as_admin);
-    let next = names.iter().copied().filter(old).filter(may).min_by_key(|name| (*name == primary, name.ordinal()));
+    let is_old = |replica: &Replica| replica.facts().is_some_and(|facts| facts.setup.rotation != *word);
+    let due = observation.wanted().filter(|(_, replica)| is_old(replica) && as_admin(replica));
+    let next = due.map(|(name, _)| name).min_by_key(|name| (*name == primary, name.ordinal()));
     let Some(next) = next.filter(|_| twin::holds_rotation(view).is_none()) else { return vec![] };
     let message = format!("{next} makes itself another endpoint certificate, for {word}; its partners import it");
     vec![Step::RotateCertificate(next.clone()), Step::EmitEvent { reason: Reason::CertificateReplaced, message }]
@@ -134,8 +132,7 @@ pub fn restore_access(observation: &Observation, mut plan: Plan) -> Plan {
         Probe::Answered(_) => replica.admin_refused.is_some(),
         Probe::Silent { .. } => false,
     };
-    let refused =
-        observation.replicas.iter().filter(|(_, replica)| replica.wanted && refuses(replica) && as_admin(replica));
+    let refused = observation.wanted().filter(|(_, replica)| refuses(replica) && as_admin(replica));
     let steps = refused.map(|(name, _)| Step::Provision(name.clone()));
     let steps: Vec<_> = steps.filter(|step| !plan.steps().any(|known| known == step)).collect();
     let last = plan.waves.pop().unwrap_or_default();
@@ -145,13 +142,9 @@ pub fn restore_access(observation: &Observation, mut plan: Plan) -> Plan {
 /// Sets the passwords on instances that have older ones than the Secrets.
 pub fn passwords(observation: &Observation) -> Vec<Step> {
     let version = &observation.passwords;
-    let others = observation.replicas.iter().filter(|(_, replica)| {
-        let stored = replica.facts().filter(|facts| facts.group.is_some()).map(|facts| &facts.stored.passwords);
-        replica.wanted && as_admin(replica) && stored.is_some_and(|stored| stored.as_ref() != Some(version))
-    });
-    if version.is_empty() {
-        return vec![];
-    }
+    let is_other = |facts: &Facts| facts.group.is_some() && facts.stored.passwords.as_ref() != Some(version);
+    let is_due = |replica: &Replica| !version.is_empty() && as_admin(replica) && replica.facts().is_some_and(is_other);
+    let others = observation.wanted().filter(|(_, replica)| is_due(replica));
     others.map(|(name, _)| Step::SetPasswords { replica: name.clone(), version: version.clone() }).collect()
 }
 
@@ -193,5 +186,5 @@ pub fn ready(observation: &Observation, name: &ReplicaName) -> bool {
 
 /// Whether every instance that the spec asks for is ready.
 pub fn complete(observation: &Observation) -> bool {
-    observation.replicas.iter().filter(|(_, replica)| replica.wanted).all(|(name, _)| ready(observation, name))
+    observation.wanted().all(|(name, _)| ready(observation, name))
 }

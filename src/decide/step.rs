@@ -13,9 +13,9 @@ use std::collections::BTreeSet;
 
 /// One change in SQL Server or in Kubernetes.
 ///
-/// A step for SQL Server runs on `replica`, unless its comment says that it runs on the primary. The instance itself
+/// A step for SQL Server runs on `replica`, unless it runs on the primary and has a field for that. The instance itself
 /// checks the conditions of the step. In particular, it refuses a step if it has stored a newer `epoch` than that of
-/// the step.
+/// the step, which is the number of an election.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, strum::IntoStaticStr)]
 pub enum Step {
     /// Write the record. The API server refuses it if the object has changed since this pass read it.
@@ -50,25 +50,12 @@ pub enum Step {
         /// All members and their modes, including the first primary.
         members: Vec<(ReplicaName, Mode)>,
     },
-    /// `JOIN`, then `GRANT CREATE ANY DATABASE` if the replica holds data.
-    Join {
-        /// The new member.
-        replica: ReplicaName,
-        holds_data: bool,
-    },
+    /// `JOIN` on a new member, then `GRANT CREATE ANY DATABASE` if the replica holds data.
+    Join { replica: ReplicaName, holds_data: bool },
     /// `ADD REPLICA`, on the primary.
-    AddReplica {
-        primary: ReplicaName,
-        /// The new member.
-        replica: ReplicaName,
-        mode: Mode,
-    },
+    AddReplica { primary: ReplicaName, replica: ReplicaName, mode: Mode },
     /// `REMOVE REPLICA`, on the primary.
-    RemoveReplica {
-        primary: ReplicaName,
-        /// The member that has to go.
-        replica: ReplicaName,
-    },
+    RemoveReplica { primary: ReplicaName, replica: ReplicaName },
     /// `MODIFY REPLICA .. WITH (AVAILABILITY_MODE = ..)`, on the primary.
     SetMode {
         primary: ReplicaName,
@@ -94,11 +81,7 @@ pub enum Step {
         epoch: u64,
     },
     /// Store `epoch` on the instance and change nothing else.
-    StoreEpoch {
-        replica: ReplicaName,
-        /// The epoch of the election.
-        epoch: u64,
-    },
+    StoreEpoch { replica: ReplicaName, epoch: u64 },
     /// Store `epoch` and stop the mirroring endpoint. The replica keeps its role, but it cannot harden commits for any
     /// primary.
     StopEndpoint {
@@ -108,11 +91,7 @@ pub enum Step {
         although_connected: bool,
     },
     /// Store `epoch`, then `OFFLINE`.
-    Offline {
-        replica: ReplicaName,
-        /// The epoch of the election.
-        epoch: u64,
-    },
+    Offline { replica: ReplicaName, epoch: u64 },
     /// Start the mirroring endpoint and let all partners connect, except those in `deny`.
     StartEndpoint {
         replica: ReplicaName,
@@ -122,11 +101,7 @@ pub enum Step {
         deny: BTreeSet<ReplicaName>,
     },
     /// `SET (ROLE = SECONDARY)`. The statement names no primary: the replica follows the first one that connects to it.
-    Follow {
-        replica: ReplicaName,
-        /// The epoch of the election.
-        epoch: u64,
-    },
+    Follow { replica: ReplicaName, epoch: u64 },
     /// `OFFLINE`, then `DROP AVAILABILITY GROUP`, on a secondary that has to join the group again. The instance refuses
     /// it if it is PRIMARY.
     Leave {
@@ -148,19 +123,10 @@ pub enum Step {
         /// endpoint as it is.
         start_endpoint_without: Option<BTreeSet<ReplicaName>>,
     },
-    /// Store the record of a settled election on an instance.
-    StoreSettled {
-        replica: ReplicaName,
-        /// The record, which includes the epoch.
-        record: Box<Election>,
-    },
+    /// Store the record of a settled election, which includes the epoch, on an instance.
+    StoreSettled { replica: ReplicaName, record: Box<Election> },
     /// `SET (REQUIRED_SYNCHRONIZED_SECONDARIES_TO_COMMIT = ..)`, on the primary.
-    SetCommitQuorum {
-        /// The primary.
-        replica: ReplicaName,
-        epoch: u64,
-        value: u32,
-    },
+    SetCommitQuorum { replica: ReplicaName, epoch: u64, value: u32 },
     /// Stop the mirroring endpoint, wait for three seconds, and start it again.
     RestartEndpoint {
         replica: ReplicaName,
@@ -172,27 +138,15 @@ pub enum Step {
     DeletePod(ReplicaName),
     /// Try the image that the spec asks for on the node of this replica, in a pod of its own.
     CheckImage(ReplicaName),
-    /// `CREATE DATABASE` with recovery model FULL, then a first backup.
-    CreateDatabase {
-        /// The primary.
-        replica: ReplicaName,
-        database: DatabaseName,
-    },
-    /// `ADD DATABASE`. Before that, set recovery model FULL and take a first backup if the database has no log chain.
-    AddDatabase {
-        /// The primary.
-        replica: ReplicaName,
-        database: DatabaseName,
-    },
-    /// `CHECKPOINT` in a database.
-    Checkpoint {
-        /// The primary.
-        replica: ReplicaName,
-        database: DatabaseName,
-    },
+    /// `CREATE DATABASE` with recovery model FULL, then a first backup, on the primary.
+    CreateDatabase { replica: ReplicaName, database: DatabaseName },
+    /// `ADD DATABASE`, on the primary. Before that, set recovery model FULL and take a first backup if the database has
+    /// no log chain.
+    AddDatabase { replica: ReplicaName, database: DatabaseName },
+    /// `CHECKPOINT` in a database, on the primary.
+    Checkpoint { replica: ReplicaName, database: DatabaseName },
     /// `SET HADR RESUME` on a secondary. SQL Server discards what only this copy has.
     Resume {
-        /// The secondary.
         replica: ReplicaName,
         database: DatabaseName,
         epoch: u64,
@@ -207,13 +161,9 @@ pub enum Step {
         /// chooses the SID.
         sid: Option<String>,
     },
-    /// Create the users of an application's login in its databases and set their roles. Fixed roles that the spec does
-    /// not list are taken away.
-    EnsureUsers {
-        /// The primary.
-        replica: ReplicaName,
-        login: LoginName,
-    },
+    /// Create the users of an application's login in its databases on the primary, and set their roles. Fixed roles that
+    /// the spec does not list are taken away.
+    EnsureUsers { replica: ReplicaName, login: LoginName },
     /// Create or change the logon trigger of a fence, or drop it.
     SetFence {
         replica: ReplicaName,
@@ -239,10 +189,7 @@ pub enum Step {
         leads: bool,
     },
     /// A step for the twin of the group.
-    Twin {
-        replica: ReplicaName,
-        step: Box<twin::Step>,
-    },
+    Twin { replica: ReplicaName, step: Box<twin::Step> },
     /// Write which upgrade the group takes part in. `None`: none. The API server refuses it if the object has changed
     /// since this pass read it.
     SetUpgrade(Option<Box<ActiveUpgrade>>),
@@ -258,11 +205,7 @@ pub enum Step {
         readable: bool,
     },
     /// Set the operator's readiness gate on a pod.
-    SetReadiness {
-        replica: ReplicaName,
-        /// Whether the pod counts as ready.
-        ready: bool,
-    },
+    SetReadiness { replica: ReplicaName, ready: bool },
     /// Write the status of a `Failover` object.
     UpdateFailoverStatus {
         /// The name of the `Failover`.
@@ -276,6 +219,7 @@ pub enum Step {
     },
     /// Create a Job that backs up, restores or drills.
     StartJob(Box<Job>),
+    /// Delete such a Job.
     DeleteJob(JobKind),
     /// Write the status of a `Backup` object.
     UpdateBackupStatus {
@@ -285,12 +229,8 @@ pub enum Step {
         outcome: Option<Outcome>,
         message: String,
     },
-    /// Create an event on the `AvailabilityGroup`.
-    EmitEvent {
-        reason: Reason,
-        /// One sentence.
-        message: String,
-    },
+    /// Create an event with one sentence on the `AvailabilityGroup`.
+    EmitEvent { reason: Reason, message: String },
 }
 
 impl Step {

@@ -11,14 +11,15 @@ use super::{
     timing::DELETED,
 };
 use crate::model::ReplicaName;
+use std::ops::ControlFlow::{self, Break, Continue};
 
-/// Handles a `Failover` object, or a primary that has to go. Returns the steps for a request that needs no election,
-/// and otherwise the plan that opens one.
-pub fn plan_if_due(view: &View<'_>) -> (Vec<Step>, Option<Plan>) {
-    if let Some(request) = &view.observation.request {
-        return serve(view, request);
+/// Handles a `Failover` object, or a primary that has to go. It breaks with the plan that opens an election. Otherwise
+/// the pass continues, with the answer to a request that needs no election.
+pub fn plan_if_due(view: &View<'_>) -> ControlFlow<Plan, Option<Step>> {
+    match &view.observation.request {
+        Some(request) => serve(view, request),
+        None => replace_leaving_primary(view).map_or(Continue(None), Break),
     }
-    (vec![], replace_leaving_primary(view))
 }
 
 /// Moves the role to another replica if the pod of the primary is being deleted, or if the spec does not ask for that
@@ -73,20 +74,13 @@ pub fn report_waiting(observation: &Observation, plan: Plan) -> Plan {
     plan.wave(vec![Step::UpdateFailoverStatus { request, epoch: None, finished: None, reason, message }])
 }
 
-fn serve(view: &View<'_>, request: &Request) -> (Vec<Step>, Option<Plan>) {
+fn serve(view: &View<'_>, request: &Request) -> ControlFlow<Plan, Option<Step>> {
     let record = view.record;
     let primary = record.primary();
     let answer = |well: bool, reason: Reason, message: String| {
-        (
-            vec![Step::UpdateFailoverStatus {
-                request: request.name.clone(),
-                epoch: Some(record.epoch),
-                finished: Some(well),
-                reason,
-                message,
-            }],
-            None,
-        )
+        let request = request.name.clone();
+        let epoch = Some(record.epoch);
+        Continue(Some(Step::UpdateFailoverStatus { request, epoch, finished: Some(well), reason, message }))
     };
     let cause = &record.cause;
     if cause.request.as_ref() == Some(&request.uid) {
@@ -101,25 +95,16 @@ fn serve(view: &View<'_>, request: &Request) -> (Vec<Step>, Option<Plan>) {
         } else if request.forced {
             answer(false, Reason::ElectionClosed, format!("{primary} answers as primary: nothing was forced"))
         } else {
-            answer(
-                false,
-                Reason::NotSynchronized,
-                format!(
-                    "{primary} is primary: the switchover was not possible without data loss; epoch {}",
-                    record.epoch
-                ),
-            )
+            let why = "the switchover was not possible without data loss";
+            answer(false, Reason::NotSynchronized, format!("{primary} is primary: {why}; epoch {}", record.epoch))
         };
     }
     if request.expired {
         return answer(false, Reason::Expired, "older than expiresAfterSeconds".into());
     }
     if request.forced {
-        return answer(
-            false,
-            Reason::NotLegal,
-            format!("{primary} is primary: a forced failover is for a group without one; use mode Planned"),
-        );
+        let message = format!("{primary} is primary: a forced failover is for a group without one; use mode Planned");
+        return answer(false, Reason::NotLegal, message);
     }
     if request.target.as_ref() == Some(primary) {
         return answer(true, Reason::SwitchoverCompleted, format!("{primary} is primary already"));
@@ -129,7 +114,7 @@ fn serve(view: &View<'_>, request: &Request) -> (Vec<Step>, Option<Plan>) {
     }
     let cause =
         Cause { planned: true, request: Some(request.uid.clone()), target: request.target.clone(), ..Cause::default() };
-    (vec![], Some(open_election(view, OldPrimary::HandsOver, cause, &format!("Failover {} asks for it", request.name))))
+    Break(open_election(view, OldPrimary::HandsOver, cause, &format!("Failover {} asks for it", request.name)))
 }
 
 /// Whether the election for this request made the present primary. If a forced election was closed, the old primary is

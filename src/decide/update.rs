@@ -39,7 +39,7 @@ const CROWDED: &str = "it waits for its turn: --updates-at-once of the operator 
 const CHECKED: Duration = Duration::from_secs(2);
 
 /// The state of an update, for the status.
-#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Progress {
     /// Pods with older settings, in the order in which they restart.
     pub pods: Vec<ReplicaName>,
@@ -75,7 +75,7 @@ pub fn progress(view: &View<'_>, plan: &Plan) -> Option<Progress> {
 
 /// What may be left for a person after a new version of SQL Server (SQL Server docs, "Upgrade availability group replicas").
 pub fn afterwards(observation: &Observation) -> Option<String> {
-    let databases = observation.facts(observation.record.as_ref()?.primary())?.databases.iter();
+    let databases = observation.primary()?.databases.iter();
     let names: Vec<_> = databases.filter(|(_, facts)| facts.replicates).map(|(name, _)| name.as_str()).collect();
     (!names.is_empty()).then(|| {
         format!(
@@ -312,15 +312,11 @@ fn hand_over(view: &View<'_>, primary: &ReplicaName, waits: impl Fn(Reason, Stri
     }
     let again = view.observation.update.since.filter(|_| came_back);
     let cause = Cause { planned: true, target: Some(target.clone()), again, ..Cause::default() };
-    open_election(
-        view,
-        OldPrimary::HandsOver,
-        cause,
-        &format!("{primary} hands over before it restarts with the new settings"),
-    )
+    let why = format!("{primary} hands over before it restarts with the new settings");
+    open_election(view, OldPrimary::HandsOver, cause, &why)
 }
 
-/// A sentence about a newer major version that the next primary has. Empty if it has none.
+/// A sentence about a newer major version that the next primary has. `None`: it has none.
 fn conversion(view: &View<'_>) -> Option<String> {
     let own = &view.observation.facts(view.record.primary())?.server.version;
     let version = image::version(view).filter(|version| major(version) > major(own))?;

@@ -1,13 +1,13 @@
 //! Warnings about things that work, but not as well as users may expect.
 
 use super::{
-    Reason,
+    Reason, databases,
     diagnose::{View, utc},
     logins,
     observation::Failing,
     routing,
 };
-use crate::model::{LoginName, Management};
+use crate::model::LoginName;
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
@@ -22,15 +22,11 @@ pub fn warnings(view: &View<'_>) -> Vec<(Reason, String)> {
         let message = "two synchronous replicas without a configuration-only one: when the primary is lost nothing is promoted by itself (unless commit quorum is 1); add spec.configurationOnly.replicas: 1 or a third replica";
         warnings.push((Reason::TwoSynchronousReplicas, message.into()));
     }
-    let tag = group.pods.image.rsplit(':').next().unwrap_or_default();
-    if tag.ends_with("latest") {
-        warnings.push((
-            Reason::MovingTag,
-            format!(
-                "the tag of {} moves: pods started later may run another version; pin a cumulative update",
-                group.pods.image
-            ),
-        ));
+    let image = &group.pods.image;
+    if image.ends_with("latest") {
+        let message =
+            format!("the tag of {image} moves: pods started later may run another version; pin a cumulative update");
+        warnings.push((Reason::MovingTag, message));
     }
     warnings.extend(mixed_versions(view).or_else(|| long_mixed(view)).map(|message| (Reason::MixedVersions, message)));
     if let Some(long) = group.replicas.keys().find(|name| name.as_str().len() > 15) {
@@ -59,7 +55,7 @@ pub fn warnings(view: &View<'_>) -> Vec<(Reason, String)> {
 
 /// A sentence about replicas with the same image and different versions of SQL Server.
 fn mixed_versions(view: &View<'_>) -> Option<String> {
-    let updated = view.observation.replicas.iter().filter(|(_, replica)| replica.wanted && !replica.pod.outdated);
+    let updated = view.observation.wanted().filter(|(_, replica)| !replica.pod.outdated);
     let versions: BTreeMap<_, _> =
         updated.filter_map(|(name, replica)| Some((&replica.facts()?.server.version, name))).collect();
     let (older, newer) = (versions.first_key_value()?, versions.last_key_value()?);
@@ -151,8 +147,7 @@ const LOG_BACKUP_OVERDUE: i64 = 24 * 3_600;
 /// creation: the first backup that the operator takes is a full backup to nowhere.
 fn overdue(view: &View<'_>) -> Option<String> {
     let backups = view.observation.log_backups.as_ref()?;
-    let managed = view.observation.group.databases.iter().filter(|database| database.management == Management::Managed);
-    let overdue = managed.filter_map(|database| {
+    let overdue = databases::managed(view).filter_map(|database| {
         let backup = backups.get(&database.name)?;
         let since = backup.last.unwrap_or(backup.created);
         let words = match backup.last {

@@ -93,15 +93,6 @@ pub enum Writers {
     Nobody,
 }
 
-/// A commit quorum, and whether the user set it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CommitQuorum {
-    /// How many synchronized secondaries a commit waits for.
-    pub value: u32,
-    /// True: the operator computed it from the topology. False: the user set it.
-    pub computed: bool,
-}
-
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Database {
     pub name: DatabaseName,
@@ -320,11 +311,8 @@ impl Group {
     }
 
     /// The commit quorum that the spec asks for, or the computed one if the user set none.
-    pub fn wanted_commit_quorum(&self) -> CommitQuorum {
-        match self.commit_quorum {
-            Some(value) => CommitQuorum { value, computed: false },
-            None => CommitQuorum { value: quorum::default_commit_quorum(self.synchronous()), computed: true },
-        }
+    pub fn wanted_commit_quorum(&self) -> u32 {
+        self.commit_quorum.unwrap_or_else(|| quorum::default_commit_quorum(self.synchronous()))
     }
 
     /// The replica that becomes the first primary of a new group: `<name>-0`.

@@ -13,12 +13,13 @@ pub mod replica;
 pub mod schedule;
 pub mod sequence;
 mod service;
+pub mod status;
 pub mod twin;
 pub mod update;
 pub mod upgrade;
 pub mod version;
 
-pub use group::{CommitQuorum, Database, FailoverMode, Group, Login, Management, SecondaryConnections, Writers};
+pub use group::{Database, FailoverMode, Group, Login, Management, SecondaryConnections, Writers};
 pub use lsn::Lsn;
 pub use name::{DatabaseName, GroupName, LoginName, ReplicaName};
 pub use replica::{Mode, Role};

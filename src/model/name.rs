@@ -29,26 +29,15 @@ pub fn hash(text: &str) -> String {
 }
 
 /// Why a text cannot be a name.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NameError {
+    #[error("must not be empty")]
     Empty,
-    /// The text has more characters than this limit.
+    #[error("must have at most {0} characters")]
     TooLong(usize),
-    /// The text contains a control character.
+    #[error("must not contain control characters")]
     Control,
 }
-
-impl fmt::Display for NameError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Empty => f.write_str("must not be empty"),
-            Self::TooLong(limit) => write!(f, "must have at most {limit} characters"),
-            Self::Control => f.write_str("must not contain control characters"),
-        }
-    }
-}
-
-impl std::error::Error for NameError {}
 
 /// The maximum length of `sysname`, in characters.
 const SYSNAME: usize = 128;

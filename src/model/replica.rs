@@ -1,60 +1,28 @@
 //! The roles and the availability modes of replicas.
 
 use serde::{Deserialize, Serialize};
-use std::fmt;
 
 /// The role of a replica, from `sys.dm_hadr_availability_replica_states.role`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::Display, strum::FromRepr)]
+#[repr(u8)]
+#[strum(serialize_all = "UPPERCASE")]
 pub enum Role {
-    /// 0: the replica has no role. It follows no primary and serves no clients.
-    Resolving,
-    /// 1
-    Primary,
-    /// 2
-    Secondary,
+    /// The replica has no role. It follows no primary and serves no clients.
+    Resolving = 0,
+    Primary = 1,
+    Secondary = 2,
 }
 
 impl Role {
-    /// Reads the number of the view. `None`: an unknown number.
-    pub fn from_number(number: u8) -> Option<Self> {
-        match number {
-            0 => Some(Self::Resolving),
-            1 => Some(Self::Primary),
-            2 => Some(Self::Secondary),
-            _ => None,
-        }
-    }
-
     /// The number of the view.
     pub fn number(self) -> u8 {
         self as u8
     }
 }
 
-impl fmt::Display for Role {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Resolving => "RESOLVING",
-            Self::Primary => "PRIMARY",
-            Self::Secondary => "SECONDARY",
-        })
-    }
-}
-
 /// The availability mode of a replica.
 #[derive(
-    Clone,
-    Copy,
-    Debug,
-    PartialEq,
-    Eq,
-    PartialOrd,
-    Ord,
-    Hash,
-    Serialize,
-    Deserialize,
-    strum::Display,
-    strum::VariantArray,
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, strum::Display, strum::VariantArray,
 )]
 pub enum Mode {
     /// It votes and holds data. It may become primary.

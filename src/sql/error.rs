@@ -1,7 +1,5 @@
 //! Errors of an instance, sorted by what the caller may do next.
 
-use std::fmt;
-
 /// Why a batch failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
@@ -18,19 +16,14 @@ pub enum Error {
 }
 
 /// An error message of SQL Server.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("error {number}: {message}")]
 pub struct Refusal {
-    /// Number in `sys.messages`. The operator's own batches throw 50001 to 50010 ([`guard`]), the runner of scripts 50020.
+    /// Number in `sys.messages`. The operator's own batches throw 50001 to 50011 ([`guard`]), the runner of scripts 50020.
     pub number: i32,
     /// Severity. SQL Server ends the connection from 20 on.
     pub class: u8,
     pub message: String,
-}
-
-impl fmt::Display for Refusal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "error {}: {}", self.number, self.message)
-    }
 }
 
 /// Longest message of an instance that is reported, in characters.
@@ -69,8 +62,6 @@ pub const LOGIN_REFUSED: &[i32] = &[18_456, 18_470, 18_486, 18_487, 18_488];
 /// or the login may not see it. 15247: it may not do this. Rights on an endpoint disappear without a message when a
 /// user gives the endpoint another owner.
 const RIGHT_MISSING: &[i32] = &[229, 262, 297, 300, 15_151, 15_247];
-/// FAILOVER is refused, because a database is not synchronized according to the replica's own copy of the configuration.
-pub const NOT_READY: i32 = 41_142;
 
 /// SQL Server refuses a commit quorum. 35248: it is larger than the number of secondaries. 47108: the group has a
 /// configuration-only replica.
@@ -221,7 +212,7 @@ mod tests {
         assert!(Error::Lost(String::new()).is_doubtful());
         assert!(refused(41_149, 16).is_doubtful());
         assert!(refused(596, 21).is_doubtful());
-        assert!(!refused(NOT_READY, 16).is_doubtful());
+        assert!(!refused(41_142, 16).is_doubtful());
         assert!(!Error::Retry(String::new()).is_doubtful());
     }
 

@@ -23,15 +23,13 @@ use tiberius::{ColumnData, Row};
 /// `operational_state` while a FAILOVER is running.
 const PENDING_FAILOVER: i64 = 0;
 
-type Sets<'a> = [&'a [Row]; 11];
-
 /// The facts in an answer to the probe of `replica`.
 pub fn read(replica: &ReplicaName, answer: &[Vec<Row>]) -> Result<Facts, String> {
-    let sets: Vec<&[Row]> = answer.iter().map(Vec::as_slice).collect();
-    let sets: Sets<'_> =
-        sets.try_into().map_err(|sets: Vec<_>| format!("{} result sets where 11 were asked for", sets.len()))?;
     let [server, stored, certificates, endpoints, partners, group, members, group_databases, databases, logins, fence] =
-        sets;
+        answer
+    else {
+        return Err(format!("{} result sets where 11 were asked for", answer.len()));
+    };
     let server = read_server(server)?;
     let setup = read_setup(replica, certificates, endpoints, partners)?;
     let group = match group.first() {
@@ -65,9 +63,7 @@ pub fn read_first(answer: &[Vec<Row>], known: &Facts) -> Result<Facts, String> {
         stored: read_stored(stored)?,
         group: group.map(|group| GroupFacts { members, ..group }),
         databases: read_databases(databases)?,
-        setup: Setup::default(),
-        logins: BTreeMap::new(),
-        fence: None,
+        ..Facts::default()
     };
     read_endpoint(endpoints, &mut newer.setup)?;
     if newer.group.is_some() && known.group.is_none() {
@@ -177,7 +173,7 @@ fn read_endpoint(endpoints: &[Row], setup: &mut Setup) -> Result<(), String> {
 
 /// The state of the group on this instance, without members and databases.
 fn read_state(row: &Cells<'_>) -> Result<GroupFacts, String> {
-    let role = row.number("role")?.and_then(|number| u8::try_from(number).ok()).and_then(Role::from_number);
+    let role = row.number("role")?.and_then(|number| u8::try_from(number).ok()).and_then(Role::from_repr);
     let pending = row.number("operational_state")? == Some(PENDING_FAILOVER);
     let commit_quorum = row.number("commit_quorum")?.unwrap_or(0);
     let waiting = row.number("commit_pending")?;
@@ -299,7 +295,7 @@ pub(super) fn read_fence(rows: &[Row]) -> Result<Option<FenceFacts>, String> {
 
 /// The replica to which the name of a partner's login or certificate belongs.
 fn partner_of(text: &str) -> Option<ReplicaName> {
-    ReplicaName::new(text.strip_prefix(super::statement::name::PARTNER)?).ok()
+    ReplicaName::new(text.strip_prefix(name::PARTNER)?).ok()
 }
 
 /// Upper-case hex, the form in which SIDs are written.

@@ -244,13 +244,8 @@ WHERE d.database_id > 4 AND d.state = 0 AND d.recovery_model = 1;";
 
 /// Log backups by database. Errors: the answer does not belong to [`LOG_BACKUPS`].
 pub fn read_log_backups(answer: &[Vec<Row>]) -> Result<BTreeMap<DatabaseName, LogBackup>, Error> {
-    let mut backups = BTreeMap::new();
-    for row in answer.last().into_iter().flatten() {
-        if let Some((name, backup)) = read_log_backup(&Cells(row)).map_err(Error::Lost)? {
-            backups.insert(name, backup);
-        }
-    }
-    Ok(backups)
+    let rows = answer.last().into_iter().flatten();
+    rows.filter_map(|row| read_log_backup(&Cells(row)).map_err(Error::Lost).transpose()).collect()
 }
 
 fn read_log_backup(row: &Cells<'_>) -> Result<Option<(DatabaseName, LogBackup)>, String> {
@@ -305,11 +300,8 @@ pub fn read_login_names(answer: &[Vec<Row>]) -> Result<BTreeSet<LoginName>, Erro
 
 /// Databases of the spec in which a login of the spec needs a user.
 pub fn databases_with_users(group: &Group) -> impl Iterator<Item = &DatabaseName> {
-    group
-        .databases
-        .iter()
-        .map(|database| &database.name)
-        .filter(|database| group.logins.iter().any(|login| login.databases.contains_key(*database)))
+    let names = group.databases.iter().map(|database| &database.name);
+    names.filter(|database| group.logins.iter().any(|login| login.databases.contains_key(*database)))
 }
 
 /// Whether `facts` come from the instance of `replica`. A Service or a host name may lead to another one.

@@ -122,7 +122,7 @@ impl Metrics {
 
     /// Records how long one part of a change of the primary took.
     pub fn part(&self, part: Part, took: Duration) {
-        self.parts.get_or_create(&[("part", part.as_str())]).observe(took.as_secs_f64());
+        self.parts.get_or_create(&[("part", part.into())]).observe(took.as_secs_f64());
     }
 
     /// Counts a change of the primary: Planned, Unplanned or Forced.

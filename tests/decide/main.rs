@@ -377,7 +377,7 @@ fn one_instance_that_names_itself_primary_in_a_newer_record_is_not_believed() {
     let mut world = three();
     let record = world.record.clone().unwrap();
     let (liar, epoch) = (name("orders-2"), record.epoch + 1);
-    let forged = record.adopt(epoch, Leadership::new(liar.clone(), BTreeSet::new()));
+    let forged = record.adopt(epoch, Leadership { primary: liar.clone(), process: None, followers: BTreeSet::new() });
     let instance = world.instance("orders-2");
     (instance.epoch, instance.settled) = (epoch, Some(Election { voters: [liar].into(), ..forged }));
     for _ in 0..50 {

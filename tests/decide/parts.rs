@@ -11,7 +11,7 @@ use quorate::{
 use std::time::Duration;
 
 fn ms(parts: &[(Part, Duration)]) -> Vec<(&'static str, u128)> {
-    parts.iter().map(|(part, took)| (part.as_str(), took.as_millis())).collect()
+    parts.iter().map(|(part, took)| (part.into(), took.as_millis())).collect()
 }
 
 #[test]

@@ -112,8 +112,9 @@ fn what_was_not_read_is_not_overdue_and_what_a_person_looks_after_neither() {
 #[test]
 fn an_overdue_log_backup_stalls_nothing_and_its_sentence_does_not_change_as_time_goes_on() {
     let first = observation(None, 0);
-    let report = report::report(&first, &decide::decide(&first));
-    assert_eq!(report.reason, Reason::Healthy);
+    let plan = decide::decide(&first);
+    let report = report::report(&first, &plan);
+    assert_eq!(plan.reason, Reason::Healthy);
     assert!(report.conditions.iter().all(|condition| condition.kind != ConditionType::Stalled));
     let mut later = first.clone();
     later.at += 60_000;

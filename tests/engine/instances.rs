@@ -310,7 +310,6 @@ impl Instances {
             carried: &[],
             group,
             partners: self.group.replicas.keys().cloned().collect(),
-            certificates: &BTreeMap::new(),
             look: &secret,
             act: &secret,
             admin: &secret,

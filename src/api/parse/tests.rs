@@ -31,7 +31,7 @@ fn the_smallest_spec_becomes_a_group_with_every_default() {
     let group = with("/spec/paused", json!(false)).unwrap();
     let names: Vec<_> = group.replicas.keys().map(ReplicaName::as_str).collect();
     assert_eq!(names, ["orders-0", "orders-1", "orders-2"]);
-    assert_eq!(group.wanted_commit_quorum().value, 1);
+    assert_eq!(group.wanted_commit_quorum(), 1);
     assert_eq!(group.pods.admin_secret, ("orders-admin".into(), "password".into()));
     assert_eq!(group.pods.by_mode[&Mode::Synchronous].server_memory_mib(), 3276);
     let effective = effective(&group);

@@ -38,10 +38,6 @@ fn find<'a>(status: Before<'a>, kind: ConditionType) -> Option<&'a Condition> {
     condition::find(&status?.conditions, kind)
 }
 
-fn reason(word: &str) -> Option<Reason> {
-    Reason::ALL.iter().copied().find(|reason| reason.as_str() == word)
-}
-
 /// A status has whole seconds. This is the last one up to `at`.
 fn time(at: Timestamp) -> Time {
     Time(Timestamp::from_second(at.as_second()).unwrap_or(at))
@@ -118,7 +114,7 @@ pub fn warnings(observation: &Observation, before: Before<'_>) -> Vec<Warning> {
     let known = || {
         let known =
             before.filter(|_| observation.group.protection.backup.is_some()).into_iter().flat_map(|it| &it.warnings);
-        known.filter_map(|warning| Some((reason(&warning.reason)?, warning.message.clone()))).collect()
+        known.filter_map(|warning| Some((warning.reason.parse::<Reason>().ok()?, warning.message.clone()))).collect()
     };
     let mut all = recoverable::reports(observation).map_or_else(known, |reports| recoverable::warnings(&reports));
     // Who has named a moment must not take other data for that moment.
@@ -217,7 +213,7 @@ pub fn events(before: Before<'_>, after: &AvailabilityGroupStatus) -> Vec<(Reaso
         let Some(now) = find(Some(after), kind) else { continue };
         let is_another_drill = kind == ConditionType::Proven && last_drill(before) != last_drill(Some(after));
         if is_another_drill || find(before, kind).is_none_or(|old| old.reason != now.reason) {
-            events.extend(reason(&now.reason).map(|reason| (reason, now.message.clone())));
+            events.extend(now.reason.parse::<Reason>().ok().map(|reason| (reason, now.message.clone())));
         }
     }
     let known =
@@ -239,7 +235,7 @@ pub fn events(before: Before<'_>, after: &AvailabilityGroupStatus) -> Vec<(Reaso
     }
     events.extend(restored.and_then(|restored| Some((Reason::NothingRestored, restored.message.clone()?))));
     let new = after.warnings.iter().filter(|warning| before.is_none_or(|before| !before.warnings.contains(warning)));
-    events.extend(new.filter_map(|warning| Some((reason(&warning.reason)?, warning.message.clone()))));
+    events.extend(new.filter_map(|warning| Some((warning.reason.parse::<Reason>().ok()?, warning.message.clone()))));
     events.dedup();
     events
 }

@@ -35,6 +35,6 @@ pub fn event<'a>(
     let is_known = before
         .and_then(|status| find(&status.conditions, ConditionType::TwinFollows))
         .is_some_and(|it| it.reason == now.reason);
-    let reason = Reason::ALL.iter().find(|reason| reason.as_str() == now.reason && !is_known)?;
-    Some((*reason, &now.message))
+    let reason = now.reason.parse().ok().filter(|_| !is_known)?;
+    Some((reason, &now.message))
 }

@@ -1,10 +1,10 @@
 //! How long each part of a change of the primary took.
 
 use crate::model::election::Times;
-use std::{fmt, time::Duration};
+use std::time::Duration;
 
 /// A part of a change of the primary. Each part begins when the previous one ends.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::Display, strum::IntoStaticStr)]
 pub enum Part {
     /// From the first silence of the old primary until the election was recorded.
     Suspected,
@@ -16,25 +16,6 @@ pub enum Part {
     Settled,
     /// Until the Services led to it.
     Routed,
-}
-
-impl Part {
-    /// The name, as metrics, logs and the status show it.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Suspected => "Suspected",
-            Self::Counted => "Counted",
-            Self::Promoted => "Promoted",
-            Self::Settled => "Settled",
-            Self::Routed => "Routed",
-        }
-    }
-}
-
-impl fmt::Display for Part {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.as_str())
-    }
 }
 
 impl Times {

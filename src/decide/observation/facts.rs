@@ -112,7 +112,7 @@ pub struct Stored {
     /// The last settled election in which this instance followed the primary or was the primary.
     pub settled: Option<Election>,
     /// The versions of the Secrets whose passwords were last set on this instance, in the format of
-    /// [`Observation::passwords`].
+    /// [`super::Observation::passwords`].
     #[serde(default)]
     pub passwords: Option<String>,
 }

@@ -1,8 +1,6 @@
 //! Every reason that the operator gives about backups and drills.
 
 use crate::{decide::reason::reasons, model::backup::Cause};
-use serde::{Deserialize, Serialize};
-use std::fmt;
 
 reasons! {
     /// Reasons of the conditions `Recoverable` and `Proven`, of their warnings and events, and of `Backup` objects.

@@ -18,7 +18,8 @@ pub enum Severity {
 macro_rules! reasons {
     ($(#[$about:meta])* pub enum Reason; $($name:ident: $severity:ident, $cause:literal, $does:literal, $person:literal;)+) => {
         $(#[$about])*
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        #[derive(serde::Serialize, serde::Deserialize, strum::Display, strum::EnumString)]
         pub enum Reason { $(#[doc = $cause] $name),+ }
 
         impl Reason {
@@ -37,12 +38,6 @@ macro_rules! reasons {
             /// Three sentences: the cause, what Quorate does, and what a user should do.
             pub fn explained(self) -> [&'static str; 3] {
                 match self { $(Reason::$name => [$cause, $does, $person]),+ }
-            }
-        }
-
-        impl fmt::Display for Reason {
-            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str(self.as_str())
             }
         }
     };

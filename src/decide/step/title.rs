@@ -6,19 +6,17 @@ impl Step {
     /// Describes the step in a few words. It leaves out numbers that change from pass to pass, so that messages stay
     /// the same.
     pub fn title(&self) -> String {
-        let words = match self {
+        let words: &str = match self {
             Self::Provision(_) => "setting up logins, certificate and endpoint",
             Self::RotateCertificate(_) => "replacing the certificate of the endpoint",
             Self::SetPasswords { .. } => "changing the passwords of logins",
-            Self::ImportPartner { partner, .. } => return format!("importing the certificate of {partner}"),
+            Self::ImportPartner { partner, .. } => &format!("importing the certificate of {partner}"),
             Self::CreateGroup { .. } => "creating the availability group",
             Self::Join { .. } => "joining the availability group",
-            Self::AddReplica { replica, .. } => return format!("adding {replica} to the availability group"),
-            Self::RemoveReplica { replica, .. } => return format!("removing {replica} from the availability group"),
-            Self::SetMode { replica, mode, .. } => return format!("making {replica} {}", mode.keyword()),
-            Self::SetConnections { replica, .. } => {
-                return format!("setting who may connect to {replica} as a secondary");
-            }
+            Self::AddReplica { replica, .. } => &format!("adding {replica} to the availability group"),
+            Self::RemoveReplica { replica, .. } => &format!("removing {replica} from the availability group"),
+            Self::SetMode { replica, mode, .. } => &format!("making {replica} {}", mode.keyword()),
+            Self::SetConnections { replica, .. } => &format!("setting who may connect to {replica} as a secondary"),
             Self::SetSeeding { .. } => "setting the seeding mode",
             Self::StoreEpoch { .. } => "storing the epoch of an election",
             Self::StopEndpoint { .. } => "stopping the endpoint",
@@ -30,30 +28,28 @@ impl Step {
             Self::StoreSettled { .. } => "storing the election",
             Self::SetCommitQuorum { .. } => "setting the commit quorum",
             Self::RestartEndpoint { .. } => "restarting the endpoint",
-            Self::CreateDatabase { database, .. } => return format!("creating database {database}"),
-            Self::AddDatabase { database, .. } => {
-                return format!("adding database {database} to the availability group");
-            }
-            Self::Checkpoint { database, .. } => return format!("CHECKPOINT in database {database}"),
-            Self::Resume { database, .. } => return format!("resuming database {database}"),
-            Self::EnsureLogin { login, .. } => return format!("making login {login}"),
-            Self::EnsureUsers { login, .. } => return format!("making the users of login {login}"),
+            Self::CreateDatabase { database, .. } => &format!("creating database {database}"),
+            Self::AddDatabase { database, .. } => &format!("adding database {database} to the availability group"),
+            Self::Checkpoint { database, .. } => &format!("CHECKPOINT in database {database}"),
+            Self::Resume { database, .. } => &format!("resuming database {database}"),
+            Self::EnsureLogin { login, .. } => &format!("making login {login}"),
+            Self::EnsureUsers { login, .. } => &format!("making the users of login {login}"),
             Self::SetFence { .. } => "changing the logon trigger",
             Self::EndSessions { .. } => "ending sessions",
-            Self::DropLink { link, .. } => return format!("dropping link {link}"),
-            Self::Twin { step, .. } => return step.title(),
+            Self::DropLink { link, .. } => &format!("dropping link {link}"),
+            Self::Twin { step, .. } => &step.title(),
             Self::Record(_) => "writing the record of elections",
-            Self::KeepCertificate { replica, .. } => return format!("keeping the certificate of {replica}"),
-            Self::DeletePod(replica) => return format!("deleting pod {replica}"),
-            Self::CheckImage(replica) => return format!("trying the image of the spec on the node of {replica}"),
+            Self::KeepCertificate { replica, .. } => &format!("keeping the certificate of {replica}"),
+            Self::DeletePod(replica) => &format!("deleting pod {replica}"),
+            Self::CheckImage(replica) => &format!("trying the image of the spec on the node of {replica}"),
             Self::SetUpgrade(_) => "writing the upgrade that it takes part in",
             Self::Route(_) => "leading clients to the primary",
-            Self::Label { replica, .. } => return format!("labelling pod {replica}"),
-            Self::SetReadiness { replica, .. } => return format!("setting the readiness of pod {replica}"),
-            Self::UpdateFailoverStatus { request, .. } => return format!("answering Failover {request}"),
-            Self::StartJob(job) => return format!("creating its {} Job", job.kind.name()),
-            Self::DeleteJob(kind) => return format!("deleting its {} Job", kind.name()),
-            Self::UpdateBackupStatus { request, .. } => return format!("answering Backup {request}"),
+            Self::Label { replica, .. } => &format!("labelling pod {replica}"),
+            Self::SetReadiness { replica, .. } => &format!("setting the readiness of pod {replica}"),
+            Self::UpdateFailoverStatus { request, .. } => &format!("answering Failover {request}"),
+            Self::StartJob(job) => &format!("creating its {} Job", job.kind.name()),
+            Self::DeleteJob(kind) => &format!("deleting its {} Job", kind.name()),
+            Self::UpdateBackupStatus { request, .. } => &format!("answering Backup {request}"),
             Self::EmitEvent { .. } => "telling people",
         };
         words.into()

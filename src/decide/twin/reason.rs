@@ -1,8 +1,6 @@
 //! The reasons of condition `TwinFollows`.
 
 use crate::decide::reason::reasons;
-use serde::{Deserialize, Serialize};
-use std::fmt;
 
 reasons! {
     /// Why the follower has, or does not have, what the leader commits. Both groups show it.

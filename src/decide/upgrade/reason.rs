@@ -1,8 +1,5 @@
 //! Every reason that an upgrade can report.
 
-use serde::{Deserialize, Serialize};
-use std::fmt;
-
 crate::decide::reason::reasons! {
     /// Why an upgrade is in its current state. Conditions, events, metric labels and log lines use the same word.
     pub enum Reason;

@@ -76,8 +76,6 @@ pub struct Context<'a> {
     pub group: &'a Group,
     /// Partners of the instance: those that are imported there, wanted by the spec, or recorded.
     pub partners: BTreeSet<ReplicaName>,
-    /// Public certificates by replica, lower-case hex.
-    pub certificates: &'a BTreeMap<ReplicaName, String>,
     pub look: &'a Secret,
     pub act: &'a Secret,
     /// Password of `quorate_admin`, which is a different one on each instance.

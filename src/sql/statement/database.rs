@@ -3,6 +3,7 @@
 use super::{
     Batch, Context, Login, Unbuildable, backup_login,
     role::{epoch_not_newer, in_turn},
+    setup::user,
 };
 use crate::{
     model::{
@@ -107,10 +108,7 @@ pub(super) fn ensure_users(name: &LoginName, context: &Context<'_>) -> Result<Ve
     let login = login.ok_or_else(|| Unbuildable::NoLogin(name.clone()))?;
     let quoted = name.quoted();
     let batch = |(database, roles): (&DatabaseName, &Vec<String>)| {
-        let mut lines = vec![format!(
-            "IF USER_ID({}) IS NULL\n    CREATE USER {quoted} FOR LOGIN {quoted};\nELSE\n    ALTER USER {quoted} WITH LOGIN = {quoted};",
-            name.literal()
-        )];
+        let mut lines = vec![user(name.as_str())];
         lines.extend(roles.iter().map(|role| format!("ALTER ROLE {} ADD MEMBER {quoted};", bracket(role))));
         lines.extend(unwanted_roles(roles).map(|role| {
             format!(

@@ -28,13 +28,10 @@ FOR REPLICA ON
 
 /// JOIN, then GRANT CREATE ANY DATABASE if the replica holds data.
 pub(super) fn join(holds_data: bool, context: &Context<'_>) -> Vec<Batch> {
-    let group = &context.group.name;
     let join = format!(
-        "\
-IF NOT EXISTS (SELECT 1 FROM sys.availability_groups AS g WHERE g.name = {})
-ALTER AVAILABILITY GROUP {} JOIN WITH (CLUSTER_TYPE = EXTERNAL);",
-        group.literal(),
-        group.quoted()
+        "IF NOT EXISTS (SELECT 1 FROM sys.availability_groups AS g WHERE g.name = {})\n{}",
+        context.group.name.literal(),
+        alter("JOIN WITH (CLUSTER_TYPE = EXTERNAL)", context)
     );
     let mut batches = vec![Batch::new(Login::Act, join).within(60)];
     if holds_data {
@@ -46,39 +43,29 @@ ALTER AVAILABILITY GROUP {} JOIN WITH (CLUSTER_TYPE = EXTERNAL);",
 /// Lets automatic seeding create databases on this instance. It runs as the administrator. Microsoft's agent for
 /// Kubernetes gives its own login ALTER ANY DATABASE for this purpose, which is no smaller right.
 fn grant_create_any_database(context: &Context<'_>) -> Batch {
-    let text = format!("ALTER AVAILABILITY GROUP {} GRANT CREATE ANY DATABASE;", context.group.name.quoted());
-    Batch::new(Login::Admin, text)
+    Batch::new(Login::Admin, alter("GRANT CREATE ANY DATABASE", context))
 }
 
 /// ADD REPLICA on the primary, with manual seeding. Automatic seeding is turned on once the replica may create
 /// databases, because SQL Server does not repeat a seeding that was refused.
 pub(super) fn add_replica(name: &ReplicaName, mode: Mode, context: &Context<'_>) -> Batch {
-    let text = format!(
-        "ALTER AVAILABILITY GROUP {} ADD REPLICA ON {};",
-        context.group.name.quoted(),
-        replica(name, mode, "MANUAL", context)
-    );
+    let text = alter(&format!("ADD REPLICA ON {}", replica(name, mode, "MANUAL", context)), context);
     Batch { names: vec![context.group.host(name)], ..Batch::new(Login::Act, text).within(15) }
 }
 
 /// REMOVE REPLICA on the primary.
 pub(super) fn remove_replica(name: &ReplicaName, context: &Context<'_>) -> Batch {
-    let text =
-        format!("ALTER AVAILABILITY GROUP {} REMOVE REPLICA ON {};", context.group.name.quoted(), name.literal());
-    Batch::new(Login::Act, text).within(15)
+    Batch::new(Login::Act, alter(&format!("REMOVE REPLICA ON {}", name.literal()), context)).within(15)
 }
 
-/// MODIFY REPLICA on the recorded primary.
 pub(super) fn set_mode(name: &ReplicaName, mode: Mode, epoch: u64, context: &Context<'_>) -> Batch {
     modify(name, &format!("AVAILABILITY_MODE = {}", mode.keyword()), epoch, context)
 }
 
-/// MODIFY REPLICA on the recorded primary.
 pub(super) fn set_seeding(name: &ReplicaName, automatic: bool, epoch: u64, context: &Context<'_>) -> Batch {
     modify(name, &format!("SEEDING_MODE = {}", if automatic { "AUTOMATIC" } else { "MANUAL" }), epoch, context)
 }
 
-/// MODIFY REPLICA on the recorded primary.
 pub(super) fn set_connections(
     name: &ReplicaName,
     allowed: SecondaryConnections,
@@ -89,23 +76,20 @@ pub(super) fn set_connections(
 }
 
 fn modify(name: &ReplicaName, option: &str, epoch: u64, context: &Context<'_>) -> Batch {
-    let group = &context.group.name;
-    let modify =
-        format!("ALTER AVAILABILITY GROUP {} MODIFY REPLICA ON {} WITH ({option});", group.quoted(), name.literal());
-    Batch::new(Login::Act, in_turn(&[epoch_not_newer(group, epoch), modify])).within(15)
+    in_epoch(&format!("MODIFY REPLICA ON {} WITH ({option})", name.literal()), epoch, context)
 }
 
-/// SET (REQUIRED_SYNCHRONIZED_SECONDARIES_TO_COMMIT) on the recorded primary.
 pub(super) fn set_commit_quorum(epoch: u64, value: u32, context: &Context<'_>) -> Batch {
-    let group = &context.group.name;
-    let lines = [
-        epoch_not_newer(group, epoch),
-        format!(
-            "ALTER AVAILABILITY GROUP {} SET (REQUIRED_SYNCHRONIZED_SECONDARIES_TO_COMMIT = {value});",
-            group.quoted()
-        ),
-    ];
-    Batch::new(Login::Act, in_turn(&lines)).within(15)
+    in_epoch(&format!("SET (REQUIRED_SYNCHRONIZED_SECONDARIES_TO_COMMIT = {value})"), epoch, context)
+}
+
+/// Changes the group on the recorded primary, unless a newer epoch is stored there.
+fn in_epoch(change: &str, epoch: u64, context: &Context<'_>) -> Batch {
+    Batch::new(Login::Act, in_turn(&[epoch_not_newer(&context.group.name, epoch), alter(change, context)])).within(15)
+}
+
+fn alter(change: &str, context: &Context<'_>) -> String {
+    format!("ALTER AVAILABILITY GROUP {} {change};", context.group.name.quoted())
 }
 
 /// A replica with its options. SQL Server accepts no others for a configuration-only replica (47110).

@@ -73,9 +73,7 @@ pub fn batches(step: &Step, context: &Context<'_>) -> Result<Vec<Batch>, Unbuild
         Step::Follow { epoch, .. } => one(role::follow(*epoch, context)),
         Step::Leave { epoch, primary, .. } => one(role::leave(*epoch, primary, context)),
         Step::Failover { replica, epoch, number, force, start_endpoint_without } => {
-            let start_endpoint_without = start_endpoint_without.as_ref();
-            let guards = role::Promotion { epoch: *epoch, number: *number, start_endpoint_without };
-            one(role::failover(replica, &guards, *force, context))
+            one(role::failover(replica, *epoch, *number, *force, start_endpoint_without.as_ref(), context))
         }
         Step::StoreSettled { record, .. } => one(role::store_settled(record, context)),
         Step::RestartEndpoint { epoch, offline, .. } => one(role::restart_endpoint(*epoch, *offline, context)),

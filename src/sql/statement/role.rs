@@ -110,18 +110,16 @@ pub(super) fn leave(epoch: u64, primary: &ReplicaName, context: &Context<'_>) ->
     Batch::new(Login::Act, in_turn(&lines)).within(ROLE_CHANGE)
 }
 
-/// The conditions of a promotion.
-pub(super) struct Promotion<'a> {
-    pub epoch: u64,
-    pub number: SequenceNumber,
-    /// See [`crate::decide::Step::Failover`].
-    pub start_endpoint_without: Option<&'a BTreeSet<ReplicaName>>,
-}
-
 /// Checks epoch, role and sequence number, then sends FAILOVER. With `force`, it sends the form that discards what only
 /// other replicas have. The statement returns before the role changes.
-pub(super) fn failover(replica: &ReplicaName, guards: &Promotion<'_>, force: bool, context: &Context<'_>) -> Batch {
-    let Promotion { epoch, number, start_endpoint_without } = guards;
+pub(super) fn failover(
+    replica: &ReplicaName,
+    epoch: u64,
+    number: SequenceNumber,
+    force: bool,
+    start_endpoint_without: Option<&BTreeSet<ReplicaName>>,
+    context: &Context<'_>,
+) -> Batch {
     let verb = if force { "FORCE_FAILOVER_ALLOW_DATA_LOSS" } else { "FAILOVER" };
     let group = &context.group.name;
     let name = group.literal();
@@ -154,17 +152,10 @@ pub(super) fn failover(replica: &ReplicaName, guards: &Promotion<'_>, force: boo
 /// Stores the epoch and the settled election, unless a newer epoch is stored.
 pub(super) fn store_settled(record: &Election, context: &Context<'_>) -> Batch {
     let group = &context.group.name;
-    let json = serde_json::to_string(record).unwrap_or_default();
-    let lines = [
-        store_epoch(group, record.epoch),
-        format!(
-            "UPDATE master.dbo.quorate SET settled = {} WHERE name = {} AND epoch = {};",
-            literal(&json),
-            group.literal(),
-            record.epoch
-        ),
-    ];
-    Batch::new(Login::Act, in_turn(&lines))
+    let json = literal(&serde_json::to_string(record).unwrap_or_default());
+    let (name, epoch) = (group.literal(), record.epoch);
+    let store = format!("UPDATE master.dbo.quorate SET settled = {json} WHERE name = {name} AND epoch = {epoch};");
+    Batch::new(Login::Act, in_turn(&[store_epoch(group, epoch), store]))
 }
 
 /// Checks the epoch, sends OFFLINE if requested, then stops and starts the endpoint. The pause in between is necessary,

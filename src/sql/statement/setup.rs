@@ -18,6 +18,7 @@ use crate::{
 /// logins. `quorate_look` comes last: once a probe can log in, everything else exists.
 pub(super) fn provision(replica: &ReplicaName, context: &Context<'_>) -> Batch {
     let [certificate, _] = name::own_certificates(replica);
+    let [act, look, turn] = [name::ACT, name::LOOK, name::TURN].map(bracket);
     let text = [
         "SET XACT_ABORT ON;".to_string(),
         "IF OBJECT_ID(N'master.dbo.quorate') IS NULL\n    CREATE TABLE master.dbo.quorate (name sysname NOT NULL PRIMARY KEY, epoch bigint NOT NULL, settled nvarchar(max) NULL, passwords nvarchar(max) NULL, follows bigint NULL, promoted bigint NULL, offline bigint NULL);".to_string(),
@@ -35,26 +36,21 @@ pub(super) fn provision(replica: &ReplicaName, context: &Context<'_>) -> Batch {
         format!("ALTER SERVER ROLE sysadmin ADD MEMBER {};", bracket(name::ADMIN)),
         login(name::ACT, context.act, ""),
         user(name::ACT),
-        format!(
-            "IF DATABASE_PRINCIPAL_ID({}) IS NULL\n    CREATE ROLE {};\nALTER ROLE {} ADD MEMBER {};",
-            literal(name::TURN),
-            bracket(name::TURN),
-            bracket(name::TURN),
-            bracket(name::ACT)
-        ),
-        format!("GRANT ALTER ANY AVAILABILITY GROUP TO {};", bracket(name::ACT)),
-        format!("GRANT VIEW SERVER STATE TO {};", bracket(name::ACT)),
-        format!("GRANT VIEW ANY DEFINITION TO {};", bracket(name::ACT)),
+        format!("IF DATABASE_PRINCIPAL_ID({}) IS NULL\n    CREATE ROLE {turn};", literal(name::TURN)),
+        format!("ALTER ROLE {turn} ADD MEMBER {act};"),
+        format!("GRANT ALTER ANY AVAILABILITY GROUP TO {act};"),
+        format!("GRANT VIEW SERVER STATE TO {act};"),
+        format!("GRANT VIEW ANY DEFINITION TO {act};"),
         // ALTER ENDPOINT requires ownership or this right (SQL Server docs, ALTER ENDPOINT, Permissions).
-        format!("GRANT ALTER ANY ENDPOINT TO {};", bracket(name::ACT)),
-        format!("GRANT CONTROL ON ENDPOINT::{} TO {};", bracket(ENDPOINT), bracket(name::ACT)),
-        format!("GRANT SELECT, INSERT, UPDATE ON dbo.quorate TO {};", bracket(name::ACT)),
+        format!("GRANT ALTER ANY ENDPOINT TO {act};"),
+        format!("GRANT CONTROL ON ENDPOINT::{} TO {act};", bracket(ENDPOINT)),
+        format!("GRANT SELECT, INSERT, UPDATE ON dbo.quorate TO {act};"),
         login(name::LOOK, context.look, ""),
         user(name::LOOK),
-        format!("GRANT VIEW SERVER STATE TO {};", bracket(name::LOOK)),
-        format!("GRANT VIEW ANY DEFINITION TO {};", bracket(name::LOOK)),
-        format!("GRANT CONNECT ANY DATABASE TO {};", bracket(name::LOOK)),
-        format!("GRANT SELECT ON dbo.quorate TO {};", bracket(name::LOOK)),
+        format!("GRANT VIEW SERVER STATE TO {look};"),
+        format!("GRANT VIEW ANY DEFINITION TO {look};"),
+        format!("GRANT CONNECT ANY DATABASE TO {look};"),
+        format!("GRANT SELECT ON dbo.quorate TO {look};"),
     ]
     .join("\n");
     Batch::new(Login::Admin, text).within(30)
@@ -172,7 +168,7 @@ pub(super) fn login(login: &str, password: &Secret, more: &str) -> String {
     )
 }
 
-/// The login's user in `master`. The user stays when its login is dropped, so it may have to be connected to the new one.
+/// The login's user in the current database. The user stays when its login is dropped, so it may have to be connected to the new one.
 pub(super) fn user(login: &str) -> String {
     let (quoted, text) = (bracket(login), literal(login));
     format!(

@@ -60,12 +60,10 @@ pub(super) fn text(step: &Step) -> String {
 fn text_for(group: &Group, step: &Step) -> String {
     let [look, act, admin, sa] = ["look'pw", "act-pw", "admin-pw", "sa-pw"].map(Secret::new);
     let logins = [(LoginName::new("o'shop").unwrap(), Secret::new("s'1"))].into();
-    let certificates = BTreeMap::new();
     let context = Context {
         carried: &[],
         group,
         partners: group.replicas.keys().cloned().collect(),
-        certificates: &certificates,
         look: &look,
         act: &act,
         admin: &admin,
@@ -131,7 +129,6 @@ fn a_certificate_that_is_not_hexadecimal_never_reaches_an_instance() {
         carried: &[],
         group: &group,
         partners: BTreeSet::new(),
-        certificates: &BTreeMap::new(),
         look: &secret,
         act: &secret,
         admin: &secret,

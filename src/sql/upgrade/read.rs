@@ -89,7 +89,7 @@ fn read_trust(facts: &mut Facts, certificates: &[Row], trusted: &[Row]) -> Resul
 }
 
 fn role(row: &Cells<'_>) -> Result<Role, String> {
-    let role = row.number("role")?.and_then(|number| u8::try_from(number).ok()).and_then(Role::from_number);
+    let role = row.number("role")?.and_then(|number| u8::try_from(number).ok()).and_then(Role::from_repr);
     // A member for which SQL Server shows no role yet counts as RESOLVING.
     Ok(role.unwrap_or(Role::Resolving))
 }

@@ -215,7 +215,6 @@ impl Fleet {
             carried: &[],
             group,
             partners: BTreeSet::new(),
-            certificates: &BTreeMap::new(),
             look: &secret,
             act: &secret,
             admin: &secret,

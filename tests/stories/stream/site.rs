@@ -172,7 +172,6 @@ impl Site {
             carried: &[],
             group: &group(),
             partners: BTreeSet::new(),
-            certificates: &BTreeMap::new(),
             look: secret,
             act: secret,
             admin: secret,
