@@ -152,6 +152,7 @@ async fn observation(
     let pass = twin::Pass { shared, instances, snapshot, steady, is_restoring };
     Box::pin(twin::observe(&mut state.twin, pass, &mut observation, &mut state.failures)).await;
     observation.disbelieve();
+    state.failures.work("reading status.election", stored::record_error(object));
     observation.failing = state.failures.all();
     state.timers.time_replicas(&mut observation, Instant::now());
     state.in_flight.add_answers(&mut observation, Instant::now());

@@ -15,6 +15,12 @@ pub fn record_of(object: &AvailabilityGroup) -> Option<Election> {
     Election::try_from(election.clone()).inspect_err(warn).ok()
 }
 
+/// Why the record in the status cannot be read. `None`: it can, or there is none.
+pub fn record_error(object: &AvailabilityGroup) -> Option<String> {
+    let election = object.status.as_ref()?.election.clone()?;
+    Election::try_from(election).err().map(|error| error.to_string())
+}
+
 /// The upgrade in which a group takes part, according to its status.
 pub fn upgrade_of(object: &AvailabilityGroup) -> Option<ActiveUpgrade> {
     object.status.as_ref()?.upgrade.as_ref().map(api::upgrade_from_status)
