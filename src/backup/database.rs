@@ -3,7 +3,6 @@
 
 use super::{
     folder::{Folder, new_files},
-    pod::locked,
     trouble::{BUSY, Trouble},
 };
 use crate::{
@@ -21,11 +20,8 @@ use crate::{
     sql::backup::probe,
 };
 use futures::{StreamExt, stream::FuturesUnordered};
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use parking_lot::Mutex;
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::{
     sync::{Notify, Semaphore, watch},
     time::{Instant, sleep, timeout},
@@ -107,7 +103,7 @@ impl<'a> DatabaseLoops<'a> {
             match Box::pin(step()).await {
                 Ok(acted) => {
                     failures = 0;
-                    let was_failing = failure(&mut locked(&self.known).failures).take().is_some();
+                    let was_failing = failure(&mut self.known.lock().failures).take().is_some();
                     if !(acted || was_failing) {
                         continue;
                     }
@@ -119,10 +115,10 @@ impl<'a> DatabaseLoops<'a> {
                     let is_costly =
                         is_heavy && !trouble.passes && (trouble.cause.is_none() || began.elapsed() > MINUTE);
                     let pause = due::pause(failures, is_costly);
-                    locked(&self.known).listed = None;
+                    self.known.lock().listed = None;
                     if failures > 1 && !trouble.is(&[BUSY]) {
                         let otherwise = if trouble.passes { Cause::LogBackupLate } else { Cause::BackupFailed };
-                        *failure(&mut locked(&self.known).failures) = Some(trouble.problem(otherwise));
+                        *failure(&mut self.known.lock().failures) = Some(trouble.problem(otherwise));
                         self.shared.wake.notify_one();
                     }
                     sleep(pause).await;
@@ -148,7 +144,7 @@ impl<'a> DatabaseLoops<'a> {
     }
 
     pub fn chain(&self) -> Arc<Chain> {
-        locked(&self.known).chain.clone().unwrap_or_default()
+        self.known.lock().chain.clone().unwrap_or_default()
     }
 
     async fn log(&self) -> Result<bool, Trouble> {
@@ -156,12 +152,12 @@ impl<'a> DatabaseLoops<'a> {
         // The instance shows every log backup and every full backup, whichever client took it. Only then the store is asked.
         let state = Some((observed.primary.epoch, database.base.clone()));
         let is_behind = self.chain().last_log().is_some_and(|log| database.backed_up > Some(log.last));
-        let is_stale = locked(&self.known).listed != state;
+        let is_stale = self.known.lock().listed != state;
         if is_stale || is_behind && !database.pressure.waits_for_seeding() {
             drop(self.refresh(&observed.at).await?);
-            locked(&self.known).listed = state;
+            self.known.lock().listed = state;
         }
-        let round = locked(&self.known).round != Some(observed.round);
+        let round = self.known.lock().round != Some(observed.round);
         match due::log(&self.chain(), &observed.primary, &database, round) {
             None => return Ok(is_stale),
             Some(Log::PassOver(last)) => {
@@ -174,13 +170,13 @@ impl<'a> DatabaseLoops<'a> {
                 self.take(&observed, &database, Kind::Log).await?;
             }
         }
-        locked(&self.known).round = Some(observed.round);
+        self.known.lock().round = Some(observed.round);
         Ok(true)
     }
 
     async fn data(&self) -> Result<bool, Trouble> {
         let due = |(observed, database): &(Arc<Observed>, Database)| {
-            let chain = locked(&self.known).chain.clone()?;
+            let chain = self.known.lock().chain.clone()?;
             due::data(&chain, &observed.primary, database, &self.shared.policy.schedule)
         };
         if due(&self.next_probe().await).is_none() {
@@ -217,7 +213,7 @@ impl<'a> DatabaseLoops<'a> {
         }
         let mut catalogue = self.catalogue.lock().await;
         catalogue.receipts.push(receipt);
-        locked(&self.known).chain = Some(Arc::new(Chain::new(&catalogue.receipts)));
+        self.known.lock().chain = Some(Arc::new(Chain::new(&catalogue.receipts)));
         Ok(())
     }
 
@@ -228,14 +224,14 @@ impl<'a> DatabaseLoops<'a> {
         *catalogue = Box::pin(self.folder.refresh(at)).await?;
         let (chain, mut strangers) = (Chain::new(&catalogue.receipts), BTreeMap::new());
         for gap in chain.gaps().iter().rev().take(MOST_HOLES + 1) {
-            let known = locked(&self.known).strangers.get(&gap.last).cloned();
+            let known = self.known.lock().strangers.get(&gap.last).cloned();
             let by = match known {
                 Some(by) => by,
                 None => timeout(NAMED, self.stranger(gap.last)).await.unwrap_or_default(),
             };
             strangers.insert(gap.last, by);
         }
-        let mut known = locked(&self.known);
+        let mut known = self.known.lock();
         (known.chain, known.strangers) = (Some(Arc::new(chain)), strangers);
         Ok(catalogue)
     }
@@ -263,13 +259,13 @@ impl<'a> DatabaseLoops<'a> {
             let is_refused = trouble.as_ref().is_some_and(|trouble| trouble.cause == Some(Cause::RetentionFailed));
             let pause = if trouble.is_some() && !is_refused { 5 * MINUTE } else { TIDY };
             // A store that fails altogether is reported with the log backups. A single other failure is not reported.
-            let is_own = trouble.is_some() && locked(&self.known).failures.log.is_none();
+            let is_own = trouble.is_some() && self.known.lock().failures.log.is_none();
             failures = if is_own { failures.saturating_add(1) } else { 0 };
             let problem = trouble.filter(|_| is_refused || failures > 1).map(|trouble| {
                 let message = format!("old backups of {} are not deleted: {}", self.folder.name, trouble.message);
                 Problem { cause: Cause::RetentionFailed, message }
             });
-            locked(&self.known).failures.retention = problem;
+            self.known.lock().failures.retention = problem;
             self.shared.wake.notify_one();
             sleep(pause).await;
         }
@@ -294,7 +290,7 @@ impl<'a> DatabaseLoops<'a> {
                 }
                 answer => pod.stored(answer)?,
             }
-            locked(&self.known).listed = None;
+            self.known.lock().listed = None;
         }
         if !over.is_empty() {
             pod.say(format!("retention of {name}: {} objects deleted", over.len()));

@@ -12,10 +12,8 @@ use crate::{
 };
 use futures::future::join_all;
 use jiff::Timestamp;
-use std::{
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use parking_lot::Mutex;
+use std::{sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep, timeout};
 
 /// Time for an instance to say whether it is the primary, and for any other short batch.
@@ -52,10 +50,6 @@ pub(super) struct Pod {
     bucket: Mutex<Option<(Access, Arc<Bucket>)>>,
 }
 
-pub(super) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Pod {
     pub fn new(order: Order, world: World) -> Self {
         Self {
@@ -87,7 +81,7 @@ impl Pod {
     }
 
     pub fn bucket(&self) -> Result<Arc<Bucket>, Trouble> {
-        let (access, mut kept) = (self.access()?, locked(&self.bucket));
+        let (access, mut kept) = (self.access()?, self.bucket.lock());
         if let Some((_, bucket)) = kept.as_ref().filter(|(known, _)| *known == access) {
             return Ok(bucket.clone());
         }

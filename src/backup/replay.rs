@@ -1,10 +1,6 @@
 //! Restores the backups of one plan into one database, and leaves it RESTORING.
 
-use super::{
-    folder::HEADER,
-    pod::{Pod, locked},
-    trouble::Trouble,
-};
+use super::{folder::HEADER, pod::Pod, trouble::Trouble};
 use crate::{
     decide::backup::{
         chain::{Plan, Step},
@@ -21,7 +17,8 @@ use crate::{
     },
 };
 use jiff::{SignedDuration, Timestamp};
-use std::{sync::Mutex, time::Duration};
+use parking_lot::Mutex;
+use std::time::Duration;
 
 /// Longer than for a backup: the percentage stands still while SQL Server fills a new log file with zeros, and during redo.
 const STALL: Duration = Duration::from_hours(6);
@@ -58,12 +55,12 @@ impl<'a> Replay<'a> {
     }
 
     pub fn set_progress(&self, progress: impl Into<String>) {
-        *locked(&self.progress) = progress.into();
+        *self.progress.lock() = progress.into();
     }
 
     /// The batch that writes its row.
     pub fn row(&self) -> String {
-        let report = Report::Restoring { progress: locked(&self.progress).clone(), moment: *locked(&self.moment) };
+        let report = Report::Restoring { progress: self.progress.lock().clone(), moment: *self.moment.lock() };
         reports::write(&self.name, &report)
     }
 

@@ -2,7 +2,7 @@
 
 use super::{
     backups::Backups,
-    pod::{ENDLESS, Pod, locked, supported},
+    pod::{ENDLESS, Pod, supported},
     replay::Replay,
     trouble::Trouble,
 };
@@ -95,7 +95,7 @@ impl<'a> Work<'a> {
     }
 
     pub fn done(&self, began: Instant) -> Done {
-        let moment: Option<Timestamp> = self.replays.iter().map(|replay| *locked(&replay.moment)).min();
+        let moment: Option<Timestamp> = self.replays.iter().map(|replay| *replay.moment.lock()).min();
         let moment = second(moment.unwrap_or_else(|| (self.pod.world.now)()));
         Done { moment, bytes: self.replays.iter().map(Replay::bytes).sum(), seconds: began.elapsed().as_secs() }
     }
@@ -149,7 +149,7 @@ impl<'a> Work<'a> {
         let (mut open, mut own) = (Vec::new(), Vec::new());
         for replay in &self.replays {
             let (name, row) = (&replay.name, rows.get(&replay.name));
-            *locked(&replay.moment) = match (state(name), row) {
+            *replay.moment.lock() = match (state(name), row) {
                 (Some("ONLINE"), Some(Report::Restoring { moment, .. })) => *moment,
                 _ => replay.plan.moment,
             };

@@ -4,7 +4,7 @@ use super::{
     database::{DatabaseLoops, Observed, Shared},
     folder::Folder,
     metrics::Figures,
-    pod::{Pod, locked},
+    pod::Pod,
     trouble::Trouble,
 };
 use crate::{
@@ -162,7 +162,7 @@ impl Stream<'_> {
     fn report(&mut self, observed: &Observed, all: bool) -> String {
         let mut batch = Vec::from_iter(all.then(|| reports::keep_only(observed.databases.keys())));
         for ((name, running), database) in self.running.iter_mut().zip(observed.databases.values()) {
-            let known = locked(&running.loops.known);
+            let known = running.loops.known.lock();
             if known.chain.is_none() && known.failures.log.is_none() && running.since.elapsed() < PROBE_PERIOD / 2 {
                 continue;
             }

@@ -123,7 +123,7 @@ impl<'a> View<'a> {
             self.observation.group.update.mode == UpdateMode::Manual && self.observation.update.former.is_none();
         if stays && pod.exists && pod.outdated && !pod.running {
             trouble += &format!(
-                "; its pod was made from older settings: delete pod {name}, and it is made again from the present ones"
+                "; its pod was made from older settings: delete pod {name}, and it is re-created from the present ones"
             );
         }
         (!pod.trouble.is_empty()).then_some(trouble)

@@ -103,6 +103,6 @@ pub fn differing_logins(view: &View<'_>) -> Option<String> {
             }
         }
     }
-    let remedy = "DROP LOGIN there, and it is made again with the SID that the users of its databases have";
+    let remedy = "DROP LOGIN there, and it is re-created with the SID that the users of its databases have";
     (!found.is_empty()).then(|| format!("another SID than on the primary: {}; to go on: {remedy}", found.join(", ")))
 }

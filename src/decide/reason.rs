@@ -254,7 +254,7 @@ reasons! {
     LoginsDiffer: Warning,
         "A login has another SID on a replica than on the primary.",
         "Nothing: database users are tied to the SID of the login on the primary. After a failover to that replica the application could not use its databases.",
-        "Drop the login on the replica that is named; it is made again with the right SID.";
+        "Drop the login on the replica that is named; it is re-created with the right SID.";
     TwoSynchronousReplicas: Warning,
         "Two synchronous replicas without a configuration-only one.",
         "Fails over by itself only with commit quorum 1.",

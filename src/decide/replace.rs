@@ -58,7 +58,7 @@ pub fn replace_broken(observation: &Observation) -> Vec<Step> {
         _ => others,
     };
     let replace = |(name, _): (&ReplicaName, _)| {
-        let message = format!("pod {name} does not work; it is made again");
+        let message = format!("pod {name} does not work; it is re-created");
         [Step::DeletePod(name.clone()), Step::EmitEvent { reason: Reason::Updating, message }]
     };
     let steps: Vec<_> = replaced.into_iter().flat_map(replace).collect();

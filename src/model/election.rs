@@ -6,9 +6,11 @@
 use super::twin;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use serde_with::skip_serializing_none;
 use std::collections::BTreeMap;
 
 /// The record of role changes. The operator relies on it to keep every acknowledged commit, so do not change it.
+#[skip_serializing_none]
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct WrittenElection {
@@ -19,16 +21,12 @@ pub struct WrittenElection {
     /// The primary. Settled: the current one. Elected: the one that is being promoted. Open: the last one that was either.
     pub primary: String,
     /// The SQL Server process that was primary last.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub process: Option<Process>,
     /// Why the last primary can acknowledge nothing during an election: CutOff, AtRest or HandsOver.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub old_primary: Option<String>,
     /// Sequence number that the candidate had when it was elected.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub number: Option<i64>,
     /// The last primary that served, while another replica is elected but not yet settled.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub previous: Option<String>,
     /// Voters that were observed to follow the last primary that served.
     #[serde(default)]
@@ -47,20 +45,15 @@ pub struct WrittenElection {
     #[serde(default)]
     pub planned: bool,
     /// UID of the `Failover` object for which the election was opened.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request: Option<String>,
     /// The primary when the election was opened.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<String>,
     /// The replica that the request named.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub target: Option<String>,
     /// Details of a forced failover, for which a user accepted data loss.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub forced: Option<Forced>,
     /// When the update began whose switchover the election repeats, because the first one has brought the role back. In
     /// seconds since 1970.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub again: Option<i64>,
     /// Members that did not follow a forced failover yet, with the epoch of that failover.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -73,7 +66,6 @@ pub struct WrittenElection {
     #[serde(default, skip_serializing_if = "Times::is_unset")]
     pub times: Times,
     /// Whether this group or its twin leads.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub twin: Option<Box<twin::Record>>,
 }
 
@@ -100,23 +92,19 @@ pub struct Forced {
 }
 
 /// When an election reached each of its stages, in milliseconds since 1970.
+#[skip_serializing_none]
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct Times {
     /// The old primary stopped answering, or was asked to step down.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suspected: Option<i64>,
     /// The election was opened.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub opened: Option<i64>,
     /// A replica was elected.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub elected: Option<i64>,
     /// The elected replica was observed as primary.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub promoted: Option<i64>,
     /// A majority followed the new primary.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub settled: Option<i64>,
 }
 

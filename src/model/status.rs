@@ -3,18 +3,18 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use serde_with::skip_serializing_none;
 
 /// The state of one replica.
+#[skip_serializing_none]
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct ReplicaStatus {
     /// Name of the replica and of its pod.
     pub name: String,
     /// PRIMARY, SECONDARY or RESOLVING. UNKNOWN: it does not answer. NONE: it is not a member of the group.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role: Option<String>,
     /// Synchronous, Asynchronous or ConfigurationOnly.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mode: Option<String>,
     /// Whether every database is synchronized.
     #[serde(default)]
@@ -23,40 +23,34 @@ pub struct ReplicaStatus {
     #[serde(default)]
     pub connected: bool,
     /// Sequence number of the replica, `major:minor`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sequence_number: Option<String>,
     /// SQL Server version of the replica.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
     /// Databases that are copied to this replica again, because its own copy cannot be brought up to date from the log.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub reseeding: Vec<String>,
     /// Since when the replica does not answer.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub silent_since: Option<Time>,
     /// What is missing on this replica.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
 }
 
 /// The state of one database.
+#[skip_serializing_none]
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct DatabaseStatus {
     /// Name of the database.
     pub name: String,
-    /// Synchronized, Synchronizing, Seeding, Missing, Ignored or Unknown. Unlisted: it is in the group, and the spec does
+    /// Synchronized, Synchronizing, Seeding, Restoring, Missing, Ignored or Unknown. Unlisted: it is in the group, and the spec does
     /// not list it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub state: Option<String>,
     /// Number of replicas on which it is synchronized, including the primary.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub synchronized: Option<i32>,
     /// Whether it was in the group at some time. The operator never creates such a database again.
     #[serde(default)]
     pub known: bool,
     /// Time of the last log backup that the primary knows of.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_log_backup: Option<Time>,
 }
 

@@ -11,13 +11,8 @@ use super::{
     limits::{Budget, Held, Limited, Shared, Stream},
 };
 use futures::{FutureExt, TryStreamExt, future::BoxFuture};
-use std::{
-    collections::BTreeMap,
-    io,
-    panic::AssertUnwindSafe,
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use parking_lot::Mutex;
+use std::{collections::BTreeMap, io, panic::AssertUnwindSafe, sync::Arc, time::Duration};
 use tiberius::{AuthMethod, Client, Config, EncryptionLevel, QueryItem, Row};
 use tokio::{
     net::TcpStream,
@@ -209,7 +204,7 @@ impl Servers {
     /// Closes the connections to an instance ([`Target::key`]) if the process has many. That of login `but` to its default
     /// database stays, and so does one on which a batch runs.
     pub fn release(&self, instance: &str, but: Option<&str>) {
-        let all = &mut self.sessions.lock().unwrap_or_else(PoisonError::into_inner).all;
+        let all = &mut self.sessions.lock().all;
         if all.len() < MANY {
             return;
         }
@@ -222,7 +217,7 @@ impl Servers {
     fn cached(&self, target: &Target) -> CachedSession {
         let key = (target.key.clone(), target.login.clone(), target.database.clone(), target.program);
         let now = Instant::now();
-        let mut sessions = self.sessions.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut sessions = self.sessions.lock();
         if now.duration_since(sessions.swept) >= SWEEP {
             sessions.swept = now;
             // A connection on which a batch runs has another owner.
@@ -352,7 +347,7 @@ mod tests {
         };
         let open = |key: &str| {
             drop(servers.cached(&target(key)));
-            servers.sessions.lock().unwrap().all.keys().map(|(replica, ..)| replica.clone()).collect::<Vec<_>>()
+            servers.sessions.lock().all.keys().map(|(replica, ..)| replica.clone()).collect::<Vec<_>>()
         };
         open("gone");
         open("there");

@@ -1,11 +1,12 @@
 //! Limits for the answers of instances. Every answer has its own limit. Large answers also share one, since many
 //! instances may answer at once.
 
+use parking_lot::{Mutex, MutexGuard};
 use std::{
     io,
     pin::Pin,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicUsize, Ordering::Relaxed},
     },
     task::{Context, Poll, Waker},
@@ -93,7 +94,7 @@ impl Shared {
     }
 
     pub fn lock(&self) -> MutexGuard<'_, Limited> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Whether nothing has arrived since the last answer. The end of the stream, a TLS alert or an unexpected byte all

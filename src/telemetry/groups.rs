@@ -1,16 +1,13 @@
 //! The state of each group in numbers, for graphs and alerts (`deploy/monitoring`).
 
+use parking_lot::Mutex;
 use prometheus_client::{
     collector::Collector,
     encoding::{DescriptorEncoder, EncodeMetric as _},
     metrics::{MetricType, gauge::ConstGauge},
     registry::Unit,
 };
-use std::{
-    collections::BTreeMap,
-    fmt,
-    sync::{Mutex, PoisonError},
-};
+use std::{collections::BTreeMap, fmt};
 use strum::VariantArray;
 
 /// What a number says about a group.
@@ -122,7 +119,7 @@ type ByGroup = BTreeMap<(String, String), Box<[Sample]>>;
 impl Groups {
     /// Replaces the numbers of a group. Without samples, the group disappears from the metrics.
     pub fn set(&self, namespace: &str, group: &str, samples: Vec<Sample>) {
-        let mut groups = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut groups = self.0.lock();
         let key = (namespace.to_owned(), group.to_owned());
         if samples.is_empty() {
             groups.remove(&key);
@@ -134,7 +131,7 @@ impl Groups {
 
 impl Collector for Groups {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let groups = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let groups = self.0.lock();
         for &figure in Figure::VARIANTS {
             let (name, help, unit) = figure.described();
             let mut metric = encoder.encode_descriptor(name, help, unit.as_ref(), MetricType::Gauge)?;

@@ -12,11 +12,12 @@ use axum::{
 };
 use hyper::server::conn::http1;
 use hyper_util::{rt::TokioIo, service::TowerToHyperService};
+use parking_lot::Mutex;
 use std::{
     collections::VecDeque,
     net::SocketAddr,
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -66,7 +67,7 @@ impl Health {
 
     /// Stores the observation of a group as JSON, for `quorate explain`.
     pub fn store_observation(&self, namespace: &str, name: &str, observation: String) {
-        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut kept = self.kept.lock();
         let key = (namespace.into(), name.into());
         kept.retain(|(known, _)| *known != key);
         kept.push((key, observation));
@@ -79,7 +80,7 @@ impl Health {
     pub async fn next(&self, namespace: &str, name: &str) -> Option<String> {
         let (sender, receiver) = oneshot::channel();
         {
-            let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut waiting = self.waiting.lock();
             waiting.retain(|(_, sender)| !sender.is_closed());
             waiting.push(((namespace.into(), name.into()), sender));
         }
@@ -90,12 +91,12 @@ impl Health {
     /// Waits for a call of [`Self::next`]. Returns namespace and name of the groups that need a pass.
     pub async fn asked(&self) -> Vec<Key> {
         self.asked.notified().await;
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner).iter().map(|(key, _)| key.clone()).collect()
+        self.waiting.lock().iter().map(|(key, _)| key.clone()).collect()
     }
 
     /// Gives the observation of a pass to those who wait for it.
     pub fn show(&self, key: &Key, observation: &Observation) {
-        let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut waiting = self.waiting.lock();
         for (_, sender) in waiting.extract_if(.., |(wanted, _)| wanted == key) {
             // An error means that the client has left.
             let _ = sender.send(serde_json::to_string(observation).unwrap_or_default());
@@ -103,7 +104,7 @@ impl Health {
     }
 
     fn kept(&self, namespace: &str, name: &str) -> Option<String> {
-        let kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
+        let kept = self.kept.lock();
         let found = kept.iter().find(|((of, known), _)| of == namespace && known == name);
         found.map(|(_, observation)| observation.clone())
     }

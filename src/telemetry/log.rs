@@ -1,10 +1,10 @@
 //! The log: one line for each pass that changed something, with fields instead of prose.
 
+use parking_lot::Mutex;
 use std::{
     collections::HashMap,
     fmt::{Debug, Write},
     io::IsTerminal,
-    sync::{Mutex, PoisonError},
     time::{Duration, Instant},
 };
 use tracing::{
@@ -69,7 +69,7 @@ impl<S: Subscriber> Layer<S> for Once {
         // Each object has a span of its own, which tells apart lines that do not name it in full.
         let mut line = Line { object: format!("{:?}", context.current_span().id()), text: String::new() };
         event.record(&mut line);
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.0.lock();
         if known.len() > MOST {
             known.clear();
         }

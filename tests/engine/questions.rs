@@ -98,7 +98,7 @@ questions! { QUESTIONS;
     "Is a configuration-only replica taken OFFLINE, and does it follow again?" yes,
         "`src/decide/rejoin.rs`: it counts in elections and follows the next primary as others do" => offline_without_data;
     "Is the subject of a certificate the text that it was made with?" yes,
-        "`src/sql/statement/name.rs`, `rotation_of`: else certificates are made again in every pass" => subject_of_a_certificate;
+        "`src/sql/statement/name.rs`, `rotation_of`: else certificates are re-created in every pass" => subject_of_a_certificate;
     "Does the login that looks see a database that is RESTORING?" yes,
         "`src/sql/probe.rs`: else a copy that is being made counts as missing" => restoring_is_seen;
     "Does the login that looks see how much space the volume of master has left?" yes,

@@ -237,7 +237,7 @@ async fn a_host_name_that_clients_outside_call_gets_into_the_certificate_and_nob
     let before = certificate();
     stage.change(|spec| spec["tls"] = json!({ "names": ["sql.shop.example"] }));
     let told = Some(("False".to_owned(), "Updating".to_owned()));
-    stage.until("made again", seconds(60), |stage| certificate() != before && stage.condition("Ready") == told).await;
+    stage.until("re-created", seconds(60), |stage| certificate() != before && stage.condition("Ready") == told).await;
     let made = certificate();
     stage.check(authorities() == 2, "clients trust what the pods serve, and what they will");
     stage.becomes_ready_within(seconds(600)).await;

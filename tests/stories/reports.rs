@@ -343,6 +343,29 @@ async fn a_group_that_cannot_be_read_is_not_ready() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_election_that_cannot_be_read_is_told_while_nothing_restores_it() {
+    let stage = Stage::ready(Setup::new(885)).await;
+    stage.change(|spec| spec["paused"] = true.into());
+    stage.pass(seconds(5)).await;
+    stage.plane.api.change("person", "availabilitygroups", "shop", "orders", |group| {
+        group["status"]["election"]["voters"] = json!([""]);
+    });
+    stage.until("told", seconds(90), |stage| is_read(stage, "reading status.election fails")).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn certificates_of_endpoints_that_cannot_be_read_are_told() {
+    let stage = Stage::ready(Setup::new(886)).await;
+    stage.crash("operator").await;
+    stage.start("operator");
+    stage.link("operator").expect(u32::MAX, Act::Answer(403), |request| request.name == "orders-certificates");
+    let told = |stage: &Stage| stage.message("Ready").contains("reading the certificates of its endpoints fails");
+    stage.until("told", seconds(90), told).await;
+    stage.link("operator").forgive();
+    stage.becomes_ready().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_object_for_clients_that_belongs_to_somebody_else_is_told_and_left_alone() {
     let stage = Stage::ready(Setup::new(884)).await;
     stage.plane.api.remove("person", "configmaps", "shop", "orders-ca", None);

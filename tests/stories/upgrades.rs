@@ -169,6 +169,14 @@ async fn a_query_that_gives_another_answer_sends_users_back() {
     assert_eq!((stage.step(), failure(&stage)), ("RolledBack".into(), "VerificationFailed".into()));
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_decimal_without_a_fraction_is_compared_as_a_whole_number() {
+    let (stage, user) = staged(299).await;
+    stage.upgrade(|spec| spec["verify"][0]["query"] = "SELECT CAST(1 AS decimal(10, 0))".into());
+    assert!(stage.comes_to("Succeeded").await, "{}", failure(&stage));
+    stage.ends_on_one_side(user).await;
+}
+
 /// A user who may read the upgrade may not be allowed to read the database.
 #[tokio::test(start_paused = true)]
 async fn of_an_answer_that_was_not_expected_only_the_beginning_is_told() {

@@ -54,13 +54,14 @@ fn settings(
     at: &str,
     own: &DataReplicas,
 ) -> PodSettings {
-    let at = if own.storage.is_some() || own.resources.is_some() { at } else { "spec" };
+    let [storage_at, resources_at, pod_at] = [own.storage.is_some(), own.resources.is_some(), own.pod.is_some()]
+        .map(|is_own| if is_own { at } else { "spec" });
     let storage = own.storage.as_ref().unwrap_or(&spec.storage);
     let resources = own.resources.as_ref().unwrap_or(&spec.resources);
     let template = own.pod.as_ref().or(spec.pod.as_ref());
-    size(validator, &format!("{at}.storage.size"), &storage.size);
+    size(validator, &format!("{storage_at}.storage.size"), &storage.size);
     if let Some(log) = &storage.log {
-        size(validator, &format!("{at}.storage.log.size"), &log.size);
+        size(validator, &format!("{storage_at}.storage.log.size"), &log.size);
     }
     PodSettings {
         storage_size: storage.size.clone(),
@@ -68,8 +69,8 @@ fn settings(
         // A configuration-only replica has no databases, and therefore no logs that need a volume.
         log_size: storage.log.as_ref().filter(|_| mode.holds_data()).map(|log| log.size.clone()),
         resources: json!(resources),
-        memory_limit_mib: memory(validator, at, resources),
-        pod: template.map(|template| pod(validator, at, template)).unwrap_or_default(),
+        memory_limit_mib: memory(validator, resources_at, resources),
+        pod: template.map(|template| pod(validator, pod_at, template)).unwrap_or_default(),
         require_spread: template.and_then(|pod| pod.require_spread).unwrap_or_default(),
     }
 }

@@ -83,6 +83,11 @@ fn every_refusal_names_its_field() {
         ("/spec/configuration", json!({"sqlagent": "1"}), "spec.configuration[\"sqlagent\"]"),
         ("/spec/configuration", json!({"a.b": "1\n[x]"}), "spec.configuration[\"a.b\"]"),
         ("/spec/pod", json!({"labels": {"quorate.dev/role": "x"}}), "spec.pod.labels[\"quorate.dev/role\"]"),
+        (
+            "/spec/synchronous/pod",
+            json!({"labels": {"quorate.dev/a": "x"}}),
+            "spec.synchronous.pod.labels[\"quorate.dev/a\"]",
+        ),
     ];
     for (pointer, value, field) in table {
         assert_eq!(fields(with(pointer, value.clone())), [field], "{pointer} = {value}");

@@ -16,7 +16,7 @@ use crate::{
 };
 use std::{collections::BTreeSet, time::Duration};
 
-/// Reads an upgrade. Errors: all problems of the spec at once.
+/// Reads an upgrade. Errors: the problems of the spec. Wrong groups or a wrong script hide those of the fields after them.
 pub fn parse_upgrade(object: &RollingUpgrade) -> Result<DesiredUpgrade, FieldErrors> {
     let mut validator = Validator::default();
     let spec = &object.spec;

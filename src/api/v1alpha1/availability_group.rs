@@ -10,9 +10,11 @@ use crate::model::{FailoverMode, Management, SecondaryConnections, update::Updat
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use serde_with::skip_serializing_none;
 use std::collections::BTreeMap;
 
 /// A SQL Server Always On availability group: its pods, certificates, databases, Services and failover.
+#[skip_serializing_none]
 #[derive(CustomResource, KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[kube(
     group = "quorate.dev",
@@ -76,25 +78,20 @@ pub struct AvailabilityGroupSpec {
     #[schemars(length(min = 1, max = 512))]
     pub image: String,
     /// Edition of the data replicas (`MSSQL_PID`). Default: Developer, which is not licensed for production.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub edition: Option<Edition>,
     /// Collation of the instances. It cannot be changed later. Default: SQL_Latin1_General_CP1_CI_AS.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 128), regex(pattern = "^[A-Za-z0-9_]+$"))]
     pub collation: Option<String>,
     /// Replicas that vote, hold the data, and may become primary: 1 to 5, or at most 3 with SQL Server 2017. Use 3 for
     /// automatic failover without loss.
     pub synchronous: DataReplicas,
     /// Replicas that hold the data but do not vote, and never become primary automatically: 0 to 8.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub asynchronous: Option<DataReplicas>,
     /// A replica that votes but holds no data: 0 or 1.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub configuration_only: Option<ConfigurationOnlyReplicas>,
     /// Number of synchronized secondaries that must have hardened a commit before the client gets its confirmation (the
     /// commit quorum): from 0 to one less than the synchronous replicas. Default: 0 with two synchronous replicas, 1
     /// with three, 2 with four or five.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub required_synchronized_secondaries_to_commit: Option<i32>,
     /// Databases of the group. The operator creates each database once, when it first appears in this list. If you
     /// remove it from the list, it stays in the group until an administrator removes it there.
@@ -110,34 +107,25 @@ pub struct AvailabilityGroupSpec {
     pub logins: Vec<Login>,
     /// Which clients may connect to secondaries: All, ReadIntentOnly (those with `ApplicationIntent=ReadOnly`) or No.
     /// Default: All, or No with edition Standard.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secondary_connections: Option<SecondaryConnections>,
     /// When the operator promotes a secondary without being asked.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failover: Option<FailoverPolicy>,
     /// How pods get a changed image and other changed settings.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub update: Option<UpdatePolicy>,
     /// Backups to an S3 bucket, from which any moment can be restored. Default: none, and the logs grow until you back
     /// them up yourself.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup: Option<BackupPolicy>,
     /// Makes the databases of a new group from backups. It may be removed afterwards, but never added or changed. Default:
     /// they begin empty.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore_from: Option<RestoreFrom>,
     /// A group in another region that leads or follows this one. Default: none.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub twin: Option<Box<Twin>>,
     /// Secret with the password of `sa`. Default: the operator generates a password and stores it in the Secret `<name>-admin`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub admin_secret: Option<SecretKey>,
     /// Server certificate for clients. Default: the operator creates a CA for the group, which signs one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tls: Option<Tls>,
     /// A text of your choice, such as `"2026-12-02"`. When it changes, every instance creates a new certificate for its
     /// mirroring endpoint, one instance after another.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 40))]
     #[x_kube(validation = Rule::new("self.matches('^[A-Za-z0-9.-]+$')").message("spec.certificateRotation must consist of letters, digits, '.' and '-'; write a date, such as 2026-11-29"))]
     pub certificate_rotation: Option<String>,
@@ -147,11 +135,9 @@ pub struct AvailabilityGroupSpec {
     pub resources: Resources,
     /// Additional fields for the pods, such as tolerations. Running pods get changed labels and annotations. For other
     /// changes they restart, one after another.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pod: Option<PodTemplate>,
     /// Labels and annotations for every object that the operator creates for the group. Policies of a cluster may
     /// require such labels. Existing volume claims keep theirs.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub metadata: Option<ObjectMetadata>,
     /// Settings of `mssql.conf`: keys in the form `section.key`, and their values as text, such as
     /// `sqlagent.enabled: "true"`. Defaults: `network.tlsprotocols` is 1.2, and `network.forceencryption` is 1.
@@ -161,10 +147,8 @@ pub struct AvailabilityGroupSpec {
     #[x_kube(validation = Rule::new("self.all(key, !key.matches('^(?i)(hadr[.].*|eula[.].*|filelocation[.].*|memory[.]memorylimitmb|network[.](tcpport|tlscert|tlskey|ipaddress))$'))").message("spec.configuration must not set hadr.*, eula.*, filelocation.*, memory.memorylimitmb, network.tcpport, network.ipaddress, network.tlscert or network.tlskey: they follow from other fields; remove the key"))]
     pub configuration: BTreeMap<String, ConfigurationValue>,
     /// Settings of the Services for clients, such as type and annotations.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub services: Option<Services>,
     /// If true, the operator stops all its work on this group, including failover. Default: false.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub paused: Option<bool>,
 }
 
@@ -194,6 +178,7 @@ pub enum Edition {
 }
 
 /// A database of the group.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct Database {
@@ -203,11 +188,9 @@ pub struct Database {
     #[x_kube(validation = Rule::new("!(self.lowerAscii() in ['master', 'model', 'msdb', 'tempdb', 'distribution'])").message("a database's name must not be that of a system database; choose another one"))]
     pub name: String,
     /// Ignore: the operator does not touch this database. Default: Managed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub management: Option<Management>,
     /// Makes this database from the backups of another one of the group, when it first appears in the list. Default: it
     /// begins empty.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore_from: Option<DatabaseRestore>,
 }
 
@@ -258,13 +241,13 @@ pub struct SecretKey {
 }
 
 /// Server certificate for clients.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[x_kube(validation = Rule::new("!has(self.names) || !has(self.secretName) || self.secretName == ''").message("tls.names are for the certificate that Quorate makes; remove them, or tls.secretName"))]
 #[serde(rename_all = "camelCase")]
 pub struct Tls {
     /// Secret of type kubernetes.io/tls with the server certificate. It needs an RSA key, and the host names of both
     /// Services and of all pods. Absent or empty: the group's own CA signs one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253), regex(pattern = "^([a-z0-9]([-a-z0-9.]*[a-z0-9])?)?$"))]
     pub secret_name: Option<String>,
     /// Additional host names for the certificate that the group's own CA signs, such as `sql.shop.example` for a load
@@ -278,42 +261,39 @@ pub struct Tls {
 }
 
 /// When the operator promotes a secondary without being asked.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct FailoverPolicy {
     /// Automatic: whenever it is safe. RequireCommitQuorum: only with a commit quorum of at least 1. Manual: never.
     /// Default: Automatic.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mode: Option<FailoverMode>,
     /// Seconds without an answer after which the primary is suspected to have failed: 1 to 600. Default: 3.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = Rule::new("self >= 1 && self <= 600").message("spec.failover.suspectAfterSeconds must be from 1 to 600; leave it out for 3"))]
     pub suspect_after_seconds: Option<i32>,
     /// Shortest time between two unplanned failovers, in seconds: 0 to 86400. Default: 60.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = Rule::new("self >= 0 && self <= 86400").message("spec.failover.minimumIntervalSeconds must be from 0 to 86400; leave it out for 60"))]
     pub minimum_interval_seconds: Option<i32>,
 }
 
 /// How pods get a changed image and other changed settings.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct UpdatePolicy {
     /// Automatic: the operator restarts one pod after another, and the primary's after a planned switchover. Supervised:
     /// the same, but the switchover waits for a `Failover` object. Manual: users delete the pods. Default: Automatic.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mode: Option<UpdateMode>,
     /// A text of your choice, such as `"2026-12-02"`. When it changes, every pod restarts in the same way as for
     /// another image.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 40))]
     pub restart: Option<String>,
     /// When pods may restart for an update. Default: at any time.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub window: Option<UpdateWindow>,
 }
 
 /// When pods may restart for an update. If the window closes halfway, the other pods wait for the next one.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct UpdateWindow {
@@ -324,7 +304,6 @@ pub struct UpdateWindow {
     #[x_kube(validation = Rule::new("self >= 10 && self <= 10080").message("spec.update.window.minutes must be from 10 to 10080"))]
     pub minutes: i32,
     /// Name of the time zone of `schedule`, such as `Europe/Berlin`. Default: UTC.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 60))]
     pub time_zone: Option<String>,
 }

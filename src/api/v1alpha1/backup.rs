@@ -6,8 +6,10 @@ use crate::model::condition::ConditionType;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
+use serde_with::skip_serializing_none;
 
 /// Backups of every database of the group, to an S3 bucket.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct BackupPolicy {
@@ -15,23 +17,20 @@ pub struct BackupPolicy {
     pub store: Store,
     /// Seconds between two log backups, which is what may be lost when every volume is: 30 to 3600. Default: 300.
     #[x_kube(validation = Rule::new("self >= 30 && self <= 3600").message("spec.backup.logIntervalSeconds must be from 30 to 3600; leave it out for 300"))]
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub log_interval_seconds: Option<i32>,
     /// When full or differential backups are taken, in the five fields of a CronJob and in UTC. Default: `0 2 * * *`.
     #[schemars(length(max = 100))]
     #[x_kube(validation = Rule::new("self.matches('^ *[^ ]+( +[^ ]+){4} *$')").message("spec.backup.schedule must have five fields; write '0 2 * * *' for each day at 2:00 UTC"))]
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub schedule: Option<String>,
     /// Any moment of so many days can be restored. Older files are deleted: 1 to 3650. Default: 14.
     #[x_kube(validation = Rule::new("self >= 1 && self <= 3650").message("spec.backup.retentionDays must be from 1 to 3650; leave it out for 14"))]
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retention_days: Option<i32>,
     /// Restores the backups on an instance of their own now and then, and checks them. Default: never.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drill: Option<Drill>,
 }
 
 /// A folder in an S3 bucket.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = Rule::new("self.endpoint.size() + self.bucket.size() + (has(self.path) ? self.path.size() : 0) <= 120").message("store.endpoint, bucket and path must have at most 120 characters together: SQL Server takes URLs of 259; choose a shorter path"))]
@@ -46,12 +45,10 @@ pub struct Store {
     pub bucket: String,
     /// Region of the bucket. Default: us-east-1.
     #[schemars(length(max = 40), regex(pattern = "^[-a-zA-Z0-9_]+$"))]
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub region: Option<String>,
     /// Folder in the bucket, such as `prod/shop`. Each group has a folder of its own in it. Default: the namespace.
     #[schemars(length(max = 120))]
     #[x_kube(validation = Rule::new("self.matches('^[a-zA-Z0-9][-a-zA-Z0-9_.]*(/[a-zA-Z0-9][-a-zA-Z0-9_.]*)*$')").message("store.path must consist of names with letters, digits, '-', '_' and '.', with '/' between them; remove other characters"))]
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub path: Option<String>,
     /// Secret with the keys `accessKeyId`, `secretAccessKey` and, for a private CA, `ca.crt`. SQL Server reads a CA only
     /// when it starts, so a new one restarts the pods, one after another.
@@ -75,27 +72,25 @@ pub struct Drill {
 }
 
 /// The backups from which the databases of a new group are made.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = Rule::new("!(has(self.orCreate) && self.orCreate && has(self.pointInTime))").message("spec.restoreFrom must not have both orCreate and pointInTime: empty databases are no moment of the past; remove one"))]
 pub struct RestoreFrom {
     /// Where the backups are. Default: `spec.backup.store`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub store: Option<Store>,
     /// The group that they were taken of. Default: the name of this group.
     #[schemars(length(min = 1, max = 40), regex(pattern = "^[a-z]([-a-z0-9]*[a-z0-9])?$"))]
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group: Option<String>,
     /// The moment to go back to, such as `2026-03-01T02:10:00Z`. Default: each database gets all that the store has of it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub point_in_time: Option<Time>,
     /// If true, the databases begin empty when the store answers and knows no such group. One manifest then serves on
     /// the first day and after a disaster. Default: false.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub or_create: Option<bool>,
 }
 
 /// The backups of this group from which one more database is made.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct DatabaseRestore {
@@ -103,40 +98,35 @@ pub struct DatabaseRestore {
     #[schemars(length(min = 1, max = 128))]
     pub database: String,
     /// The moment to go back to, such as `2026-03-01T02:10:00Z`. Default: the last one that the backups reach.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub point_in_time: Option<Time>,
     /// For a group with a twin: only the backups of this era are read, those of the group that led in it. They have the
     /// commits that a forced change of the leader has lost. Default: all backups of this group.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1))]
     pub era: Option<i32>,
     /// Where the backups are, if the twin has another store. Default: `spec.backup.store`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub store: Option<Store>,
 }
 
 /// What can be restored.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct GroupBackupStatus {
     /// The first moment to which every database can go back.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recoverable_from: Option<Time>,
     /// The last such moment. Absent while condition Recoverable is True: it is then at most two intervals ago.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recoverable_to: Option<Time>,
     /// Moments in between that cannot be restored.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub holes: Vec<Hole>,
     /// The last full or differential backups of the databases, taken together.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_data_backup: Option<DataBackup>,
     /// The last drill.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drill: Option<DrillStatus>,
 }
 
 /// Moments that cannot be restored, because somebody else has backed up their log.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Hole {
@@ -147,7 +137,6 @@ pub struct Hole {
     /// The first moment after it that can be restored.
     pub to: Time,
     /// Login, machine and device of the other backup, if SQL Server knew them.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub by: Option<String>,
 }
 
@@ -166,22 +155,19 @@ pub struct DataBackup {
 }
 
 /// A restore that has ended.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Restored {
     /// When it ended.
     pub at: Time,
     /// The moment to which the databases went back. Absent if nothing was restored.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub point_in_time: Option<Time>,
     /// Why nothing was restored: for a drill, its error.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
     /// Bytes that were restored.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bytes: Option<i64>,
     /// The seconds that it took.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seconds: Option<i64>,
 }
 
@@ -197,6 +183,7 @@ pub struct DrillStatus {
 }
 
 /// One full backup of every database of a group, now. Deleting the object deletes no data.
+#[skip_serializing_none]
 #[derive(CustomResource, KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[allow(clippy::duplicated_attributes)]
 #[kube(
@@ -225,26 +212,23 @@ pub struct BackupSpec {
     pub availability_group: String,
     /// Days for which this backup is kept at least: 1 to 36500. Default: as long as any other.
     #[x_kube(validation = Rule::new("self >= 1 && self <= 36500").message("spec.keepDays must be from 1 to 36500; leave it out to keep the backup as long as any other"))]
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keep_days: Option<i32>,
 }
 
 /// The state of a `Backup`.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct BackupStatus {
     /// Generation of the spec that this status describes. -1: the operator has not read the object yet.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
     /// Conditions, one for each type.
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub conditions: Vec<Condition>,
     /// What to write into `restoreFrom.pointInTime` to get this backup.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub point_in_time: Option<Time>,
     /// Its size in the store, such as `212 GB`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub size: Option<String>,
 }
 

@@ -6,8 +6,10 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use serde_with::skip_serializing_none;
 
 /// One planned or forced change of the primary. Each object is carried out once.
+#[skip_serializing_none]
 #[derive(CustomResource, KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[allow(clippy::duplicated_attributes)]
 #[kube(
@@ -45,34 +47,27 @@ pub struct FailoverSpec {
     pub mode: FailoverRequestMode,
     /// The replica that becomes primary, such as `orders-1`. Required with mode Forced, unless `leader` is set. With mode Planned, any
     /// synchronized replica may be chosen if this is absent.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63))]
     pub target: Option<String>,
     /// The epoch of the group (`status.election.epoch`) for which you wrote this request. Only for mode Forced, which
     /// requires it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = Rule::new("self >= 0").message("spec.expectedEpoch must not be negative; copy status.election.epoch of the group"))]
     pub expected_epoch: Option<i64>,
     /// The group that leads afterwards: this one, or its twin. With mode Planned, apply it to the group that leads now.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 40))]
     pub leader: Option<String>,
     /// The era (`status.twin.era`) for which you wrote this request. Only for mode Forced with `leader`, which requires it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expected_era: Option<i64>,
     /// The sentence by which you accept data loss: `I accept data loss in <availabilityGroup>`. Only for mode Forced,
     /// which requires it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 128))]
     pub accept_data_loss: Option<String>,
     /// If true, the databases of the other replicas are resumed afterwards, which discards everything that the new
     /// primary does not have. Otherwise they stay suspended until an administrator resumes them. With the twin as
     /// `leader`, this group discards what the twin does not have, and follows it. With itself as
     /// `leader`, it may lead although an upgrade has switched its users to a new version. Only for mode Forced. Default: false.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resume_databases: Option<bool>,
     /// Seconds after which a request that could not begin is given up: 1 to 86400. Default: 300.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = Rule::new("self >= 1 && self <= 86400").message("spec.expiresAfterSeconds must be from 1 to 86400; leave it out for 300"))]
     pub expires_after_seconds: Option<i32>,
 }
@@ -95,18 +90,17 @@ pub enum FailoverRequestMode {
 }
 
 /// The state of a request.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct FailoverStatus {
     /// Generation of the spec that this status describes. -1: the operator has not read the object yet.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
     /// Conditions, one for each type.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
     /// Epoch of the election that the operator opened for this request.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub epoch: Option<i64>,
 }
 

@@ -10,9 +10,11 @@ use k8s_openapi::{
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use serde_with::skip_serializing_none;
 use std::collections::BTreeMap;
 
 /// Replicas of one mode that hold data.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct DataReplicas {
@@ -20,17 +22,15 @@ pub struct DataReplicas {
     #[x_kube(validation = Rule::new("self >= 0").message("replicas must not be negative; set it to 0 or more"))]
     pub replicas: i32,
     /// Volumes of these replicas. Default: `spec.storage`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub storage: Option<Storage>,
     /// Resources of these replicas. Default: `spec.resources`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resources: Option<Resources>,
     /// Pod fields of these replicas. Default: `spec.pod`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pod: Option<PodTemplate>,
 }
 
 /// The configuration-only replica.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct ConfigurationOnlyReplicas {
@@ -38,16 +38,12 @@ pub struct ConfigurationOnlyReplicas {
     #[x_kube(validation = Rule::new("self >= 0").message("replicas must not be negative; set it to 0 or 1"))]
     pub replicas: i32,
     /// Edition of this replica (`MSSQL_PID`). Default: Express.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub edition: Option<ConfigurationOnlyEdition>,
     /// Volumes of this replica. Default: `spec.storage`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub storage: Option<Storage>,
     /// Resources of this replica. Default: `spec.resources`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resources: Option<Resources>,
     /// Pod fields of this replica. Default: `spec.pod`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pod: Option<PodTemplate>,
 }
 
@@ -69,6 +65,7 @@ pub enum ConfigurationOnlyEdition {
 }
 
 /// Volumes of a replica.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[x_kube(validation = Rule::new("isQuantity(self.size) && quantity(self.size).isGreaterThan(quantity('0'))").message("storage.size must be a quantity above 0, such as 20Gi; correct it").field_path(".size"))]
 #[x_kube(validation = Rule::new("has(self.log) == has(oldSelf.log)").message("storage.log cannot be added or removed later: log files exist; set it back to what it was"))]
@@ -80,16 +77,13 @@ pub struct Storage {
     pub size: String,
     /// Storage class of the volumes. Default: that of the cluster. Existing volumes keep their class: another value
     /// only applies to claims that are created later, and the status names those that still have the old class.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub storage_class_name: Option<String>,
     /// A separate volume for transaction logs. It cannot be added or removed later. Default: they are on the data
     /// volume.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub log: Option<LogStorage>,
     /// Delete: the volumes, and the Secrets that belong to them, are deleted together with the `AvailabilityGroup`.
     /// Default: Retain.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deletion_policy: Option<DeletionPolicy>,
 }
 
@@ -130,6 +124,7 @@ pub struct Resources {
 }
 
 /// Additional fields for the pods.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct PodTemplate {
@@ -152,7 +147,6 @@ pub struct PodTemplate {
     #[schemars(length(max = 64))]
     pub tolerations: Vec<Toleration>,
     /// Affinity of the pods. It replaces the default, by which replicas prefer different nodes.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub affinity: Option<Affinity>,
     /// How the pods are spread over zones or other parts of the cluster. It replaces the default, by which replicas
     /// prefer different zones.
@@ -160,7 +154,6 @@ pub struct PodTemplate {
     #[schemars(length(max = 16))]
     pub topology_spread_constraints: Vec<TopologySpreadConstraint>,
     /// Priority class of the pods. Default: that of the cluster.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub priority_class_name: Option<String>,
     /// Secrets for pulling images, such as `{name: registry}`.
@@ -168,7 +161,6 @@ pub struct PodTemplate {
     #[schemars(length(max = 16))]
     pub image_pull_secrets: Vec<LocalObjectReference>,
     /// If true, two replicas of the group never run on the same node. Default: false, and the scheduler only avoids it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub require_spread: Option<bool>,
 }
 
@@ -188,30 +180,28 @@ pub struct ObjectMetadata {
 }
 
 /// Services for clients.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Services {
     /// Settings of the Service `<name>-rw`, which leads to the primary.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub read_write: Option<ServiceSettings>,
     /// Settings of the Service `<name>-ro`, which leads to synchronized, readable secondaries.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub read_only: Option<ServiceSettings>,
     /// Settings of the Service `<name>-twin`, by which the twin reaches the primary on ports 1433 and 5022.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = Rule::new("!has(self.port)").message("spec.services.twin has the ports 1433 and 5022; remove port"))]
     pub twin: Option<ServiceSettings>,
     /// Clients that may connect to SQL Server, as peers of a NetworkPolicy, such as
     /// `podSelector: {matchLabels: {app: shop}}`. The operator itself and the scripts of staged upgrades are always
     /// allowed. An empty list allows no other clients. Without this field there is no NetworkPolicy. With `spec.twin`,
     /// list the addresses of the other region, too: these peers may then also reach port 5022.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     #[x_kube(validation = Rule::new("self.all(peer, has(peer.ipBlock) != (has(peer.podSelector) || has(peer.namespaceSelector)))").message("each peer of spec.services.allowFrom has either an ipBlock or selectors; correct it"))]
     pub allow_from: Option<Vec<NetworkPolicyPeer>>,
 }
 
 /// Settings of one Service.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[x_kube(validation = Rule::new("(has(self.type) && self.type == 'LoadBalancer') || (!has(self.loadBalancerClass) && !has(self.loadBalancerSourceRanges))").message("loadBalancerClass and loadBalancerSourceRanges are for Services of type LoadBalancer; set the type, or remove them"))]
 #[x_kube(validation = Rule::new("(has(self.type) && self.type != 'ClusterIP') || !has(self.externalTrafficPolicy)").message("externalTrafficPolicy is for Services of type LoadBalancer or NodePort; set the type, or remove it"))]
@@ -219,23 +209,20 @@ pub struct Services {
 pub struct ServiceSettings {
     /// Type of the Service. Default: ClusterIP. Some clouds give a LoadBalancer a public address unless an annotation
     /// prevents it.
-    #[serde(default, rename = "type", skip_serializing_if = "Option::is_none")]
+    #[serde(rename = "type")]
     pub type_: Option<ServiceType>,
     /// Annotations of the Service, such as `service.beta.kubernetes.io/azure-load-balancer-internal: "true"`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("maxProperties" = 64))]
     pub annotations: BTreeMap<String, String>,
     /// Port of the Service. Default: 1433.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = Rule::new("self >= 1 && self <= 65535").message("the port of a Service must be from 1 to 65535; leave it out for 1433"))]
     pub port: Option<i32>,
     /// Local: a connection from outside the cluster goes directly to the node of the pod that serves, and keeps its
     /// source address. Default: Cluster.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub external_traffic_policy: Option<ExternalTrafficPolicy>,
     /// Class of the load balancer, such as `service.k8s.aws/nlb`. Kubernetes does not let it change later. Default:
     /// that of the cloud provider.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 316))]
     pub load_balancer_class: Option<String>,
     /// Address ranges that may connect through the load balancer, such as 10.0.0.0/8. Default: all addresses, even from

@@ -7,8 +7,10 @@ use crate::model::upgrade::RehearsalMode;
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use serde_with::skip_serializing_none;
 
 /// A staged upgrade of an application and its databases.
+#[skip_serializing_none]
 #[derive(CustomResource, KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[kube(
     group = "quorate.dev",
@@ -56,13 +58,10 @@ pub struct RollingUpgradeSpec {
     /// Runs the script and the queries on a copy before production is touched, and predicts how long it will be read-only.
     /// The upgrade does not start if that is longer than `readOnly.maximumSeconds`. First: it goes on after the rehearsal.
     /// Only: it waits until you remove this field. Default: no rehearsal.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rehearsal: Option<RehearsalMode>,
     /// How long production may be read-only, and which logins may still connect to its primary.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub read_only: Option<ReadOnly>,
     /// Steps that wait for your approval. Default: none.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approvals: Option<Approvals>,
     /// Steps that you approve: Start, Switch or Retire. Add Script after you have completed a failed script by hand
     /// (`script.onFailure: Pause`). An approval stays in force even if you remove it again.
@@ -71,12 +70,10 @@ pub struct RollingUpgradeSpec {
     pub approved: Vec<Approval>,
     /// If true, the upgrade is given up: production becomes writable again, and the stage stays as it is. Setting it
     /// back to false does not continue the attempt. Default: false.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub abort: Option<bool>,
     /// Together with `abort`, takes users back to production after the switch. Production is then as it was at the
     /// switch, and users lose what they wrote on the stage since. After the switch, `abort` alone has no effect.
     /// Default: false.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub discard_stage_writes: Option<bool>,
 }
 
@@ -103,24 +100,21 @@ pub struct Traffic {
 }
 
 /// The upgrade script.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Script {
     /// T-SQL files (`*.sql`), which run in the order of their names. Lines with GO separate batches.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub config_map: Option<ScriptFiles>,
     /// The template of your own Job. It finds the stage by the variables `QUORATE_SERVER`, `QUORATE_DATABASE`,
     /// `QUORATE_LOGIN`, `QUORATE_PASSWORD_FILE` and `QUORATE_AUTHORITIES_FILE`. `QUORATE_REHEARSAL` is true or false.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub job: Option<ScriptJob>,
     /// Seconds that the script may take: 1 to 86400. Default: 600.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = Rule::new("self >= 1 && self <= 86400").message("spec.script.timeoutSeconds must be from 1 to 86400; leave it out for 600"))]
     pub timeout_seconds: Option<i32>,
     /// What happens if the script fails. Rollback: production gets its writers back. Pause: everything stays as it is,
     /// with production read-only, until you add Script to `approved`, set `abort`, or `readOnly.maximumSeconds` is
     /// over. Default: Rollback.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub on_failure: Option<OnFailure>,
 }
 
@@ -134,6 +128,7 @@ pub enum OnFailure {
 }
 
 /// The files of a script.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct ScriptFiles {
@@ -141,7 +136,6 @@ pub struct ScriptFiles {
     #[schemars(length(min = 1, max = 253), regex(pattern = "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"))]
     pub name: String,
     /// The database in which every file starts. Default: the first one of production's group, by name.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 128))]
     pub database: Option<String>,
 }
@@ -172,15 +166,14 @@ pub struct Verification {
 }
 
 /// How long production may be read-only, and which logins may still connect to its primary.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct ReadOnly {
     /// Seconds after which production becomes writable again if users were not switched by then: 10 to 86400. Default: 900.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = Rule::new("self >= 10 && self <= 86400").message("spec.readOnly.maximumSeconds must be from 10 to 86400; leave it out for 900"))]
     pub maximum_seconds: Option<i32>,
     /// Seconds that open transactions have to finish before their sessions are ended: 0 to 600. Default: 10.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = Rule::new("self >= 0 && self <= 600").message("spec.readOnly.drainSeconds must be from 0 to 600; leave it out for 10"))]
     pub drain_seconds: Option<i32>,
     /// Logins that may connect to the primary while production is read-only. List logins for monitoring, and none that
@@ -191,17 +184,15 @@ pub struct ReadOnly {
 }
 
 /// Steps that wait for your approval.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct Approvals {
     /// Manual: wait before production becomes read-only. Default: Automatic.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub start: Option<ApprovalMode>,
     /// Manual: wait before users are switched. Production stays read-only during this time. Default: Automatic.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub switch: Option<ApprovalMode>,
     /// Manual: wait before the old version is given up. Default: Automatic.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retire: Option<ApprovalMode>,
 }
 

@@ -11,39 +11,33 @@ use crate::model::{FenceState, Slot};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
+use serde_with::skip_serializing_none;
 use std::collections::BTreeMap;
 
 /// The status of a group. It is only written when something in it changes.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct AvailabilityGroupStatus {
     /// Generation of the spec that this status describes. -1: the operator has not read the object yet.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
     /// Conditions, one for each type.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
     /// The primary that serves clients.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub primary: Option<String>,
     /// Number of synchronized secondaries, and of all synchronous secondaries that the spec asks for: `2/2`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub synced: Option<String>,
     /// The commit quorum that is in force. If the operator wants to change it, `-> N` follows.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub quorum: Option<String>,
     /// `Ready` if a failover would succeed now. Otherwise the reason why it would not, as one word.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failover: Option<String>,
     /// Number of connected replicas, and of all that the spec asks for: `3/3`. Both include the primary.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub connected: Option<String>,
     /// Sequence number of the primary, `major:minor`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sequence_number: Option<String>,
     /// SQL Server version of the primary.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
     /// Replicas by name.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -57,36 +51,29 @@ pub struct AvailabilityGroupStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub logins: Vec<String>,
     /// The record of role changes.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub election: Option<Election>,
     /// The staged upgrade in which the group takes part.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upgrade: Option<Upgrade>,
     /// The part that the group plays for its twin.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub twin: Option<TwinStatus>,
     /// The last change of the primary.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_failover: Option<LastFailover>,
     /// Every value that the operator computed, or took from a default.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub effective: Option<Effective>,
     /// Warnings. They do not keep the operator from doing its work.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["reason".into()]))]
     pub warnings: Vec<Warning>,
     /// The update that gives the pods the settings of the spec. Absent if all pods have them.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub update: Option<Update>,
     /// What can be restored. Absent without `spec.backup`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup: Option<GroupBackupStatus>,
     /// The last restore into this group. Once it is there, `spec.restoreFrom` has no effect any more.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restored: Option<Restored>,
 }
 
 /// The staged upgrade in which a group takes part.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Upgrade {
@@ -99,13 +86,11 @@ pub struct Upgrade {
     /// Role of the group in the upgrade.
     pub slot: Slot,
     /// The triggers that keep writers out.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fence: Option<FenceStatus>,
     /// Whether users were led to the new version. The backups of a stage wait for that.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub switched: bool,
     /// The replica of this stage on which the script is rehearsed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lent: Option<String>,
     /// Whether the databases of this stage are dropped for another attempt. It has no link to its twin meanwhile.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -113,6 +98,7 @@ pub struct Upgrade {
 }
 
 /// What keeps writers out of a group: a logon trigger on every replica with data.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct FenceStatus {
@@ -120,7 +106,6 @@ pub struct FenceStatus {
     /// writers out permanently. Lifted: they are being removed.
     pub state: FenceState,
     /// When the triggers expire. Only with state On.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<Time>,
     /// Logins that may connect to the primary, in addition to the operator's own.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -135,27 +120,24 @@ impl FenceStatus {
 }
 
 /// The last change of the primary.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct LastFailover {
     /// Number of the election.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub epoch: Option<i64>,
     /// The primary before the change.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<String>,
     /// The primary after the change.
     pub to: String,
     /// Planned, Unplanned or Forced.
     pub kind: String,
     /// Sequence numbers that were observed, and the replicas that did not answer.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub evidence: Option<String>,
     /// The parts of the change, in order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub steps: Vec<FailoverStep>,
     /// When the change was complete.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at: Option<Time>,
 }
 
@@ -177,6 +159,7 @@ pub struct FailoverStep {
 }
 
 /// Every value that the operator computed, or took from a default.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Effective {
@@ -187,7 +170,6 @@ pub struct Effective {
     /// Edition of the data replicas.
     pub edition: String,
     /// Edition of the configuration-only replica, if there is one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub configuration_only_edition: Option<String>,
     /// Collation of the instances.
     pub collation: String,
@@ -221,17 +203,15 @@ pub struct Warning {
 }
 
 /// An update: the pods get the settings that the spec has now, one pod after another.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Update {
     /// When the operator first saw pods with older settings.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since: Option<Time>,
     /// The version of SQL Server that the primary had then, for example `16.0.4225.2`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<String>,
     /// The version of SQL Server in the image of the spec, once a node has told it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,
     /// How many pods have the settings of the spec: `1/3`.
     #[serde(default)]
@@ -242,7 +222,6 @@ pub struct Update {
     /// What happens now, or what the update waits for.
     pub message: String,
     /// The pod that did not come back with the new settings. Until the spec changes, new pods get the old ones.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed: Option<FailedPod>,
 }
 

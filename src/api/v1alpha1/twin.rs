@@ -3,10 +3,12 @@
 use crate::model::twin::CommitMode;
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
+use serde_with::skip_serializing_none;
 use std::collections::BTreeMap;
 
 /// Another group with the same databases, usually in another cluster. One of the two leads and takes writes, and the
 /// other one follows it.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct Twin {
@@ -21,11 +23,9 @@ pub struct Twin {
     pub first_leader: String,
     /// Whether commits wait for the follower. Asynchronous: never. Synchronous: while it is connected. Required: always,
     /// so that nothing is written while it is away. It counts while this group leads. Default: Asynchronous.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub commit: Option<CommitMode>,
     /// Host name or IP address at which the other group reaches Service `<name>-twin`, on ports 1433 and 5022. Default:
     /// the address of its load balancer, or its name in this cluster if it has none.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253), regex(pattern = "^[-A-Za-z0-9.:]*$"))]
     pub address: Option<String>,
     /// Annotations that Service `<name>-rw` has only while this group takes writes, such as
@@ -36,6 +36,7 @@ pub struct Twin {
 }
 
 /// The part that a group plays for its twin. Condition TwinFollows says how the link is doing.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct TwinStatus {
@@ -43,7 +44,6 @@ pub struct TwinStatus {
     #[schemars(length(max = 64))]
     pub role: String,
     /// Number of the present leadership. A forced `Failover` names it as `spec.expectedEra`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub era: Option<i64>,
     /// On a follower whose leader is gone: what is here, and what would be missing if it were forced to lead.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

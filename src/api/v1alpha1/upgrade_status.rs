@@ -3,40 +3,35 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
+use serde_with::skip_serializing_none;
 use std::collections::BTreeMap;
 
 /// The status of a staged upgrade.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct RollingUpgradeStatus {
     /// Generation of the spec that this status describes. -1: the operator has not read the object yet.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
     /// Conditions, one for each type.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
     /// The current step.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub step: Option<String>,
     /// Number of the attempt. It grows when an attempt starts over after a correction.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub attempt: Option<i32>,
     /// The endpoint that users reach.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub online: Option<String>,
     /// Endpoints by name.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     pub endpoints: Vec<EndpointStatus>,
     /// How long production has been read-only. After that time: how long it was.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub read_only: Option<ReadOnlyStatus>,
     /// The last rehearsal of this attempt.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rehearsal: Option<RehearsalStatus>,
     /// The last moment of the old version, for `restoreFrom.pointInTime`. Only if production has `spec.backup`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore_point: Option<Time>,
     /// The databases that are copied to the stage.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -50,12 +45,12 @@ pub struct RollingUpgradeStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub steps: Vec<StepStatus>,
     /// What the operator cannot observe again. The next operator continues from it, so do not change it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("type" = "object", "x-kubernetes-preserve-unknown-fields" = true, "x-kubernetes-map-type" = "atomic"))]
     pub record: Option<BTreeMap<String, serde_json::Value>>,
 }
 
 /// The state of one endpoint.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct EndpointStatus {
@@ -64,19 +59,17 @@ pub struct EndpointStatus {
     /// Online: users reach it. Otherwise Offline.
     pub traffic: String,
     /// Number of ready pods, and of all its pods: `2/2`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ready: Option<String>,
 }
 
 /// How long production has been read-only.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct ReadOnlyStatus {
     /// When production became read-only.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since: Option<Time>,
     /// When users could write again.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<Time>,
     /// Seconds that production has been read-only so far, or was in all.
     pub seconds: i32,
@@ -86,6 +79,7 @@ pub struct ReadOnlyStatus {
 }
 
 /// What a rehearsal has found.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct RehearsalStatus {
@@ -93,7 +87,6 @@ pub struct RehearsalStatus {
     /// days, and when the script, the queries or the names of the databases have changed.
     pub result: String,
     /// When the copy was taken.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at: Option<Time>,
     /// Hash of the script.
     pub script: String,
@@ -103,23 +96,20 @@ pub struct RehearsalStatus {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub seconds: BTreeMap<String, i64>,
     /// Bytes of log that the script wrote. Every replica of the stage needs room for them.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub log_bytes: Option<i64>,
     /// The rate at which the stage copied its largest database. If it is absent, SQL Server did not tell, and the prediction
     /// lacks the time for sending `logBytes` to the secondaries.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bytes_per_second: Option<i64>,
     /// Seconds that production will be read-only: the sum of the parts, and 30 % more.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub predicted: Option<i64>,
     /// `spec.readOnly.maximumSeconds`
     pub allowed: i64,
     /// The file of the script that took longest.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub slowest: Option<String>,
 }
 
 /// The state of one database on the stage.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct CopyStatus {
@@ -129,20 +119,17 @@ pub struct CopyStatus {
     /// every commit. Damaged: the attempt was given up after the copy was cut off from production, and the copy stays
     /// for you to examine. Discarded: users went back to production after the switch, and the copy keeps what they
     /// wrote there. Unknown: none of these is known.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub state: Option<String>,
     /// During seeding: the amount that was sent, and the whole size.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seeded: Option<String>,
     /// KiB of log that the stage has not received yet.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub send_queue: Option<i64>,
     /// KiB of log that the stage has not redone yet.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub redo_queue: Option<i64>,
 }
 
 /// One approval.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct ApprovalStatus {
@@ -152,23 +139,20 @@ pub struct ApprovalStatus {
     /// the API server knows the person.
     pub by: String,
     /// When the operator observed the approval.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at: Option<Time>,
 }
 
 /// One step of the attempt.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct StepStatus {
     /// Name of the step.
     pub name: String,
     /// When the step began.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub started: Option<Time>,
     /// Milliseconds that the step took. Absent for the current step.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub took: Option<i64>,
     /// Why the attempt failed, if it did.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub result: Option<String>,
 }

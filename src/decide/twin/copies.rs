@@ -155,7 +155,7 @@ pub fn stuck_in_words(pair: &Pair<'_>) -> Option<String> {
         }
         None => "a copy makes no progress in undoing its own commits".into(),
     };
-    Some(format!("{what}; unless that ends, all copies are made again at {}", utc(since + STUCK.as_secs() as i64)))
+    Some(format!("{what}; unless that ends, all copies are re-created at {}", utc(since + STUCK.as_secs() as i64)))
 }
 
 /// Whether only a new link, with new copies, helps.

@@ -55,7 +55,7 @@ reasons! {
         "Keeps the copies of the follower, which does not follow meanwhile.",
         "Make the follower the leader, or discard its copies, as the message says.";
     NoLeader: Warning,
-        "Neither group leads: the leader was made again, or has given up an era that the other group did not take.",
+        "Neither group leads: the leader was re-created, or has given up an era that the other group did not take.",
         "Nothing.",
         "Force the group that has the data.";
     Refused: Warning,

@@ -205,7 +205,8 @@ fn over(observation: &Observation, record: &Record) -> Plan {
         None => Reason::Retired,
     };
     // Replicas that did not answer when the link was dropped still have its definition.
-    let groups = observation.groups().take(if record.step == UpgradeStep::Succeeded { 2 } else { 1 });
+    let stage = observation.stage.found.iter().filter(|_| record.step == UpgradeStep::Succeeded);
+    let groups = observation.production.found.iter().chain(stage);
     let link = link_name(&observation.desired.uid);
     let leftovers: Vec<_> = groups.flat_map(|group| links::drops(group, &link)).collect();
     let forgets =

@@ -42,7 +42,7 @@ crate::decide::reason::reasons! {
         "Find out why the stage is slow or away. Another attempt begins when you change the script, or a setting such as `readOnly.maximumSeconds`.";
     Rehearsing: Note,
         "The script is tried on a secondary of the stage.",
-        "Takes that replica's copies out of the group, runs script and queries there, and has the copies made again.",
+        "Takes that replica's copies out of the group, runs script and queries there, and has the copies re-created.",
         "Nothing; `kubectl logs` of the Job shows how far it is. If SQL Server refuses a step for good, remove `spec.rehearsal`.";
     Rehearsed: Note,
         "The rehearsal has passed, and the predicted read-only time is allowed.",

@@ -6,6 +6,7 @@ use super::{
 };
 use crate::model::{DatabaseName, Lsn, upgrade::Approval};
 use serde::{Deserialize, Serialize};
+use serde_with::skip_serializing_none;
 use std::collections::{BTreeMap, BTreeSet};
 use strum::{Display, VariantArray};
 
@@ -69,6 +70,7 @@ impl UpgradeStep {
 }
 
 /// What no later pass can observe. It is written by compare-and-swap before the operator does what it permits.
+#[skip_serializing_none]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Record {
@@ -92,12 +94,10 @@ pub struct Record {
     #[serde(default)]
     pub aborted: bool,
     /// The last rehearsal of this attempt.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rehearsal: Option<Rehearsal>,
     #[serde(flatten)]
     pub cutover: Cutover,
     /// Why the attempt was given up, or why it is paused.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<Failure>,
 }
 

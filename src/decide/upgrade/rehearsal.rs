@@ -7,6 +7,7 @@ use crate::model::{
     upgrade::{DesiredUpgrade, RehearsalMode},
 };
 use serde::{Deserialize, Serialize};
+use serde_with::skip_serializing_none;
 
 /// A result counts for this many milliseconds, because data grows.
 pub const COUNTS: i64 = 7 * 24 * 3_600_000;
@@ -58,6 +59,7 @@ pub enum Outcome {
     Abandoned,
 }
 
+#[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Measured {
@@ -70,10 +72,8 @@ pub struct Measured {
     /// Bytes of log that the stage had not received or redone at the end.
     pub lag_bytes: i64,
     /// Bytes a second at which the stage's primary re-created the copies. `None`: SQL Server did not report it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rate: Option<i64>,
     /// The file that took longest. `None`: the Job is the user's own.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub slowest: Option<String>,
 }
 

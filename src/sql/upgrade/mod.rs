@@ -13,7 +13,7 @@ use super::{
 };
 use crate::model::{LoginName, name::literal};
 use std::collections::BTreeMap;
-use tiberius::{ColumnData, Row};
+use tiberius::Row;
 
 /// A condition on a row `l` of `sys.sql_logins`: a login that neither the operator nor SQL Server itself created. The
 /// operator's names begin with `quorate_`.
@@ -31,12 +31,8 @@ pub fn hashes_batch() -> String {
 pub fn first_cell(answer: &[Vec<Row>]) -> Result<String, String> {
     let row = answer.iter().find_map(|rows| rows.first());
     let Some((column, cell)) = row.and_then(|row| row.cells().next()) else { return Ok(String::new()) };
-    let text = match cell {
-        ColumnData::Numeric(value) => value.map(|value| value.to_string()),
-        _ => shown(cell)
-            .map_err(|_| format!("the type of column {:?} has no one text; CAST it to nvarchar", column.name()))?,
-    };
-    Ok(text.unwrap_or_default())
+    let text = shown(cell).map(Option::unwrap_or_default);
+    text.map_err(|_| format!("the type of column {:?} has no one text; CAST it to nvarchar", column.name()))
 }
 
 /// Password hashes by login, upper-case hex. Errors: the answer does not belong to [`hashes_batch`].

@@ -97,7 +97,7 @@ impl Ledger {
         self.book.lock().unwrap().leaderships.retain(|(pod, _), _| group_of(pod) == group);
     }
 
-    /// The group was made again, and its primaries have nothing to do with the earlier ones.
+    /// The group was re-created, and its primaries have nothing to do with the earlier ones.
     pub fn begins_again(&self) {
         self.book.lock().unwrap().leaderships.clear();
     }
