@@ -3766,7 +3766,7 @@ spec:
                       type: string
                     state:
                       description: |-
-                        Synchronized, Synchronizing, Seeding, Missing, Ignored or Unknown. Unlisted: it is in the group, and the spec does
+                        Synchronized, Synchronizing, Seeding, Restoring, Missing, Ignored or Unknown. Unlisted: it is in the group, and the spec does
                         not list it.
                       type: string
                     synchronized:

@@ -2,12 +2,18 @@
 
 use crate::world::{ControlPlane, apiserver::link::Act};
 use quorate::{
-    k8s::{Error, Kube, apply::Outcome, manager},
+    k8s::{Error, Kube, manager},
     leader::Candidate,
     model::group::Claim,
 };
 use serde_json::json;
-use std::time::Duration;
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 use tokio::time::Instant;
 
 async fn door(plane: &ControlPlane) -> Kube {
@@ -28,15 +34,25 @@ fn service(name: &str, port: u16) -> serde_json::Value {
     })
 }
 
+/// Whether a call, which has to succeed, sends a request that writes.
+async fn writes(plane: &ControlPlane, call: impl Future<Output = Result<(), Error>>) -> bool {
+    let has_written = Arc::new(AtomicBool::new(false));
+    let flag = has_written.clone();
+    plane.api.link("operator").expect(u32::MAX, Act::Delay(Duration::ZERO), move |request| {
+        flag.fetch_or(request.verb.writes(), Ordering::Relaxed);
+        false
+    });
+    call.await.unwrap();
+    has_written.load(Ordering::Relaxed)
+}
+
 #[tokio::test(start_paused = true)]
 async fn applying_what_is_there_writes_nothing() {
     let plane = ControlPlane::start(1);
     let kube = door(&plane).await;
-    assert_eq!(kube.apply(&service("a", 1433)).await.unwrap(), Outcome::Written);
-    let before = plane.api.writes().len();
-    assert_eq!(kube.apply(&service("a", 1433)).await.unwrap(), Outcome::Unchanged);
-    assert!(plane.api.writes().iter().skip(before).all(|write| write.client != "operator"));
-    assert_eq!(kube.apply(&service("a", 1434)).await.unwrap(), Outcome::Written);
+    assert!(writes(&plane, kube.apply(&service("a", 1433))).await);
+    assert!(!writes(&plane, kube.apply(&service("a", 1433))).await);
+    assert!(writes(&plane, kube.apply(&service("a", 1434))).await);
 }
 
 #[tokio::test(start_paused = true)]
@@ -55,10 +71,10 @@ async fn a_selector_of_the_router_survives_the_ordinary_apply() {
     let kube = door(&plane).await;
     kube.apply(&service("a", 1433)).await.unwrap();
     let route = json!({ "apiVersion": "v1", "kind": "Service", "metadata": { "name": "a", "namespace": "shop" }, "spec": { "selector": { "x": "orders-1" } } });
-    assert_eq!(kube.apply_fields(&route, manager::ROUTE).await.unwrap(), Outcome::Written);
+    assert!(writes(&plane, kube.apply_fields(&route, manager::ROUTE)).await);
     kube.apply(&service("a", 1434)).await.unwrap();
     assert_eq!(plane.api.find("services", "shop", "a").unwrap()["spec"]["selector"]["x"], "orders-1");
-    assert_eq!(kube.apply_fields(&route, manager::ROUTE).await.unwrap(), Outcome::Unchanged);
+    assert!(!writes(&plane, kube.apply_fields(&route, manager::ROUTE)).await);
 }
 
 #[tokio::test(start_paused = true)]
@@ -98,7 +114,7 @@ async fn a_silent_api_server_costs_a_deadline_and_leaves_the_outcome_open() {
     let kube = door(&plane).await;
     plane.api.link("operator").expect(1, Act::LoseAnswer, |request| request.verb.writes());
     assert!(matches!(kube.apply(&service("a", 1433)).await.unwrap_err(), Error::Lost(_)));
-    assert_eq!(kube.apply(&service("a", 1433)).await.unwrap(), Outcome::Unchanged, "it had taken effect");
+    assert!(!writes(&plane, kube.apply(&service("a", 1433))).await, "it had taken effect");
 }
 
 #[tokio::test(start_paused = true)]
@@ -165,10 +181,10 @@ async fn a_new_image_of_the_operator_is_a_new_template_and_a_larger_volume_is_no
     let plane = ControlPlane::start(7);
     let kube = door(&plane).await;
     kube.apply(&set("20480Mi", "q:1", "s:1")).await.unwrap();
-    assert_eq!(kube.apply(&set("20480Mi", "q:2", "s:1")).await.unwrap(), Outcome::Written);
-    assert_eq!(kube.apply(&set("30Gi", "q:2", "s:1")).await.unwrap(), Outcome::Unchanged);
-    assert_eq!(kube.apply(&set("30Gi", "q:2", "s:2")).await.unwrap(), Outcome::Written);
-    assert_eq!(kube.apply(&set("30Gi", "q:2", "s:2")).await.unwrap(), Outcome::Unchanged);
+    assert!(writes(&plane, kube.apply(&set("20480Mi", "q:2", "s:1"))).await);
+    assert!(!writes(&plane, kube.apply(&set("30Gi", "q:2", "s:1"))).await);
+    assert!(writes(&plane, kube.apply(&set("30Gi", "q:2", "s:2"))).await);
+    assert!(!writes(&plane, kube.apply(&set("30Gi", "q:2", "s:2"))).await);
 }
 
 #[tokio::test(start_paused = true)]
@@ -214,7 +230,7 @@ async fn only_what_is_ours_is_removed() {
     let mut theirs = service("b", 80);
     theirs["metadata"]["labels"] = json!({ "app": "web" });
     plane.api.make("somebody", theirs);
-    assert_eq!(kube.remove(&service("a", 1433)).await.unwrap(), Outcome::Written);
-    assert_eq!(kube.remove(&service("a", 1433)).await.unwrap(), Outcome::Unchanged);
-    assert_eq!(kube.remove(&service("b", 80)).await.unwrap(), Outcome::Unchanged);
+    assert!(writes(&plane, kube.remove(&service("a", 1433))).await);
+    assert!(!writes(&plane, kube.remove(&service("a", 1433))).await);
+    assert!(!writes(&plane, kube.remove(&service("b", 80))).await);
 }
