@@ -71,7 +71,8 @@ fn word(text: &str) -> Result<String, String> {
 
 /// Runs the script. Its progress goes to standard output, followed by the reason if it fails.
 pub fn run(arguments: &Arguments) -> Exit {
-    let (exit, words) = match prepared(arguments).map(|(script, order)| operated(&script, &order)) {
+    let run = |(script, order)| job::operated(async |stop| script::run(&Tcp, &script, &order, stop, &mut say).await);
+    let (exit, words) = match prepared(arguments).map(run) {
         Ok(Ok(slowest)) => (Exit::Done, slowest),
         Ok(Err(why)) => (Exit::Failed, why),
         Err(why) => (Exit::Usage, why),
@@ -132,10 +133,6 @@ fn files(folder: &Path) -> Result<Vec<(String, Vec<u8>)>, String> {
 
 fn named(path: &Path) -> impl Fn(io::Error) -> String {
     move |error| format!("nothing was run: {}: {error}", path.display())
-}
-
-fn operated(script: &Script, order: &Order) -> Result<String, String> {
-    job::operated(async |stop| script::run(&Tcp, script, order, stop, &mut say).await)
 }
 
 #[cfg(test)]

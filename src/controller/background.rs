@@ -36,6 +36,11 @@ impl<T> Drop for Task<T> {
     }
 }
 
+/// Waits at most `patience` for a task, if there is one, and removes it once it has ended.
+pub async fn ended<T>(task: &mut Option<Task<T>>, patience: Duration) -> Option<Result<T, JoinError>> {
+    task.as_mut()?.within(patience).await.inspect(|_| *task = None)
+}
+
 /// Data that is read in the background, so that nothing important waits for it.
 pub struct Background<T> {
     /// The last answer.
@@ -99,12 +104,8 @@ impl<T: Send + 'static> Background<T> {
             self.at = Some(Instant::now());
             self.task = Some(Task::spawn(question()));
         }
-        let Some(task) = &mut self.task else { return };
-        match task.within(PENDING).await {
-            Some(Ok(Some(read))) => self.read = Some(read),
-            Some(_) => {}
-            None => return,
+        if let Some(Ok(Some(read))) = ended(&mut self.task, PENDING).await {
+            self.read = Some(read);
         }
-        self.task = None;
     }
 }

@@ -38,7 +38,7 @@ pub struct Credentials {
 
 impl Credentials {
     /// Reads the Secrets if that is due, which is sooner while an instance refuses a login. Returns whether a Secret that
-    /// Quorate generates itself has to be created again.
+    /// Quorate generates itself has to be re-created.
     pub async fn refresh(&mut self, shared: &Shared, group: &Group, is_refused: bool) -> bool {
         let age = self.read.filter(|(_, generation)| *generation == group.generation).map(|(at, _)| at.elapsed());
         let every = if self.error.is_some() { WRONG_SECRETS } else { SECRETS };

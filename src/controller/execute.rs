@@ -198,7 +198,7 @@ impl<S> Running<S> {
                 if permits.permit().is_none() {
                     return Err(Error::Retry("this process does not lead any more".into()));
                 }
-                instances.send(&replica, batch).await?;
+                instances.run(&replica, batch).await?;
             }
             Ok(())
         };

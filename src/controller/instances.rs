@@ -65,6 +65,11 @@ pub fn password_on(replica: &str, secret: &Secret) -> Secret {
     Secret::new(hex(&Sha256::digest(format!("{}/{replica}", secret.reveal()))))
 }
 
+/// A batch that only reads, with the time limit of a probe.
+pub fn query(text: impl Into<String>) -> Batch {
+    Batch { within: PROBE_LIMIT, ..Batch::new(Login::Look, text.into()) }
+}
+
 /// The instances of one group in one pass. Clones share the same data.
 #[derive(Clone)]
 pub struct Instances {
@@ -88,29 +93,16 @@ impl Instances {
         self.access.as_ref().ok_or_else(|| Error::Retry("the secrets of the group are not there yet".into()))
     }
 
-    /// Runs one batch whose result is not needed.
-    pub async fn send(&self, replica: &ReplicaName, batch: &Batch) -> Result<(), Error> {
-        let database = batch.database.as_ref();
-        self.run(replica, batch.login, database, batch.program, &batch.text, batch.within).await.map(drop)
-    }
-
     /// Runs one batch. It first uses the passwords that the instance accepted last, and the present ones if the
     /// instance refuses those. The second attempt is safe, because a refused login has run nothing.
-    pub async fn run(
-        &self,
-        replica: &ReplicaName,
-        login: Login,
-        database: Option<&DatabaseName>,
-        program: &'static str,
-        text: &str,
-        within: Duration,
-    ) -> Result<Answer, Error> {
+    pub async fn run(&self, replica: &ReplicaName, batch: &Batch) -> Result<Answer, Error> {
         let (present, mut answer) = (self.access()?, Err(Error::Retry("no login was tried".into())));
         let old = self.credentials.get(replica).filter(|old| old.version != present.version);
-        for (login, password) in old.into_iter().chain([present]).flat_map(|access| access.logins_for(login, replica)) {
-            let target = self.target(present, replica, (login, &password), database, program);
+        let logins = old.into_iter().chain([present]).flat_map(|access| access.logins_for(batch.login, replica));
+        for (login, password) in logins {
+            let target = self.target(present, replica, (login, &password), batch.database.as_ref(), batch.program);
             self.health.metrics.query();
-            answer = self.servers.run(&target, text, within).await;
+            answer = self.servers.run(&target, &batch.text, batch.within).await;
             if !answer.as_ref().is_err_and(Error::is_login_refused) {
                 break;
             }
@@ -121,7 +113,7 @@ impl Instances {
     /// Runs a query over a connection of its own, so that no probe has to wait for it.
     pub async fn query_aside(&self, replica: &ReplicaName, text: &str) -> Result<Answer, Error> {
         // Naming the database opens that connection.
-        self.run(replica, Login::Look, DatabaseName::new("master").ok().as_ref(), PROGRAM, text, PROBE_LIMIT).await
+        self.run(replica, &Batch { database: DatabaseName::new("master").ok(), ..query(text) }).await
     }
 
     /// Runs one batch as a login that does not belong to Quorate.

@@ -13,13 +13,6 @@ const KEPT: Duration = Duration::from_secs(15);
 /// By the key of production, and the name of the upgrade.
 type Letters = BTreeMap<Key, BTreeMap<String, (Instant, Progress)>>;
 
-/// What upgrades send to the cluster of their production's twin, and what they hear from there.
-#[derive(Default)]
-pub struct Mail {
-    pub outbox: Mailbox,
-    pub inbox: Mailbox,
-}
-
 #[derive(Default)]
 pub struct Mailbox(Mutex<Letters>);
 

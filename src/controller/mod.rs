@@ -153,7 +153,8 @@ async fn lead(options: Options, mut permits: Permits) {
     let (upgrades, mut upgrades_appeared) = Wakeups::new();
     let (stores, watches) = watch::start(&options.watch_client, options.namespace.as_deref(), &wakeups, &upgrades);
     let shared = Arc::new(Shared {
-        mail: mailbox::Mail::default(),
+        outbox: mailbox::Mailbox::default(),
+        inbox: mailbox::Mailbox::default(),
         kube,
         permits,
         stores,
@@ -204,7 +205,7 @@ async fn run_group(shared: Arc<Shared>, wakeups: Wakeups, key: Key) {
     let report = async |why: String| publish::fault(&shared, &key, &why).await;
     let has_panicked = contained(&key, Box::pin(reconcile::run(&shared, &key, &wakeup)), report).await;
     wakeups.remove(&key);
-    // The group was created again in the meantime. After a panic, the next loop also cleans up for a deleted one.
+    // The group was re-created in the meantime. After a panic, the next loop also cleans up for a deleted one.
     if has_panicked || shared.stores.has_group(&key) {
         wakeups.enqueue(key);
     }

@@ -4,7 +4,7 @@
 use super::{
     background::{PENDING, Task},
     credentials::Credentials,
-    instances::{Instances, PROBE_LIMIT},
+    instances::{Instances, PROBE_LIMIT, query},
     snapshot::Snapshot,
 };
 use crate::{
@@ -15,9 +15,8 @@ use crate::{
     },
     model::{DatabaseName, Group, Mode, ReplicaName, Role, version},
     sql::{
-        Error, Login,
+        Batch, Error,
         probe::{self, ProbeQuery},
-        statement::PROGRAM,
     },
 };
 use std::{
@@ -322,9 +321,9 @@ impl Instances {
         known: &Facts,
         database: Option<&DatabaseName>,
     ) -> Result<Option<Probed>, Error> {
-        let query = ProbeQuery { group: &self.group, replica, major };
-        let answer = self.run(replica, Login::Look, database, PROGRAM, &query.first_batch(), PROBE_LIMIT).await?;
-        let facts = query.read_first(&answer, known).ok().filter(|facts| probe::is_from(facts, replica));
+        let text = ProbeQuery { group: &self.group, replica, major }.first_batch();
+        let answer = self.run(replica, &Batch { database: database.cloned(), ..query(text) }).await?;
+        let facts = probe::read_first(&answer, known).ok().filter(|facts| probe::is_from(facts, replica));
         Ok(facts.map(|facts| Probed { probe: Probe::Answered(Box::new(facts)), at: Instant::now() }))
     }
 
@@ -339,9 +338,9 @@ impl Instances {
         if self.access.is_none() {
             return Probe::silent("its secrets are not there yet");
         }
-        let query = ProbeQuery { group: &self.group, replica, major };
-        let answer = self.run(replica, Login::Look, None, PROGRAM, &query.batch(), within).await;
-        match answer.and_then(|answer| query.read(&answer)) {
+        let asked = ProbeQuery { group: &self.group, replica, major };
+        let answer = self.run(replica, &Batch { within, ..query(asked.batch()) }).await;
+        match answer.and_then(|answer| asked.read(&answer)) {
             Ok(facts) if !probe::is_from(&facts, replica) => {
                 let why = format!("{} answers in its place", facts.server.name);
                 Probe::Silent { why, server: Some(facts.server.name), in_upgrade: false }

@@ -1,14 +1,14 @@
 //! Queries that may be slow, and that no election needs. They run in the background.
 
 use super::{
-    background::{Background, SELDOM, Task},
+    background::{Background, SELDOM, Task, ended},
     failures::Failures,
-    instances::{Instances, PROBE_LIMIT},
+    instances::{Instances, query},
 };
 use crate::{
     decide::observation::{DatabaseUser, Facts, LogBackup},
     model::{DatabaseName, LoginName, ReplicaName, name::is_same},
-    sql::{Login, probe, statement::PROGRAM},
+    sql::{Batch, probe},
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -61,27 +61,18 @@ impl Queries {
             let online = facts.databases.iter().filter(|(_, facts)| facts.state == "ONLINE").map(|(name, _)| name);
             online.filter(|name| is_same(name.as_str(), wanted.as_str())).max_by_key(|name| *name == wanted).cloned()
         };
-        let databases = probe::databases_with_users(&instances.group).chain(backed_up).filter_map(alike).collect();
-        self.read_users(instances, primary, databases, failures).await;
-        failures.work(LOG_BACKUPS, self.read_log_backups(instances, primary).await);
-    }
-
-    /// This is separate from the probes, because a database may be locked.
-    async fn read_users(
-        &mut self,
-        instances: &Instances,
-        primary: &ReplicaName,
-        databases: BTreeSet<DatabaseName>,
-        failures: &mut Failures,
-    ) {
+        let databases: BTreeSet<_> =
+            probe::databases_with_users(&instances.group).chain(backed_up).filter_map(alike).collect();
         if databases.is_empty() {
-            return failures.work(USERS, None);
-        }
-        let task =
+            failures.work(USERS, None);
+        } else {
             self.reading_users.get_or_insert_with(|| Task::spawn(users(instances.clone(), primary.clone(), databases)));
-        let Some(answer) = task.within(PATIENCE).await else { return };
-        (self.users, self.reading_users) = (answer.ok(), None);
-        failures.work(USERS, self.users.as_ref().and_then(|users| users.error.clone()));
+            if let Some(answer) = ended(&mut self.reading_users, PATIENCE).await {
+                self.users = answer.ok();
+                failures.work(USERS, self.users.as_ref().and_then(|users| users.error.clone()));
+            }
+        }
+        failures.work(LOG_BACKUPS, self.read_log_backups(instances, primary).await);
     }
 
     /// Adds the users to the answer of a replica, if they were read there.
@@ -145,10 +136,11 @@ impl Queries {
     }
 }
 
+/// This is separate from the probes, because a database may be locked.
 async fn users(instances: Instances, primary: ReplicaName, databases: BTreeSet<DatabaseName>) -> Users {
     let (mut found, mut error) = (BTreeMap::new(), None);
     for database in databases {
-        let answer = instances.run(&primary, Login::Look, Some(&database), PROGRAM, probe::USERS, PROBE_LIMIT).await;
+        let answer = instances.run(&primary, &Batch { database: Some(database.clone()), ..query(probe::USERS) }).await;
         match answer.and_then(|answer| probe::read_users(&answer)) {
             Ok(users) => drop(found.insert(database, users)),
             Err(why) => error = Some(format!("{database} on {primary}: {why}")),
@@ -159,9 +151,9 @@ async fn users(instances: Instances, primary: ReplicaName, databases: BTreeSet<D
 
 /// Whether each login exists. It may exist on a replica that does not answer.
 async fn existing_logins(instances: Instances, logins: BTreeSet<LoginName>) -> Option<BTreeMap<LoginName, bool>> {
-    let (batch, mut found) = (probe::logins_batch(&logins), BTreeSet::new());
+    let (batch, mut found) = (query(probe::logins_batch(&logins)), BTreeSet::new());
     for (replica, _) in instances.group.replicas.iter().filter(|(_, mode)| mode.holds_data()) {
-        let answer = instances.run(replica, Login::Look, None, PROGRAM, &batch, PROBE_LIMIT).await;
+        let answer = instances.run(replica, &batch).await;
         found.extend(answer.and_then(|answer| probe::read_login_names(&answer)).unwrap_or_else(|_| logins.clone()));
     }
     let exists = |name: &LoginName| found.iter().any(|found| is_same(found.as_str(), name.as_str()));

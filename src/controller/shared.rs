@@ -2,7 +2,7 @@
 
 use super::{
     backoff::Outage,
-    mailbox::Mail,
+    mailbox::Mailbox,
     objects::{Keys, Random},
     turns::Turns,
     update::Places,
@@ -34,7 +34,9 @@ pub struct Shared {
     pub cluster_chooses_user: bool,
     pub places: Places,
     pub turns: Turns,
-    pub mail: Mail,
+    /// What upgrades send to the cluster of their production's twin, and what they hear from there.
+    pub outbox: Mailbox,
+    pub inbox: Mailbox,
     pub health: Arc<Health>,
     pub wall: Arc<dyn Fn() -> Timestamp + Send + Sync>,
     pub random: Arc<Random>,

@@ -78,7 +78,8 @@ pub fn start(
     upgrades: &Wakeups,
 ) -> (Stores, BoxFuture<'static, ()>) {
     let (any, ours) = (watcher::Config::default(), watcher::Config::default().labels(resources::GROUP));
-    let mut watches = Watches::new(client, namespace);
+    let mut watches =
+        Watches { client, namespace, again: Arc::default(), unwatched: Unwatched::default(), work: Vec::new() };
     let kind = ApiResource::erase::<AvailabilityGroup>(&());
     let groups = namespace.map_or_else(
         || Api::all_with(client.clone(), &kind),
@@ -147,11 +148,7 @@ struct Watches<'a> {
     work: Vec<BoxFuture<'static, ()>>,
 }
 
-impl<'a> Watches<'a> {
-    fn new(client: &'a Client, namespace: Option<&'a str>) -> Self {
-        Self { client, namespace, again: Arc::default(), unwatched: Unwatched::default(), work: Vec::new() }
-    }
-
+impl Watches<'_> {
     /// Follows the objects of a kind in the operator's namespace, or in all.
     fn namespaced<K: Kind + Send + 'static, V: Clone + Send + Sync + 'static>(
         &mut self,

@@ -15,7 +15,7 @@ const MOST_EVENTS: u32 = 5;
 const LONGEST_NOTE: usize = 300;
 
 impl Kube {
-    /// Deletes a pod, so that its StatefulSet creates it again. The UID makes sure that it is the pod that was
+    /// Deletes a pod, so that its StatefulSet re-creates it. The UID makes sure that it is the pod that was
     /// observed. If it is gone already, that is no error.
     pub async fn delete_pod(&self, namespace: &str, pod: &str, uid: &str) -> Result<(), Error> {
         let pod = self.named::<Pod>(namespace, pod);
@@ -26,22 +26,20 @@ impl Kube {
 
     /// Why one of these objects could not create its last pod, and when, in the words of Kubernetes. Empty: no event says so.
     pub async fn refused_pod(&self, namespace: &str, kind: &str, makers: &BTreeSet<String>) -> String {
-        let refusal = self.last_refusal(namespace, kind, makers).await;
-        refusal.unwrap_or_else(|error| format!("no pod, and its events cannot be read: {error}"))
-    }
-
-    async fn last_refusal(&self, namespace: &str, kind: &str, makers: &BTreeSet<String>) -> Result<String, Error> {
         let api: Api<Event> = Api::namespaced(self.client.clone(), namespace);
         let mut refusals = Vec::new();
         for maker in makers {
             let fields = format!("reason=FailedCreate,regarding.kind={kind},regarding.name={maker}");
             let params = ListParams::default().fields(&fields).limit(MOST_EVENTS);
-            let events = self.read(api.namespace(), &format!("events of {namespace}"), api.list(&params)).await?;
+            let events = match self.read(api.namespace(), &format!("events of {namespace}"), api.list(&params)).await {
+                Ok(events) => events,
+                Err(error) => return format!("no pod, and its events cannot be read: {error}"),
+            };
             let words = |event: Event| Some((event.deprecated_last_timestamp?.0, event.note?));
             refusals.extend(events.items.into_iter().filter_map(words));
         }
         let short = |note: String| note.chars().take(LONGEST_NOTE).collect::<String>();
-        Ok(refusals.into_iter().max().map(|(at, note)| format!("{} ({at:.0})", short(note))).unwrap_or_default())
+        refusals.into_iter().max().map(|(at, note)| format!("{} ({at:.0})", short(note))).unwrap_or_default()
     }
 
     pub async fn label(&self, namespace: &str, pod: &str, labels: &BTreeMap<String, String>) -> Result<(), Error> {

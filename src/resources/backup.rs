@@ -7,7 +7,9 @@ use super::{
     secrets::password,
     upgrade::stays,
     with,
-    workload::{LAST_WORDS, claim_spec, confined, node_selector, pod_spec, prepare, secret_volume, server, tls_volume},
+    workload::{
+        LAST_WORDS, claim_spec, confined, mount, node_selector, pod_spec, prepare, secret_volume, server, tls_volume,
+    },
 };
 use crate::model::{
     Group, Mode, ReplicaName,
@@ -141,7 +143,6 @@ fn template(group: &Group, component: &str, store: &Store, task: &Task) -> Value
         Task::Stream(_) | Task::Once { .. } => &["pod", "backup"],
         Task::Restore(_) | Task::Drill { .. } => &["pod", "restore"],
     };
-    let mount = |name: &str, path: &str| json!({ "name": name, "mountPath": path, "readOnly": true });
     let mut container = json!({
         "name": component,
         "image": group.pods.prepare_image,

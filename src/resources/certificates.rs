@@ -53,12 +53,11 @@ pub fn new_key() -> Result<KeyPair, rcgen::Error> {
     KeyPair::generate_rsa_for(&PKCS_RSA_SHA256, RsaKeySize::_2048)
 }
 
-/// A new CA for a group with this key, which can only sign for the names of that group. It comes with its Secret, and
-/// with the ConfigMap that publishes its certificate. Errors: none is expected for a key from [`new_key`], but they are
-/// returned rather than hidden.
+/// A new CA for a group with this key, which can only sign for the names of that group. It comes with its Secret.
+/// Errors: none is expected for a key from [`new_key`], but they are returned rather than hidden.
 ///
 /// The CA's key is RSA, too, because no report exists of a certificate on SQL Server that an elliptic-curve key has signed.
-pub fn authority(group: &Group, key: &KeyPair) -> Result<(Authority, [Value; 2]), rcgen::Error> {
+pub fn authority(group: &Group, key: &KeyPair) -> Result<(Authority, Value), rcgen::Error> {
     let mut params = CertificateParams::new(Vec::new())?;
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::DigitalSignature];
@@ -79,9 +78,7 @@ pub fn authority(group: &Group, key: &KeyPair) -> Result<(Authority, [Value; 2])
     let certificate = params.self_signed(key)?;
     let authority = Authority { certificate: certificate.pem(), key: key.serialize_pem() };
     let data = json!({ "ca.crt": authority.certificate, "ca.key": authority.key, NAMES: more_hosts(group) });
-    let secret = with(own_secret(group, &authority_secret_name(group)), "stringData", data);
-    let published = published_authority(group, &authority.certificate);
-    Ok((authority, [secret, published]))
+    Ok((authority, with(own_secret(group, &authority_secret_name(group)), "stringData", data)))
 }
 
 /// The ConfigMap that publishes the certificate of a CA, PEM.

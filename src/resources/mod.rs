@@ -36,22 +36,23 @@ fn object(group: &Group, api_version: &str, kind: &str, name: &str, owned: bool)
     if !owned {
         labels.remove(INSTANCE);
     }
+    let owners = owned.then(|| owners("AvailabilityGroup", group.name.as_str(), &group.uid));
     let metadata = merged(
         json!({ "name": name, "namespace": group.namespace, "labels": labels }),
-        json!({ "annotations": unless_empty(&group.pods.annotations), "ownerReferences": owned.then(|| [owner(group)]) }),
+        json!({ "annotations": unless_empty(&group.pods.annotations), "ownerReferences": owners }),
     );
     json!({ "apiVersion": api_version, "kind": kind, "metadata": metadata })
 }
 
-fn owner(group: &Group) -> Value {
-    json!({
+fn owners(kind: &str, name: &str, uid: &str) -> Value {
+    json!([{
         "apiVersion": "quorate.dev/v1alpha1",
-        "kind": "AvailabilityGroup",
-        "name": group.name.as_str(),
-        "uid": group.uid,
+        "kind": kind,
+        "name": name,
+        "uid": uid,
         "controller": true,
         "blockOwnerDeletion": true,
-    })
+    }])
 }
 
 fn with(mut object: Value, field: &str, value: Value) -> Value {

@@ -170,8 +170,9 @@ fn volumes_and_their_secrets_outlive_the_object_unless_asked() {
 #[test]
 fn the_servers_certificate_carries_every_name_that_clients_use() {
     let group = group();
-    let (authority, objects) = authority(&group, &new_key().unwrap()).unwrap();
-    assert_eq!(objects[1]["data"]["ca.crt"], authority.certificate);
+    let (authority, own) = authority(&group, &new_key().unwrap()).unwrap();
+    assert_eq!(own["stringData"]["ca.crt"], authority.certificate);
+    assert_eq!(published_authority(&group, &authority.certificate)["data"]["ca.crt"], authority.certificate);
     let secret = server_certificate(&group, &authority, &new_key().unwrap()).unwrap();
     assert_eq!(secret["type"], "kubernetes.io/tls");
     let key = secret["stringData"]["tls.key"].as_str().unwrap();

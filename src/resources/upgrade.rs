@@ -1,14 +1,14 @@
 //! The objects of a staged upgrade: traffic Service, and the Job and Secret of its script. The `RollingUpgrade` owns the last two.
 
 use super::{
-    INSTANCE, PASSWORD, read_write_service,
+    INSTANCE, PASSWORD, merged, owners, read_write_service,
     secrets::password,
     server_secret_name, with,
-    workload::{LAST_WORDS, confined, confined_pod, secret_volume},
+    workload::{LAST_WORDS, confined, mount, pod_spec, secret_volume},
 };
 use crate::model::{
     Group,
-    group::SQL_PORT,
+    group::{PodSettings, SQL_PORT},
     upgrade::{DesiredUpgrade, ScriptOrder},
 };
 use serde_json::{Map, Value, json};
@@ -62,29 +62,21 @@ pub fn script_name(desired: &DesiredUpgrade, attempt: u32) -> String {
     format!("{}-script-{attempt}", desired.name)
 }
 
+/// An object that stays when the upgrade is deleted. It has no label [`INSTANCE`].
+fn unowned(desired: &DesiredUpgrade, api_version: &str, kind: &str, name: &str) -> Value {
+    let labels = json!({
+        "app.kubernetes.io/name": "quorate-upgrade",
+        "app.kubernetes.io/managed-by": "quorate",
+        UPGRADE: desired.name,
+    });
+    let metadata = json!({ "name": name, "namespace": desired.namespace, "labels": labels });
+    json!({ "apiVersion": api_version, "kind": kind, "metadata": metadata })
+}
+
 fn object(desired: &DesiredUpgrade, api_version: &str, kind: &str, name: &str) -> Value {
-    json!({
-        "apiVersion": api_version,
-        "kind": kind,
-        "metadata": {
-            "name": name,
-            "namespace": desired.namespace,
-            "labels": {
-                "app.kubernetes.io/name": "quorate-upgrade",
-                INSTANCE: desired.name,
-                "app.kubernetes.io/managed-by": "quorate",
-                UPGRADE: desired.name,
-            },
-            "ownerReferences": [{
-                "apiVersion": "quorate.dev/v1alpha1",
-                "kind": "RollingUpgrade",
-                "name": desired.name,
-                "uid": desired.uid,
-                "controller": true,
-                "blockOwnerDeletion": true,
-            }],
-        },
-    })
+    let owners = owners("RollingUpgrade", &desired.name, &desired.uid);
+    let metadata = json!({ "labels": { INSTANCE: desired.name }, "ownerReferences": owners });
+    merged(unowned(desired, api_version, kind, name), json!({ "metadata": metadata }))
 }
 
 /// Adds the labels and annotations that production's `spec.metadata` asks for to an object of an upgrade. A policy that
@@ -110,13 +102,7 @@ fn complete(object: &mut Value, metadata: &str, field: &str, wanted: &BTreeMap<S
 /// The Service that users reach. It has the ports and the selector of the endpoint that is online. It stays when the
 /// upgrade is deleted, because users still connect through it.
 pub fn traffic_service(desired: &DesiredUpgrade, selector: &BTreeMap<String, String>, ports: &[Value]) -> Value {
-    let mut service = object(desired, "v1", "Service", &desired.traffic);
-    if let Some(metadata) = service.get_mut("metadata").and_then(Value::as_object_mut) {
-        metadata.remove("ownerReferences");
-        if let Some(labels) = metadata.get_mut("labels").and_then(Value::as_object_mut) {
-            labels.remove(INSTANCE);
-        }
-    }
+    let service = unowned(desired, "v1", "Service", &desired.traffic);
     with(service, "spec", json!({ "type": "ClusterIP", "selector": selector, "ports": ports }))
 }
 
@@ -164,24 +150,12 @@ pub fn script_job(run: &ScriptRun<'_>, config_map: &str) -> Value {
         // The requests are small, so that the pod soon finds a node: production is read-only meanwhile.
         "resources": { "requests": { "cpu": "10m", "memory": "32Mi" }, "limits": { "cpu": "1", "memory": "128Mi" } },
         "terminationMessagePolicy": LAST_WORDS,
-        "volumeMounts": [
-            { "name": "script", "mountPath": SCRIPT, "readOnly": true },
-            { "name": "credentials", "mountPath": CREDENTIALS, "readOnly": true },
-            { "name": "authorities", "mountPath": AUTHORITIES, "readOnly": true },
-        ],
+        "volumeMounts": [mount("script", SCRIPT), mount("credentials", CREDENTIALS), mount("authorities", AUTHORITIES)],
     });
-    let pod = json!({
-        "restartPolicy": "Never",
-        "automountServiceAccountToken": false,
-        "enableServiceLinks": false,
-        "securityContext": confined_pod(run.stage),
-        "containers": [container],
-        "volumes": [
-            { "name": "script", "configMap": { "name": config_map } },
-            credentials(run),
-            authorities(run.stage),
-        ],
-    });
+    let volumes =
+        [json!({ "name": "script", "configMap": { "name": config_map } }), credentials(run), authorities(run.stage)];
+    let pod = json!({ "restartPolicy": "Never", "containers": [container], "volumes": volumes });
+    let pod = pod_spec(run.stage, &PodSettings::default(), pod);
     let spec = json!({
         "backoffLimit": 0,
         "activeDeadlineSeconds": seconds + GRACE,
@@ -215,10 +189,6 @@ pub fn own_job(run: &ScriptRun<'_>, template: &Map<String, Value>) -> Value {
         ("QUORATE_AUTHORITIES_FILE", format!("{AUTHORITIES}/ca.crt")),
     ];
     let env: Vec<_> = variables.iter().map(|(name, value)| json!({ "name": name, "value": value })).collect();
-    let mounts = [
-        json!({ "name": "credentials", "mountPath": CREDENTIALS, "readOnly": true }),
-        json!({ "name": "authorities", "mountPath": AUTHORITIES, "readOnly": true }),
-    ];
     let mut spec = Value::Object(spec);
     if let Some(template) = spec.get_mut("template").and_then(Value::as_object_mut)
         && let Some(metadata) = template.entry("metadata").or_insert_with(|| json!({})).as_object_mut()
@@ -233,7 +203,7 @@ pub fn own_job(run: &ScriptRun<'_>, template: &Map<String, Value>) -> Value {
         for container in pod.get_mut("containers").and_then(Value::as_array_mut).into_iter().flatten() {
             let Some(container) = container.as_object_mut() else { continue };
             add(container, "env", env.clone());
-            add(container, "volumeMounts", mounts.clone());
+            add(container, "volumeMounts", [mount("credentials", CREDENTIALS), mount("authorities", AUTHORITIES)]);
         }
     }
     run.job(spec)

@@ -202,6 +202,11 @@ pub(super) fn secret_volume(name: &str, secret: &str, keys: &[&str]) -> Value {
     json!({ "name": name, "secret": { "secretName": secret, "items": items, "defaultMode": 288 } })
 }
 
+/// Mounts a volume read-only.
+pub(super) fn mount(name: &str, path: &str) -> Value {
+    json!({ "name": name, "mountPath": path, "readOnly": true })
+}
+
 /// Labels of the nodes on which pods may run. SQL Server only exists for x86-64. A user who emulates it on other nodes
 /// sets `nodeSelector`.
 pub fn node_selector(settings: &PodSettings) -> Map<String, Value> {
@@ -240,7 +245,7 @@ fn zones(group: &Group) -> Value {
 }
 
 /// The security context of every pod that Quorate makes. If the cluster chooses the user, it also chooses the groups.
-pub(super) fn confined_pod(group: &Group) -> Value {
+fn confined_pod(group: &Group) -> Value {
     let context = json!({
         "runAsNonRoot": true,
         "fsGroupChangePolicy": "OnRootMismatch",
@@ -291,10 +296,7 @@ pub(super) fn server(group: &Group, mode: Mode, settings: &PodSettings) -> Value
     let pods = &group.pods;
     let edition = if mode.holds_data() { &pods.edition } else { &pods.configuration_only_edition };
     let (secret, key) = &pods.admin_secret;
-    let mut mounts = vec![
-        json!({ "name": "data", "mountPath": "/var/opt/mssql" }),
-        json!({ "name": "tls", "mountPath": TLS, "readOnly": true }),
-    ];
+    let mut mounts = vec![json!({ "name": "data", "mountPath": "/var/opt/mssql" }), mount("tls", TLS)];
     let mut env = vec![
         json!({ "name": "ACCEPT_EULA", "value": "Y" }),
         json!({ "name": "MSSQL_PID", "value": edition }),

@@ -167,18 +167,13 @@ impl Servers {
         let kept = cached.take().filter(|session| session.target.is_same_session(target) && session.wire.is_quiet());
         let mut session = match kept {
             Some(session) => session,
-            None => match timeout_at(deadline, contained(Session::open(&*self.dialer, target, &self.answers))).await {
-                Ok(Ok(Ok(session))) => Box::new(session),
-                Ok(Ok(Err(error))) => return Err(error),
-                Ok(Err(Panicked)) => return Err(Error::Retry("the driver gave up on what it read".into())),
-                Err(_) => return Err(Error::Retry(late("connection"))),
-            },
+            None => {
+                let opened =
+                    contained(deadline, || late("connection"), Session::open(&*self.dialer, target, &self.answers));
+                Box::new(opened.await.map_err(Error::Retry)??)
+            }
         };
-        let answer = match timeout_at(deadline, contained(session.run(batch))).await {
-            Ok(Ok(answer)) => answer,
-            Ok(Err(Panicked)) => return Err(Error::Lost("the driver gave up on what it read".into())),
-            Err(_) => return Err(Error::Lost(late("answer"))),
-        };
+        let answer = contained(deadline, || late("answer"), session.run(batch)).await.map_err(Error::Lost)?;
         let usable = match &answer {
             Ok(_) => true,
             Err(Error::Refused(refusal)) => self.keeps_after_errors && refusal.class < 20,
@@ -306,11 +301,14 @@ fn config(target: &Target) -> Config {
     config
 }
 
-pub(super) struct Panicked;
-
-/// A hostile server may make the driver panic. That must not end the operator.
-pub(super) async fn contained<T>(future: impl Future<Output = T>) -> Result<T, Panicked> {
-    AssertUnwindSafe(future).catch_unwind().await.map_err(|_| Panicked)
+/// Waits for the driver until the deadline. A hostile server may make it panic, and that must not end the operator.
+pub(super) async fn contained<T>(
+    deadline: Instant,
+    late: impl Fn() -> String,
+    work: impl Future<Output = T>,
+) -> Result<T, String> {
+    let ended = timeout_at(deadline, AssertUnwindSafe(work).catch_unwind()).await.map_err(|_| late())?;
+    ended.map_err(|_| "the driver gave up on what it read".into())
 }
 
 #[cfg(test)]

@@ -185,7 +185,7 @@ fn read_state(row: &Cells<'_>) -> Result<GroupFacts, String> {
         number: SequenceNumber(row.number("sequence_number")?.unwrap_or(0)),
         commit_quorum: u32::try_from(commit_quorum).map_err(|_| format!("commit quorum {commit_quorum}"))?,
         connected: role == Some(Role::Secondary) && row.number("connected_state")? == Some(1),
-        primary: row.text("primary_replica")?.and_then(|name| ReplicaName::new(name).ok()),
+        primary: row.name("primary_replica")?,
         commit_pending: waiting.is_some(),
         commit_pending_for: Duration::from_secs(waiting.and_then(|seconds| u64::try_from(seconds).ok()).unwrap_or(0)),
         members: BTreeMap::new(),
@@ -202,9 +202,7 @@ fn read_members(rows: &[Row]) -> Result<BTreeMap<ReplicaName, Member>, String> {
     }
     let mut members = BTreeMap::new();
     for row in rows.iter().map(Cells) {
-        let Some(name) = row.text("replica_server_name")?.and_then(|name| ReplicaName::new(name).ok()) else {
-            continue;
-        };
+        let Some(name) = row.name::<ReplicaName>("replica_server_name")? else { continue };
         let mode = row.mode(name.as_str())?;
         let connected = row.number("connected_state")? == Some(1);
         // Configuration-only replicas hold no data to be seeded.
@@ -226,10 +224,8 @@ fn read_group_databases(
 ) -> Result<BTreeMap<DatabaseName, Box<GroupDatabase>>, String> {
     let mut databases: BTreeMap<DatabaseName, Box<GroupDatabase>> = BTreeMap::new();
     for row in rows.iter().map(Cells) {
-        let Some(name) = row.text("database_name")?.and_then(|name| DatabaseName::new(name).ok()) else { continue };
-        let Some(whose) = row.text("replica_server_name")?.and_then(|name| ReplicaName::new(name).ok()) else {
-            continue;
-        };
+        let Some(name) = row.name("database_name")? else { continue };
+        let Some(whose) = row.name::<ReplicaName>("replica_server_name")? else { continue };
         let database = databases.entry(name).or_default();
         let state = row.text("synchronization_state_desc")?;
         if whose == *replica {
@@ -262,7 +258,7 @@ fn read_group_databases(
 fn read_databases(rows: &[Row]) -> Result<BTreeMap<DatabaseName, DatabaseFacts>, String> {
     let mut databases = BTreeMap::new();
     for row in rows.iter().map(Cells) {
-        let Some(name) = row.text("name")?.and_then(|name| DatabaseName::new(name).ok()) else { continue };
+        let Some(name) = row.name("name")? else { continue };
         let facts = DatabaseFacts {
             state: row.text("state_desc")?.unwrap_or_default(),
             full_recovery: row.number("recovery_model")? == Some(1),
@@ -278,7 +274,7 @@ fn read_databases(rows: &[Row]) -> Result<BTreeMap<DatabaseName, DatabaseFacts>,
 fn read_logins(rows: &[Row]) -> Result<BTreeMap<LoginName, String>, String> {
     let mut logins = BTreeMap::new();
     for row in rows.iter().map(Cells) {
-        let Some(name) = row.text("name")?.and_then(|name| LoginName::new(name).ok()) else { continue };
+        let Some(name) = row.name("name")? else { continue };
         logins.insert(name, upper_hex(&row.bytes("sid")?.unwrap_or_default()));
     }
     Ok(logins)
@@ -330,6 +326,11 @@ impl Cells<'_> {
             ColumnData::I64(value) => Ok(*value),
             cell => Err(Self::wrong(column, cell)),
         }
+    }
+
+    /// The name of a group, a replica, a database or a login. `None`: NULL, or a text that cannot be a name.
+    pub fn name<N: TryFrom<String>>(&self, column: &str) -> Result<Option<N>, String> {
+        Ok(self.text(column)?.and_then(|text| text.try_into().ok()))
     }
 
     /// The column `role` of a replica.

@@ -18,6 +18,8 @@ use std::{
 };
 use tiberius::Row;
 
+pub use facts::{read_first, renewed};
+
 /// First major version that shows a configuration commit that is waiting for votes (SQL Server 2019).
 const SHOWS_COMMIT: u32 = 15;
 
@@ -62,12 +64,6 @@ impl ProbeQuery<'_> {
         let (stored, members) = (stored_batch(&group), members_batch(&group));
         let group = group_batch(&group, self.pending());
         [SERVER, &stored, ENDPOINTS, &group, &members, DATABASES].join("\n")
-    }
-
-    /// The facts in an answer to [`Self::first_batch`], completed with those that were known before. Errors: the answer
-    /// does not belong to that batch.
-    pub fn read_first(&self, answer: &[Vec<Row>], known: &Facts) -> Result<Facts, Error> {
-        facts::read_first(answer, known).map_err(Error::Lost)
     }
 
     fn pending(&self) -> &'static str {
@@ -214,14 +210,10 @@ LEFT JOIN sys.database_role_members AS m ON m.member_principal_id = u.principal_
 LEFT JOIN sys.database_principals AS r ON r.principal_id = m.role_principal_id
 WHERE u.type = 'S' AND u.sid IS NOT NULL;";
 
-/// Updates the facts of a whole probe with a newer answer to [`ProbeQuery::first_batch`].
-pub use facts::renewed;
-
 /// Users by name. Errors: the answer does not belong to [`USERS`].
 pub fn read_users(answer: &[Vec<Row>]) -> Result<BTreeMap<String, DatabaseUser>, Error> {
     let mut users: BTreeMap<String, DatabaseUser> = BTreeMap::new();
-    for row in answer.last().into_iter().flatten() {
-        let row = Cells(row);
+    for row in answer.last().into_iter().flatten().map(Cells) {
         let Some(name) = row.text("name").map_err(Error::Lost)? else { continue };
         let user = users.entry(name).or_default();
         user.sid = facts::upper_hex(&row.bytes("sid").map_err(Error::Lost)?.unwrap_or_default());
@@ -249,7 +241,7 @@ pub fn read_log_backups(answer: &[Vec<Row>]) -> Result<BTreeMap<DatabaseName, Lo
 }
 
 fn read_log_backup(row: &Cells<'_>) -> Result<Option<(DatabaseName, LogBackup)>, String> {
-    let Some(name) = row.text("name")?.and_then(|name| DatabaseName::new(name).ok()) else { return Ok(None) };
+    let Some(name) = row.name("name")? else { return Ok(None) };
     let Some(utc) = row.second("utc_now")? else { return Ok(None) };
     let ahead = facts::ahead(row)?;
     let last = row.second("log_backup_time")?.filter(|second| *second > 0).map(|second| second - ahead);
@@ -294,8 +286,7 @@ pub fn logins_batch(logins: &BTreeSet<LoginName>) -> String {
 /// The names in an answer to [`logins_batch`]. Errors: the answer does not belong to that batch.
 pub fn read_login_names(answer: &[Vec<Row>]) -> Result<BTreeSet<LoginName>, Error> {
     let rows = answer.last().into_iter().flatten();
-    let names = rows.map(|row| Cells(row).text("name").map_err(Error::Lost));
-    names.filter_map(|name| name.map(|name| LoginName::new(&name?).ok()).transpose()).collect()
+    rows.filter_map(|row| Cells(row).name("name").map_err(Error::Lost).transpose()).collect()
 }
 
 /// Databases of the spec in which a login of the spec needs a user.

@@ -10,7 +10,7 @@ use super::{
 use crate::{
     decide::twin::facts::{Heartbeat, Held, Instance, Reading, Row},
     model::{
-        DatabaseName, GroupName, Lsn,
+        GroupName, Lsn,
         name::literal,
         twin::{Commit, LOGIN, link_number},
     },
@@ -61,17 +61,15 @@ pub fn read_probe(query: &ProbeQuery<'_>, answer: &[Vec<tiberius::Row>]) -> Resu
 
 fn read_own(group: &GroupName, sets: &[Vec<tiberius::Row>; 4], instance: &mut Instance) -> Result<(), String> {
     let [links, commits, held, table] = sets.each_ref().map(|rows| rows.iter().map(Cells));
-    let group_in = |row: &Cells<'_>, column| row.text(column).map(|name| GroupName::new(name?).ok());
-    let database = |row: &Cells<'_>| row.text("name").map(|name| DatabaseName::new(name?).ok());
     for row in links {
-        let (Some(link), Some(member)) = (group_in(&row, "link")?, group_in(&row, "replica_server_name")?) else {
+        let (Some(link), Some(member)) = (row.name::<GroupName>("link")?, row.name("replica_server_name")?) else {
             continue;
         };
         instance.required.extend((row.number("commit_quorum")? > Some(0)).then(|| link.clone()));
         instance.urls.entry(link).or_default().insert(member, row.text("endpoint_url")?.unwrap_or_default());
     }
     for row in commits {
-        let (Some(name), Some(of)) = (database(&row)?, group_in(&row, "group_name")?) else { continue };
+        let (Some(name), Some(of)) = (row.name("name")?, row.name::<GroupName>("group_name")?) else { continue };
         let Some(lsn) = row.text("lsn")?.and_then(|lsn| Lsn::new(&lsn).ok()) else { continue };
         let commit = Commit { lsn, at: row.millisecond("last_commit_time")?.unwrap_or_default().max(0) };
         instance.zone_ahead = ahead(&row)?;
@@ -85,7 +83,7 @@ fn read_own(group: &GroupName, sets: &[Vec<tiberius::Row>; 4], instance: &mut In
         let (size, free) = (row.number("total_bytes")?.unwrap_or_default(), row.number("available_bytes")?);
         let percent = size.saturating_sub(free.unwrap_or(size)).saturating_mul(100) / size.max(1);
         let bytes = row.number("bytes")?.unwrap_or_default();
-        instance.held.extend(database(&row)?.map(|name| (name, Held { bytes, percent })));
+        instance.held.extend(row.name("name")?.map(|name| (name, Held { bytes, percent })));
     }
     for row in table {
         instance.row = row.text("told")?.and_then(|json| serde_json::from_str(&json).ok());

@@ -2,7 +2,7 @@
 
 use crate::{
     controller::{
-        background::{PENDING, Task},
+        background::{PENDING, Task, ended},
         instances::{Instances, password_on},
         shared::Shared,
     },
@@ -85,10 +85,7 @@ impl Exchange {
             self.asking = twin::card(observation).and_then(|card| ask(instances, card, observation));
             patience = if steady && !self.fails() { WAIT } else { PENDING };
         }
-        if let Some(task) = &mut self.asking
-            && let Some(answer) = task.within(patience).await
-        {
-            self.asking = None;
+        if let Some(answer) = ended(&mut self.asking, patience).await {
             match answer.unwrap_or_else(|_| Err("the attempt ended without an answer".into())) {
                 Ok((reading, logins)) => {
                     self.received = self.began.map(|began| (reading, began));
@@ -101,10 +98,8 @@ impl Exchange {
                 }
             }
         }
-        if let Some(task) = &mut self.sending
-            && let Some(answer) = task.within(PENDING).await
-        {
-            (self.sending, self.send_error) = (None, answer.ok().and_then(Result::err).map(|error| error.to_string()));
+        if let Some(answer) = ended(&mut self.sending, PENDING).await {
+            self.send_error = answer.ok().and_then(Result::err).map(|error| error.to_string());
         }
         self.show(observation);
     }
@@ -134,7 +129,7 @@ impl Exchange {
         let (all, primary, permits) = (instances.clone(), election.primary().clone(), shared.permits.clone());
         self.sending = Some(Task::spawn(async move {
             for batch in batches.iter().take_while(|_| permits.permit().is_some()) {
-                all.send(&primary, batch).await?;
+                all.run(&primary, batch).await?;
             }
             Ok(())
         }));

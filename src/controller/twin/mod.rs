@@ -8,7 +8,7 @@ pub mod status;
 use super::{
     background::{PENDING, Task},
     failures::Failures,
-    instances::{Instances, PROBE_LIMIT},
+    instances::{Instances, query},
     shared::Shared,
     snapshot::Snapshot,
 };
@@ -27,11 +27,7 @@ use crate::{
         twin::{CARD, Card},
     },
     resources,
-    sql::{
-        self, Error, Login,
-        statement::{Carried, PROGRAM},
-        upgrade::ProbeQuery,
-    },
+    sql::{self, Error, statement::Carried, upgrade::ProbeQuery},
 };
 use exchange::{Exchange, WAIT, password};
 use futures::future::join_all;
@@ -125,9 +121,9 @@ impl Twin {
             .map(|now| before.filter(|(it, _)| *it == now).unwrap_or((now, observation.at / 1_000)));
         observation.twin.waiting_since = self.waiting.as_ref().map(|(_, since)| *since);
         let key = (group.namespace.clone(), group.name.to_string());
-        observation.twin.upgrades = shared.mail.outbox.get(&key);
+        observation.twin.upgrades = shared.outbox.get(&key);
         self.exchange.run(shared, instances, observation, steady).await;
-        shared.mail.inbox.replace(&key, twin::upgrades(observation).cloned().unwrap_or_default());
+        shared.inbox.replace(&key, twin::upgrades(observation).cloned().unwrap_or_default());
         failures.work(READING_LINK, wrong.or_else(|| self.exchange.send_error.clone()));
         if let Some(is_linked) = twin::is_linked(observation) {
             self.unlinked_since = (!is_linked).then(|| self.unlinked_since.unwrap_or(observation.at / 1_000));
@@ -173,10 +169,8 @@ impl Twin {
             let (all, replica) = (instances.clone(), name.clone());
             self.probes.entry(name.clone()).or_insert_with(|| {
                 Task::spawn(async move {
-                    let query = ProbeQuery { group: &all.group.name, databases: &databases };
-                    let answer =
-                        all.run(&replica, Login::Look, None, PROGRAM, &sql::twin::probe(&query), PROBE_LIMIT).await?;
-                    sql::twin::read_probe(&query, &answer)
+                    let asked = ProbeQuery { group: &all.group.name, databases: &databases };
+                    sql::twin::read_probe(&asked, &all.run(&replica, &query(sql::twin::probe(&asked))).await?)
                 })
             });
         }

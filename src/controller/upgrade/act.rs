@@ -13,7 +13,7 @@ use crate::{
     decide::{
         reason::Severity,
         upgrade::{
-            Plan, Record, SqlStep, Step,
+            Plan, SqlStep, Step,
             sql_step::{self, runner},
         },
     },
@@ -25,15 +25,12 @@ use crate::{
     resources::{self, PASSWORD, upgrade::ScriptRun},
     sql::{
         self, Error, Login, Secret,
-        statement::{PROGRAM, upgrade as statement},
+        statement::upgrade as statement,
         upgrade::{hashes_batch, read_hashes},
     },
 };
 use serde_json::Value;
-use std::{collections::BTreeMap, time::Duration};
-
-/// Time limit for reading password hashes.
-const HASHES: Duration = Duration::from_secs(5);
+use std::collections::BTreeMap;
 
 /// Password hashes by login.
 pub type Hashes = BTreeMap<LoginName, Secret>;
@@ -169,8 +166,7 @@ impl Actor<'_> {
         let Some((instances, (primary, _))) = self.observation.instances.get(&Slot::Production).zip(primary) else {
             return Err(Error::Retry("production's primary does not answer".into()));
         };
-        let answer = instances.run(primary, Login::Admin, None, PROGRAM, &hashes_batch(), HASHES).await?;
-        read_hashes(&answer)
+        read_hashes(&instances.run(primary, &sql::Batch::new(Login::Admin, hashes_batch())).await?)
     }
 
     /// The password of the script's login. It is generated once, and stored in the Secret from
@@ -192,7 +188,9 @@ impl Actor<'_> {
     async fn kubernetes(&mut self, step: &Step) -> Result<(), k8s::Error> {
         let desired = &self.observation.desired;
         match step {
-            Step::Record(record) => self.record(record).await,
+            Step::Record(record) => {
+                self.shared.kube.upgrade_record(self.object, record).await.map(|new| *self.object = new)
+            }
             Step::Claim(slot, upgrade) => self.claim(*slot, upgrade.as_deref()).await,
             Step::Lead { endpoint, selector } => {
                 self.state.observer.expire();
@@ -212,11 +210,6 @@ impl Actor<'_> {
             }
             Step::Sql(step) => Err(k8s::Error::Retry(format!("{} is no step for Kubernetes", step.name()))),
         }
-    }
-
-    async fn record(&mut self, record: &Record) -> Result<(), k8s::Error> {
-        *self.object = self.shared.kube.upgrade_record(self.object, record).await?;
-        Ok(())
     }
 
     /// Writes into a group in which upgrade it takes part. A group that takes part in another upgrade is refused.

@@ -44,7 +44,7 @@ async fn pass(shared: &Shared, key: &Key, state: &mut State) -> Result<Duration,
 
     let plan = decide(&observation);
     if let Some(progress) = upgrade::progress_to_send(&observation, &plan) {
-        shared.mail.outbox.add((key.0.clone(), observation.production.group.clone()), key.1.clone(), progress);
+        shared.outbox.add((key.0.clone(), observation.production.group.clone()), key.1.clone(), progress);
     }
 
     let done =

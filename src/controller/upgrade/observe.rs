@@ -108,7 +108,7 @@ impl Observer {
         });
         let mut observation = Observation {
             at: shared.wall().as_millisecond(),
-            heard: shared.mail.inbox.get(&(desired.namespace.clone(), production.group.clone())).remove(&desired.name),
+            heard: shared.inbox.get(&(desired.namespace.clone(), production.group.clone())).remove(&desired.name),
             production,
             stage,
             traffic: traffic(&surroundings, &desired),

@@ -8,7 +8,7 @@ use crate::{
     controller::{
         background::Task,
         credentials::Credentials,
-        instances::{Instances, PROBE_LIMIT},
+        instances::{Instances, query},
         probes::WAIT,
         shared::Shared,
         snapshot::Snapshot,
@@ -23,7 +23,7 @@ use crate::{
         },
     },
     model::{self, DatabaseName, GroupName, ReplicaName, condition::ConditionType, twin::State},
-    sql::{Error, Login, statement::PROGRAM, upgrade::ProbeQuery},
+    sql::{Error, upgrade::ProbeQuery},
 };
 use futures::future::join_all;
 use std::{
@@ -163,9 +163,8 @@ fn recoverable(object: &AvailabilityGroup) -> Result<(), String> {
 }
 
 async fn probed(instances: Instances, replica: ReplicaName, databases: BTreeSet<DatabaseName>) -> Result<Facts, Error> {
-    let query = ProbeQuery { group: &instances.group.name, databases: &databases };
-    let answer = instances.run(&replica, Login::Look, None, PROGRAM, &query.batch(), PROBE_LIMIT).await?;
-    let facts = query.read(&answer)?;
+    let asked = ProbeQuery { group: &instances.group.name, databases: &databases };
+    let facts = asked.read(&instances.run(&replica, &query(asked.batch())).await?)?;
     if facts.server.name.eq_ignore_ascii_case(replica.as_str()) {
         Ok(facts)
     } else {

@@ -2,14 +2,14 @@
 
 use crate::sql::{
     Dial, Error, Target,
-    connect::{Panicked, Session, contained},
+    connect::{Session, contained},
     limits::Budget,
 };
 use std::time::Duration;
 use tiberius::{Row, error::TokenError};
 use tokio::{
     sync::watch,
-    time::{Instant, sleep, timeout_at},
+    time::{Instant, sleep},
 };
 
 /// How long the runner tries to reach an instance. The DNS name of a new pod takes a moment to be known.
@@ -46,11 +46,7 @@ impl Until {
         let late = if own.is_some() { "the time of a batch is over" } else { "the time of the whole run is over" };
         let mut stop = self.stop.clone();
         tokio::select! {
-            answer = timeout_at(own.unwrap_or(self.deadline), contained(future)) => match answer {
-                Ok(Ok(answer)) => Ok(answer),
-                Ok(Err(Panicked)) => Err("the driver gave up on what it read".into()),
-                Err(_) => Err(late.into()),
-            },
+            answer = contained(own.unwrap_or(self.deadline), || late.into(), future) => answer,
             // An error means that the sender is gone, so that nothing can ask the process to stop any more.
             Ok(_) = stop.wait_for(|stop| *stop) => Err("the process was asked to stop".into()),
         }

@@ -61,7 +61,8 @@ impl fmt::Debug for Batch {
 }
 
 impl Batch {
-    pub(super) fn new(login: Login, text: String) -> Self {
+    /// A batch for `master` that may take five seconds.
+    pub fn new(login: Login, text: String) -> Self {
         Self { login, database: None, program: PROGRAM, text, names: Vec::new(), within: Duration::from_secs(5) }
     }
 

@@ -2,7 +2,7 @@
 
 use super::{
     Batch, Login, Unbuildable,
-    role::{in_turn, is_here, refuse_if, refuse_unless},
+    role::{in_turn, indented, is_here, refuse_if, refuse_unless},
 };
 use crate::{
     decide::{
@@ -169,6 +169,11 @@ pub(super) fn only_where_it_is_defined(link: &GroupName) -> String {
     refuse_unless(&is_defined(link), guard::NO_LINK, "the link is not defined here")
 }
 
+pub(super) fn only_without_links() -> String {
+    let linked = "EXISTS (SELECT 1 FROM sys.availability_groups AS g WHERE g.is_distributed = 1)";
+    refuse_if(linked, guard::TAKEN, "a link is defined here")
+}
+
 /// Refuses while the other side is connected. If the instance reports no state, the other side counts as not connected.
 fn not_connected(link: &GroupName) -> String {
     refuse_if(
@@ -182,10 +187,6 @@ fn not_connected(link: &GroupName) -> String {
 pub(super) fn leads(group: &GroupName) -> String {
     let primary = Role::Primary.number();
     is_here(group, &format!("g.is_distributed = 0 AND rs.role = {primary}"))
-}
-
-pub(super) fn indented(lines: &[String]) -> String {
-    lines.iter().flat_map(|line| line.lines()).map(|line| format!("    {line}")).collect::<Vec<_>>().join("\n")
 }
 
 /// Refuses unless this instance is the primary replica of its group.

@@ -2,11 +2,7 @@
 
 use crate::{
     decide::upgrade::facts::trust_of,
-    model::{
-        ReplicaName,
-        name::{bracket, literal},
-        upgrade::TRIGGER,
-    },
+    model::{ReplicaName, upgrade::TRIGGER},
 };
 
 /// The mirroring endpoint.
@@ -53,16 +49,6 @@ pub fn rotation_of(replica: &ReplicaName, text: &str) -> String {
 /// Name of a partner's login, user and certificate, without quotes.
 pub fn partner(replica: &ReplicaName) -> String {
     format!("{PARTNER}{replica}")
-}
-
-/// A partner's name as an identifier.
-pub fn partner_quoted(replica: &ReplicaName) -> String {
-    bracket(&partner(replica))
-}
-
-/// A partner's name as a literal.
-pub fn partner_literal(replica: &ReplicaName) -> String {
-    literal(&partner(replica))
 }
 
 /// Name of the login, user and certificate of another group's replica, without quotes.

@@ -5,7 +5,7 @@
 
 use super::{
     Batch, Context, FAILOVER_PROGRAM, Login,
-    name::{ENDPOINT, TURN, partner_literal, partner_quoted},
+    name::{self, ENDPOINT, TURN},
 };
 use crate::{
     decide::Election,
@@ -230,20 +230,16 @@ fn not_connected_to(group: &GroupName, primary: &ReplicaName) -> String {
 fn admission(replica: &ReplicaName, deny: &BTreeSet<ReplicaName>, context: &Context<'_>) -> Vec<String> {
     let partners = context.partners.iter().filter(|partner| *partner != replica);
     let line = |partner: &ReplicaName| {
-        format!(
-            "IF SUSER_ID({}) IS NOT NULL {} CONNECT ON ENDPOINT::{} TO {};",
-            partner_literal(partner),
-            if deny.contains(partner) { "DENY" } else { "GRANT" },
-            bracket(ENDPOINT),
-            partner_quoted(partner)
-        )
+        let (login, verb) = (name::partner(partner), if deny.contains(partner) { "DENY" } else { "GRANT" });
+        let (quoted, text) = (bracket(&login), literal(&login));
+        format!("IF SUSER_ID({text}) IS NOT NULL {verb} CONNECT ON ENDPOINT::{} TO {quoted};", bracket(ENDPOINT))
     };
-    partners.map(line).chain(deny.iter().map(drop_certificate)).collect()
+    partners.map(line).chain(deny.iter().map(|partner| drop_certificate(&name::partner(partner)))).collect()
 }
 
 /// Without its certificate, a partner cannot authenticate, whichever side opens the connection.
-pub(super) fn drop_certificate(partner: &ReplicaName) -> String {
-    let (quoted, text) = (partner_quoted(partner), partner_literal(partner));
+pub(super) fn drop_certificate(name: &str) -> String {
+    let (quoted, text) = (bracket(name), literal(name));
     format!("IF EXISTS (SELECT 1 FROM sys.certificates AS c WHERE c.name = {text}) DROP CERTIFICATE {quoted};")
 }
 
@@ -259,10 +255,13 @@ pub(super) fn refuse_unless(condition: &str, number: i32, message: &str) -> Stri
     refuse_if(&format!("NOT {condition}"), number, message)
 }
 
+pub(super) fn indented(lines: &[String]) -> String {
+    lines.iter().flat_map(|line| line.lines()).map(|line| format!("    {line}")).collect::<Vec<_>>().join("\n")
+}
+
 /// Runs these lines under a lock that only one batch of the operator can hold on an instance. An error is returned with
 /// its own number.
 pub(super) fn in_turn(lines: &[String]) -> String {
-    let body: Vec<_> = lines.iter().flat_map(|line| line.lines()).map(|line| format!("    {line}")).collect();
     format!(
         "\
 SET NOCOUNT ON;
@@ -282,6 +281,6 @@ BEGIN CATCH
     THROW;
 END CATCH;",
         guard::BUSY,
-        body.join("\n")
+        indented(lines)
     )
 }

@@ -2,7 +2,7 @@
 
 use super::{
     Batch, Context, Login, Unbuildable,
-    name::{self, ENDPOINT, partner_literal, partner_quoted},
+    name::{self, ENDPOINT},
     role::{drop_certificate, in_turn},
 };
 use crate::{
@@ -81,13 +81,12 @@ pub(super) fn rotate(replica: &ReplicaName, context: &Context<'_>) -> Batch {
         format!(
             "\
 BEGIN
-    IF EXISTS (SELECT 1 FROM sys.certificates AS c WHERE c.name = {}) DROP CERTIFICATE {};
+    {}
     {}
     {}
     DROP CERTIFICATE {};
 END",
-            literal(new),
-            bracket(new),
+            drop_certificate(new),
             own_certificate(new, replica, context),
             by_role(alter),
             bracket(old),
@@ -176,13 +175,20 @@ pub(super) fn user(login: &str) -> String {
     )
 }
 
+/// Drops a login, and first its user in the current database.
+pub(super) fn drop_login(login: &str) -> String {
+    let (quoted, text) = (bracket(login), literal(login));
+    format!("IF USER_ID({text}) IS NOT NULL DROP USER {quoted};\nIF SUSER_ID({text}) IS NOT NULL DROP LOGIN {quoted};")
+}
+
 /// Creates a partner's login, user and certificate. A new partner may connect. One that was denied stays so, and gets
 /// no certificate. `quorate_act` may drop the certificate again.
 pub(super) fn import(partner: &ReplicaName, certificate: &str, context: &Context<'_>) -> Result<Batch, Unbuildable> {
     if !is_hex(certificate) {
         return Err(Unbuildable::NotHex("certificate"));
     }
-    let (quoted, text) = (partner_quoted(partner), partner_literal(partner));
+    let name = name::partner(partner);
+    let (quoted, text) = (bracket(&name), literal(&name));
     let password = literal((context.random)().reveal());
     let lines = [
         format!(
@@ -196,7 +202,7 @@ IF USER_ID({text}) IS NULL
     CREATE USER {quoted} FOR LOGIN {quoted};",
             bracket(ENDPOINT)
         ),
-        drop_certificate(partner),
+        drop_certificate(&name),
         format!(
             "\
 IF NOT EXISTS (SELECT 1 FROM sys.server_permissions AS p

@@ -7,11 +7,11 @@
 
 use super::{
     Batch, Context, Login, Unbuildable,
-    link::{self, indented, is_defined, only_where_it_is_defined, only_where_it_leads, with_role},
+    link::{self, is_defined, only_where_it_is_defined, only_where_it_leads, only_without_links, with_role},
     name::{ACT, LOOK},
-    role::{in_turn, refuse_if, refuse_unless},
-    setup::user,
-    upgrade::{self, login::carry, session::kill_all},
+    role::{in_turn, indented, refuse_if, refuse_unless},
+    setup::{drop_login, user},
+    upgrade::{self, discard::vacate, login::carry, session::kill_login},
 };
 use crate::{
     decide::twin::{
@@ -19,7 +19,7 @@ use crate::{
         step::{Change, Step},
     },
     model::{
-        DatabaseName, GroupName, Role,
+        GroupName, Role,
         name::{bracket, literal},
         twin::LOGIN,
     },
@@ -68,7 +68,7 @@ fn admit(hash: &str) -> Result<Batch, Unbuildable> {
         format!("GRANT SELECT ON dbo.quorate_twin TO {};", bracket(LOOK)),
         format!("GRANT SELECT, UPDATE ON dbo.quorate_twin TO {};", bracket(ACT)),
         // A session that logged in with another password belongs to another twin.
-        kill_all(&format!("s.original_login_name = {text} AND s.is_user_process = 1")),
+        kill_login(LOGIN),
         format!(
             "UPDATE master.dbo.quorate_twin SET admits = {0};\n\
              IF @@ROWCOUNT = 0\n    INSERT INTO master.dbo.quorate_twin (id, serial, admits) VALUES (1, 0, {0});",
@@ -85,10 +85,9 @@ fn forget() -> Batch {
         "SET XACT_ABORT ON;".to_string(),
         // Its sessions end first, because they may hold locks on the tables.
         format!("IF SUSER_ID({text}) IS NOT NULL ALTER LOGIN {quoted} DISABLE;"),
-        kill_all(&format!("s.original_login_name = {text} AND s.is_user_process = 1")),
+        kill_login(LOGIN),
         "IF OBJECT_ID(N'master.dbo.quorate_twin_logins') IS NOT NULL DROP TABLE master.dbo.quorate_twin_logins;".into(),
-        format!("IF USER_ID({text}) IS NOT NULL DROP USER {quoted};"),
-        format!("IF SUSER_ID({text}) IS NOT NULL DROP LOGIN {quoted};"),
+        drop_login(LOGIN),
         "IF OBJECT_ID(N'master.dbo.quorate_twin') IS NOT NULL DROP TABLE master.dbo.quorate_twin;".into(),
     ];
     Batch::new(Login::Admin, lines.join("\n")).within(10)
@@ -170,24 +169,12 @@ fn changed(group: &GroupName, serial: i64, change: &Change) -> Batch {
             let join = format!("ALTER DATABASE {} SET HADR AVAILABILITY GROUP = {};", database.quoted(), link.quoted());
             (Login::Admin, vec![only_where_it_leads(group), join, format!("DELETE {};", reports::mark(database))])
         }
-        Change::DropCopy(database) => (Login::Admin, drop_copy(group, database)),
+        Change::DropCopy(database) => {
+            let drop = format!("IF DB_ID({}) IS NOT NULL DROP DATABASE {};", database.literal(), database.quoted());
+            (Login::Admin, vec![only_without_links(), vacate(group, database), drop])
+        }
     };
     Batch::new(login, in_turn(&[vec![guard], lines].concat())).within(60)
-}
-
-fn drop_copy(group: &GroupName, database: &DatabaseName) -> Vec<String> {
-    let (quoted, text) = (database.quoted(), database.literal());
-    let linked = "EXISTS (SELECT 1 FROM sys.availability_groups AS g WHERE g.is_distributed = 1)";
-    vec![
-        refuse_if(linked, guard::TAKEN, "a link is defined here"),
-        format!(
-            "IF EXISTS (SELECT 1 FROM sys.databases AS d WHERE d.name = {text} AND d.replica_id IS NOT NULL)\n    \
-             ALTER AVAILABILITY GROUP {} REMOVE DATABASE {quoted};",
-            group.quoted()
-        ),
-        kill_all(&format!("s.is_user_process = 1 AND s.session_id <> @@SPID AND s.database_id = DB_ID({text})")),
-        format!("IF DB_ID({text}) IS NOT NULL DROP DATABASE {quoted};"),
-    ]
 }
 
 #[cfg(test)]

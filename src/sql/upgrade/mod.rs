@@ -39,9 +39,7 @@ pub fn first_cell(answer: &[Vec<Row>]) -> Result<String, String> {
 pub fn read_hashes(answer: &[Vec<Row>]) -> Result<BTreeMap<LoginName, Secret>, Error> {
     let mut hashes = BTreeMap::new();
     for row in answer.last().into_iter().flatten().map(Cells) {
-        let Some(name) = row.text("name").map_err(Error::Lost)?.and_then(|name| LoginName::new(name).ok()) else {
-            continue;
-        };
+        let Some(name) = row.name("name").map_err(Error::Lost)? else { continue };
         let hash = row.bytes("password_hash").map_err(Error::Lost)?;
         hashes.extend(hash.map(|hash| (name, Secret::new(upper_hex(&hash)))));
     }

@@ -86,7 +86,7 @@ fn read_trust(facts: &mut Facts, certificates: &[Row], trusted: &[Row]) -> Resul
 
 fn read_groups(facts: &mut Facts, own: &GroupName, rows: &[Row]) -> Result<(), String> {
     for row in rows.iter().map(Cells) {
-        let Some(name) = group_name(&row, "name")? else { continue };
+        let Some(name) = row.name::<GroupName>("name")? else { continue };
         // A member for which SQL Server shows no role yet counts as RESOLVING.
         let role = row.role()?.unwrap_or(Role::Resolving);
         let connected = row.number("connected_state")? == Some(1);
@@ -100,13 +100,9 @@ fn read_groups(facts: &mut Facts, own: &GroupName, rows: &[Row]) -> Result<(), S
     Ok(())
 }
 
-fn group_name(row: &Cells<'_>, column: &str) -> Result<Option<GroupName>, String> {
-    Ok(row.text(column)?.and_then(|name| GroupName::new(name).ok()))
-}
-
 fn read_members(facts: &mut Facts, rows: &[Row]) -> Result<(), String> {
     for row in rows.iter().map(Cells) {
-        let Some(group) = group_name(&row, "group_name")? else { continue };
+        let Some(group) = row.name::<GroupName>("group_name")? else { continue };
         let Some(name) = row.text("replica_server_name")? else { continue };
         let mode = row.mode(&name)?;
         let connected = row.number("connected_state")?.map(|state| state == 1);
@@ -128,8 +124,8 @@ fn lsn(row: &Cells<'_>, column: &str) -> Result<Option<Lsn>, String> {
 
 fn read_copies(facts: &mut Facts, own: &GroupName, rows: &[Row]) -> Result<(), String> {
     for row in rows.iter().map(Cells) {
-        let Some(group) = group_name(&row, "group_name")? else { continue };
-        let Some(database) = row.text("database_name")?.and_then(|name| DatabaseName::new(name).ok()) else { continue };
+        let Some(group) = row.name::<GroupName>("group_name")? else { continue };
+        let Some(database) = row.name::<DatabaseName>("database_name")? else { continue };
         let local = row.number("is_local")? == Some(1);
         let copy = CopyFacts {
             state: row.text("synchronization_state_desc")?.unwrap_or_default(),
@@ -152,7 +148,7 @@ fn read_copies(facts: &mut Facts, own: &GroupName, rows: &[Row]) -> Result<(), S
         if let Some(database) = facts.databases.get_mut(&database).filter(|_| local) {
             database.own = Some(copy.clone());
         }
-        let replica = row.text("replica_server_name")?.and_then(|name| ReplicaName::new(name).ok());
+        let replica = row.name::<ReplicaName>("replica_server_name")?;
         let member = replica.and_then(|replica| facts.group.as_mut()?.members.get_mut(&replica));
         member.map(|member| member.databases.insert(database, copy));
     }
@@ -162,13 +158,13 @@ fn read_copies(facts: &mut Facts, own: &GroupName, rows: &[Row]) -> Result<(), S
 fn read_databases(rows: &[Row]) -> Result<BTreeMap<DatabaseName, DatabaseFacts>, String> {
     let mut databases = BTreeMap::new();
     for row in rows.iter().map(Cells) {
-        let Some(name) = row.text("name")?.and_then(|name| DatabaseName::new(name).ok()) else { continue };
+        let Some(name) = row.name("name")? else { continue };
         let facts = DatabaseFacts {
             state: row.text("state_desc")?.unwrap_or_default(),
             writable: row.text("updateability")?.as_deref() == Some("READ_WRITE"),
             full_recovery: row.number("recovery_model")? == Some(1),
             log_chain: row.number("log_chain")? == Some(1),
-            group: group_name(&row, "group_name")?,
+            group: row.name("group_name")?,
             bytes: row.number("pages")?.map(|pages| pages.saturating_mul(8_192)),
             own: None,
             log_wait: row.text("log_reuse_wait_desc")?.unwrap_or_default(),
@@ -218,7 +214,7 @@ fn read_seedings(rows: &[Row], transfers: &[Row]) -> Result<Vec<Seeding>, String
             |transfer: &&Transfer| partner.as_ref().is_some_and(|partner| is_at(transfer.machine.as_deref(), partner));
         let transfer = transfers.iter().filter(fits).rfind(with).or_else(|| transfers.iter().rfind(fits));
         Ok(Seeding {
-            group: group_name(&row, "group_name")?,
+            group: row.name("group_name")?,
             database: database.and_then(|name| DatabaseName::new(name).ok()),
             partner,
             source,
@@ -255,7 +251,7 @@ fn read_sessions(rows: &[Row]) -> Result<BTreeMap<i64, Session>, String> {
 pub(in crate::sql) fn read_logins(rows: &[Row]) -> Result<BTreeMap<LoginName, LoginFacts>, String> {
     let mut logins = BTreeMap::new();
     for row in rows.iter().map(Cells) {
-        let Some(name) = row.text("name")?.and_then(|name| LoginName::new(name).ok()) else { continue };
+        let Some(name) = row.name("name")? else { continue };
         let facts = LoginFacts {
             sid: upper_hex(&row.bytes("sid")?.unwrap_or_default()),
             disabled: row.number("disabled")? == Some(1),
@@ -274,7 +270,7 @@ fn read_insides(facts: &mut Facts, sets: &[Vec<Row>]) -> Result<(), String> {
         let has = |column: &str| row.columns().iter().any(|known| known.name() == column);
         let (error, mark) = (has("number"), has("value"));
         let row = Cells(row);
-        let Some(name) = row.text("inside")?.and_then(|name| DatabaseName::new(name).ok()) else { continue };
+        let Some(name) = row.name::<DatabaseName>("inside")? else { continue };
         let Some(database) = facts.databases.get_mut(&name) else { continue };
         if error {
             let number = row.number("number")?.unwrap_or_default();

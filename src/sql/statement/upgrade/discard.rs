@@ -1,31 +1,29 @@
 //! Drops a copy that an abandoned attempt left on an instance of the stage, so that the next attempt can seed it again.
 
 use super::{
-    super::role::{in_turn, refuse_if, refuse_unless},
-    Batch, Login, indented,
+    super::{
+        link::only_without_links,
+        role::{in_turn, indented, refuse_unless},
+    },
+    Batch, Login,
     mark::only_stage,
     only_where_it_leads,
     session::kill_all,
 };
-use crate::{decide::upgrade::Instance, model::DatabaseName, sql::error::guard};
+use crate::{
+    decide::upgrade::Instance,
+    model::{DatabaseName, GroupName},
+    sql::error::guard,
+};
 
 /// On a stage that was promoted, the primary's copy is first removed from its group, and all its sessions are ended.
 /// Copies on other replicas, and those of a stage that was never promoted, are RESTORING and in no group.
 pub(super) fn discard(at: &Instance, database: &DatabaseName, mark: Option<&str>) -> Batch {
-    let linked = "EXISTS (SELECT 1 FROM sys.availability_groups AS g WHERE g.is_distributed = 1)";
-    let mut lines = vec![refuse_if(linked, guard::TAKEN, "a link is defined here")];
+    let mut lines = vec![only_without_links()];
     match mark {
-        Some(mark) => lines.extend([
-            only_where_it_leads(&at.group),
-            only_stage(database, mark),
-            format!(
-                "IF {}\n    ALTER AVAILABILITY GROUP {} REMOVE DATABASE {};",
-                is(database, "d.replica_id IS NOT NULL"),
-                at.group.quoted(),
-                database.quoted()
-            ),
-            kill_users(database),
-        ]),
+        Some(mark) => {
+            lines.extend([only_where_it_leads(&at.group), only_stage(database, mark), vacate(&at.group, database)])
+        }
         None => lines.push(refuse_unless(
             &is(database, "d.state = 1 AND d.replica_id IS NULL"),
             guard::NOT_A_STAGE,
@@ -33,6 +31,12 @@ pub(super) fn discard(at: &Instance, database: &DatabaseName, mark: Option<&str>
         )),
     }
     drop_after(lines, database)
+}
+
+/// Removes a database from its group, if it is in one, and ends its sessions.
+pub(in crate::sql::statement) fn vacate(group: &GroupName, database: &DatabaseName) -> String {
+    let remove = format!("ALTER AVAILABILITY GROUP {} REMOVE DATABASE {};", group.quoted(), database.quoted());
+    format!("IF {}\n    {remove}\n{}", is(database, "d.replica_id IS NOT NULL"), kill_users(database))
 }
 
 /// A condition on the database's row `d` of `sys.databases`.

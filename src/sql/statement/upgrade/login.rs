@@ -4,13 +4,14 @@ use super::{
     super::{
         database::inside,
         name::SA,
-        role::{in_turn, refuse_if},
+        role::{in_turn, indented, refuse_if},
+        setup::user,
     },
-    Batch, Context, Login, Unbuildable, indented, leads,
+    Batch, Context, Login, Unbuildable, leads,
     lent::only_taken_out,
     mark::{is_writable, only_stage, only_writable},
     only_where_it_leads,
-    session::kill_all,
+    session::kill_login,
 };
 use crate::{
     decide::upgrade::{Instance, facts::LoginFacts, sql_step::runner},
@@ -133,12 +134,7 @@ GRANT VIEW ANY DEFINITION TO {quoted};"
             false => vec![only_where_it_leads(&at.group), only_writable(&at.group)],
         };
         let guards = [vec!["SET XACT_ABORT ON;".to_string()], place, vec![only_stage(database, mark)]].concat();
-        let definition = format!(
-            "IF USER_ID({text}) IS NULL\n    CREATE USER {quoted} FOR LOGIN {quoted};\n\
-             ELSE\n    ALTER USER {quoted} WITH LOGIN = {quoted};\n\
-             ALTER ROLE [db_owner] ADD MEMBER {quoted};"
-        );
-        inside(database, &guards, &definition)
+        inside(database, &guards, &format!("{}\nALTER ROLE [db_owner] ADD MEMBER {quoted};", user(name.as_str())))
     }));
     Ok(batches)
 }
@@ -159,7 +155,7 @@ BEGIN
     ALTER LOGIN {quoted} DISABLE;
 {}
 END;",
-        indented(&[kill_all(&format!("s.original_login_name = {text} AND s.is_user_process = 1"))])
+        indented(&[kill_login(name.as_str())])
     );
     let mut batches = vec![Batch::new(Login::Admin, end).within(10)];
     batches.extend(databases.iter().map(|database| {

@@ -16,7 +16,7 @@
 //! wrong role, or a name is already taken, the batch fails with a number of [`crate::sql::error::guard`].
 
 mod context;
-mod discard;
+pub(super) mod discard;
 mod lent;
 pub(super) mod login;
 mod mark;
@@ -27,7 +27,7 @@ pub use context::Context;
 
 use super::{
     Batch, Login, Unbuildable,
-    link::{self, indented, leads, only_where_it_follows, only_where_it_leads},
+    link::{self, leads, only_where_it_follows, only_where_it_leads},
 };
 use crate::{
     decide::upgrade::{DropAs, Side, SqlStep},

@@ -5,7 +5,8 @@
 use super::{
     super::{
         name::{self, ENDPOINT},
-        role::in_turn,
+        role::{drop_certificate, in_turn},
+        setup::drop_login,
     },
     Batch, Context, Login, Unbuildable,
 };
@@ -44,7 +45,7 @@ BEGIN
     {}
     CREATE CERTIFICATE {quoted} AUTHORIZATION {quoted} FROM BINARY = 0x{certificate};
 END;",
-            drop_certificate(&quoted, &text)
+            drop_certificate(&name)
         ),
         format!("GRANT CONNECT ON ENDPOINT::{} TO {quoted};", bracket(ENDPOINT)),
     ];
@@ -54,15 +55,5 @@ END;",
 /// Removes all of this. Open connections stay open.
 pub(super) fn forget(partner: &Instance) -> Result<Batch, Unbuildable> {
     let name = name_of(partner)?;
-    let (quoted, text) = (bracket(&name), literal(&name));
-    let lines = [
-        drop_certificate(&quoted, &text),
-        format!("IF USER_ID({text}) IS NOT NULL DROP USER {quoted};"),
-        format!("IF SUSER_ID({text}) IS NOT NULL DROP LOGIN {quoted};"),
-    ];
-    Ok(Batch::new(Login::Admin, in_turn(&lines)).within(10))
-}
-
-fn drop_certificate(quoted: &str, text: &str) -> String {
-    format!("IF EXISTS (SELECT 1 FROM sys.certificates AS c WHERE c.name = {text}) DROP CERTIFICATE {quoted};")
+    Ok(Batch::new(Login::Admin, in_turn(&[drop_certificate(&name), drop_login(&name)])).within(10))
 }

@@ -29,6 +29,11 @@ IF @kill IS NOT NULL EXEC (@kill);"
     )
 }
 
+/// Ends the sessions of a login, as part of a batch.
+pub(in crate::sql) fn kill_login(login: &str) -> String {
+    kill_all(&format!("s.original_login_name = {} AND s.is_user_process = 1", literal(login)))
+}
+
 /// Ends each session that is still the one that was observed. A session that has ended in the meantime (6106) is no error.
 pub(super) fn kill(sessions: &BTreeMap<i64, String>) -> Batch {
     let foreign = foreign();
