@@ -73,6 +73,8 @@ enum Command {
 
 impl Cli {
     pub fn run(self) -> Exit {
+        // Connections to the API server and to SQL Server share one TLS provider. An error means that it is installed already.
+        let _ = rustls::crypto::ring::default_provider().install_default();
         match self.command {
             Command::Plugin(command) => command.run(),
             #[cfg(unix)]

@@ -12,3 +12,12 @@ pub use crd::{crd_of, crds, to_yaml};
 pub use parse::{FieldError, FieldErrors, effective, parse, parse_upgrade};
 pub use upgrade::{approver, upgrade_from_status, upgrade_to_merge};
 pub use v1alpha1::{AvailabilityGroup, Backup, Failover, RollingUpgrade};
+
+use kube::{Resource, core::NamespaceResourceScope};
+use serde::de::DeserializeOwned;
+use std::fmt::Debug;
+
+/// A kind whose objects are in namespaces, and have a type of their own.
+pub trait Kind: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + Debug + DeserializeOwned {}
+
+impl<K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + Debug + DeserializeOwned> Kind for K {}

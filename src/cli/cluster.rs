@@ -1,15 +1,15 @@
 //! The connection of commands that people run on their own machine.
 
+use crate::api::Kind;
 use hyper::Uri;
 use hyper_util::client::proxy::matcher::Matcher;
 use kube::{
-    Api, Client, Resource, ResourceExt as _,
+    Api, Client, ResourceExt as _,
     api::PostParams,
     config::{Config, KubeConfigOptions},
-    core::NamespaceResourceScope,
 };
-use serde::{Serialize, de::DeserializeOwned};
-use std::{error::Error, fmt::Debug, process::Command, time::Duration};
+use serde::Serialize;
+use std::{error::Error, process::Command, time::Duration};
 
 /// Time limit for connecting to the API server.
 const CONNECT: Duration = Duration::from_secs(5);
@@ -33,8 +33,6 @@ impl Cluster {
         let runtime =
             tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(|error| in_words(&error))?;
         let answer = runtime.block_on(async {
-            // An error means that it is installed already.
-            let _ = rustls::crypto::ring::default_provider().install_default();
             let options = KubeConfigOptions { context: self.context.clone(), ..KubeConfigOptions::default() };
             let mut config = Config::from_kubeconfig(&options).await.map_err(|error| in_words(&error))?;
             config.proxy_url.take_if(|proxy| is_exempt(&config.cluster_url, proxy));
@@ -67,10 +65,6 @@ fn is_exempt(cluster: &Uri, proxy: &Uri) -> bool {
     variables.any(|value| value.parse::<Uri>().is_ok_and(|value| value == *proxy))
         && (is_local || Matcher::from_env().intercept(cluster).is_none())
 }
-
-/// A kind of object that lives in a namespace.
-pub trait Kind: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + Debug + DeserializeOwned {}
-impl<K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + Debug + DeserializeOwned> Kind for K {}
 
 /// A client, and the namespace in which a command works.
 #[derive(Clone)]

@@ -17,7 +17,6 @@ pub const MOST_LAST_WORDS: usize = 4096;
 pub fn operated<T>(work: impl AsyncFnOnce(watch::Receiver<bool>) -> Result<T, String>) -> Result<T, String> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error| format!("nothing was run: no runtime: {error}"))?;
-    let _ = rustls::crypto::ring::default_provider().install_default();
     let ended = runtime.block_on(async {
         work(super::run::stop().map_err(|error| format!("nothing was run: signals cannot be heard: {error}"))?).await
     });

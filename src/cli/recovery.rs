@@ -2,14 +2,14 @@
 
 use super::{
     change::change,
-    cluster::{Kind, Session},
+    cluster::Session,
     exit::print_progress,
     screen::wrapped,
     status::{condition, warn_of_silence},
 };
 use crate::api::condition::holds;
 use crate::api::{
-    AvailabilityGroup, Backup, to_yaml,
+    AvailabilityGroup, Backup, Kind, to_yaml,
     v1alpha1::{
         availability_group::Database,
         backup::{BackupPolicy, BackupSpec, DatabaseRestore, RestoreFrom, Store},

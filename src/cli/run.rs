@@ -75,9 +75,6 @@ fn failed(what: &str, error: impl ToString) -> Exit {
 
 /// The error is that of a process that could not start. It has been logged.
 async fn operate(arguments: Arguments) -> Result<Exit, Exit> {
-    // Connections to the API server and to SQL Server share one TLS provider. An error means
-    // that it is installed already.
-    let _ = rustls::crypto::ring::default_provider().install_default();
     let clients = tokio::try_join!(client(), client());
     let (client, watch_client) = clients.map_err(|error| failed("no way to the API server", error))?;
     let image = own_image(&arguments, &client).await;

@@ -46,7 +46,7 @@ pub async fn place(session: Session, name: &str, read: bool, on: Option<String>)
         Some(on) => replica(&object, &on)?.name.clone(),
         None => pod(&object, read)?,
     };
-    let secret: v1::Secret = session.find(&resources::operator_secret_of(name)).await?;
+    let secret: v1::Secret = session.find(&resources::operator_secret_name(name)).await?;
     let namespace = session.namespace;
     let admin = secret.data.and_then(|mut data| String::from_utf8(data.remove("admin")?.0).ok());
     let admin = admin.ok_or_else(|| {

@@ -204,7 +204,6 @@ impl Actor<'_> {
         let recorded = self.observation.record.iter().flat_map(|record| &record.voters);
         let partners: BTreeSet<_> =
             imported.chain(recorded).chain(self.observation.group.replicas.keys()).cloned().collect();
-        let random = self.shared.password();
         let context = Context {
             group: &self.observation.group,
             partners,
@@ -214,7 +213,7 @@ impl Actor<'_> {
             sa: &access.sa,
             logins: &access.logins,
             carried: self.state.twin.as_ref().map(|twin| twin.logins()).unwrap_or_default(),
-            random: &*random,
+            random: &|| self.shared.password(),
         };
         statement::batches(step, &context).map_err(|error| Error::Retry(error.to_string()))
     }

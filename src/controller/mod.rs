@@ -180,14 +180,8 @@ async fn lead(options: Options, mut permits: Permits) {
     loop {
         tokio::select! {
             biased;
-            key = appeared.recv() => match key {
-                Some(key) => drop(work.spawn(run_group(shared.clone(), wakeups.clone(), key))),
-                None => return,
-            },
-            key = upgrades_appeared.recv() => match key {
-                Some(key) => drop(work.spawn(run_upgrade(shared.clone(), upgrades.clone(), key))),
-                None => return,
-            },
+            Some(key) = appeared.recv() => drop(work.spawn(run_group(shared.clone(), wakeups.clone(), key))),
+            Some(key) = upgrades_appeared.recv() => drop(work.spawn(run_upgrade(shared.clone(), upgrades.clone(), key))),
             keys = shared.health.asked() => keys.iter().for_each(|key| wakeups.notify(key)),
             Some(ended) = work.join_next() => {
                 if let Err(error) = ended && error.is_panic() {

@@ -252,7 +252,7 @@ pub struct Read {
 pub async fn access(kube: &Kube, group: &Group, known: &Trust, wall: Timestamp) -> Result<Read, Error> {
     let (sa_name, sa_key) = &group.pods.admin_secret;
     let mut wrong = Vec::new();
-    let ours = named(kube, group, &resources::operator_secret_name(group), &[]).await?;
+    let ours = named(kube, group, &resources::operator_secret_name(group.name.as_str()), &[]).await?;
     let sa = named(kube, group, sa_name, &[sa_key]).await?;
     let server = named(kube, group, &resources::server_secret_name(group), &[CHAIN, KEY]).await?;
     let (own_admin, own_server) = (group.pods.admin_generated, group.pods.tls_secret.is_none());

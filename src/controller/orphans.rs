@@ -5,8 +5,8 @@ use super::{
     writes::{answered, answered_backup},
 };
 use crate::{
+    api::Kind,
     decide::Reason,
-    k8s::Kind,
     model::backup::{Cause, Outcome, Problem},
 };
 use kube::ResourceExt as _;

@@ -328,19 +328,11 @@ impl Instances {
     }
 
     async fn probed(&self, replica: &ReplicaName, major: Option<u32>, within: Duration) -> Probed {
-        let asked = Instant::now();
-        let probe = self.probe(replica, major, within).await;
-        self.health.metrics.probe(&probe, asked.elapsed());
-        Probed { probe, at: Instant::now() }
-    }
-
-    async fn probe(&self, replica: &ReplicaName, major: Option<u32>, within: Duration) -> Probe {
-        if self.access.is_none() {
-            return Probe::silent("its secrets are not there yet");
-        }
+        let began = Instant::now();
         let asked = ProbeQuery { group: &self.group, replica, major };
         let answer = self.run(replica, &Batch { within, ..query(asked.batch()) }).await;
-        match answer.and_then(|answer| asked.read(&answer)) {
+        let probe = match answer.and_then(|answer| asked.read(&answer)) {
+            _ if self.access.is_none() => Probe::silent("its secrets are not there yet"),
             Ok(facts) if !probe::is_from(&facts, replica) => {
                 let why = format!("{} answers in its place", facts.server.name);
                 Probe::Silent { why, server: Some(facts.server.name), in_upgrade: false }
@@ -349,6 +341,8 @@ impl Instances {
             // The operator sets the instance up again, which also restores missing rights.
             Err(error) if error.is_login_refused() || error.is_right_missing() => Probe::LoginRefused,
             Err(error) => Probe::Silent { why: error.to_string(), server: None, in_upgrade: error.is_in_upgrade() },
-        }
+        };
+        self.health.metrics.probe(&probe, began.elapsed());
+        Probed { probe, at: Instant::now() }
     }
 }

@@ -9,9 +9,12 @@ use super::{
     watch::Stores,
 };
 use crate::{
-    api::condition::{renew, stalled},
+    api::{
+        Kind,
+        condition::{renew, stalled},
+    },
     decide::Reason,
-    k8s::{self, Kind, Kube},
+    k8s::{self, Kube},
     leader::Permits,
     sql::{Secret, Servers, hex},
     telemetry::Health,
@@ -48,11 +51,10 @@ impl Shared {
         (self.wall)()
     }
 
-    /// Generates passwords that satisfy the password policy of SQL Server: lower case, upper
+    /// Generates a password that satisfies the password policy of SQL Server: lower case, upper
     /// case, digits and punctuation.
-    pub fn password(&self) -> Arc<dyn Fn() -> Secret + Send + Sync> {
-        let random = self.random.clone();
-        Arc::new(move || Secret::new(format!("{}-Q7", hex(&random()))))
+    pub fn password(&self) -> Secret {
+        Secret::new(format!("{}-Q7", hex(&(self.random)())))
     }
 }
 

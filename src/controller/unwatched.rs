@@ -1,10 +1,7 @@
 //! Watches that fail, above all because the ClusterRole is older than the operator and lacks a right.
 
 use super::backoff::Outage;
-use crate::{
-    api::{AvailabilityGroup, Failover},
-    k8s::Kind,
-};
+use crate::api::{AvailabilityGroup, Failover, Kind};
 use k8s_openapi::api::core::v1::{Pod, Service};
 use kube::{Api, Client, api::ListParams, core::Status, runtime::watcher};
 use parking_lot::Mutex;

@@ -10,8 +10,7 @@ use super::{
     watched::{Guarded, Owned, WatchedGroup, WatchedService, stripped},
 };
 use crate::{
-    api::{AvailabilityGroup, Backup, Failover, RollingUpgrade},
-    k8s::Kind,
+    api::{AvailabilityGroup, Backup, Failover, Kind, RollingUpgrade},
     resources,
 };
 use futures::{StreamExt, future::BoxFuture};
@@ -78,8 +77,7 @@ pub fn start(
     upgrades: &Wakeups,
 ) -> (Stores, BoxFuture<'static, ()>) {
     let (any, ours) = (watcher::Config::default(), watcher::Config::default().labels(resources::GROUP));
-    let mut watches =
-        Watches { client, namespace, again: Arc::default(), unwatched: Unwatched::default(), work: Vec::new() };
+    let mut watches = Watches::new(client, namespace);
     let kind = ApiResource::erase::<AvailabilityGroup>(&());
     let groups = namespace.map_or_else(
         || Api::all_with(client.clone(), &kind),
@@ -148,7 +146,11 @@ struct Watches<'a> {
     work: Vec<BoxFuture<'static, ()>>,
 }
 
-impl Watches<'_> {
+impl<'a> Watches<'a> {
+    fn new(client: &'a Client, namespace: Option<&'a str>) -> Self {
+        Self { client, namespace, again: Arc::default(), unwatched: Unwatched::default(), work: Vec::new() }
+    }
+
     /// Follows the objects of a kind in the operator's namespace, or in all.
     fn namespaced<K: Kind + Send + 'static, V: Clone + Send + Sync + 'static>(
         &mut self,

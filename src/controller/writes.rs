@@ -10,17 +10,14 @@ use crate::{
     },
     decide::{Observation, Reason, Step, protection, reason::Severity, twin, writers},
     k8s::{self, Kube},
-    model::{
-        Group, ReplicaName,
-        backup::{Outcome, size_in_words},
-    },
+    model::backup::{Outcome, size_in_words},
     resources,
 };
 use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::{Condition, Time},
     jiff::Timestamp,
 };
-use std::collections::BTreeMap;
+use serde_json::json;
 
 /// The watches should deliver what the operator wrote within this many passes. If they do not, events were lost.
 const PATIENCE: u32 = 10;
@@ -91,7 +88,12 @@ impl Writes {
     pub async fn step(&self, step: &Step, observation: &Observation) -> Result<(), k8s::Error> {
         let group = &observation.group;
         match step {
-            Step::KeepCertificate { replica, certificate } => self.keep_certificate(group, replica, certificate).await,
+            Step::KeepCertificate { replica, certificate } => {
+                // The others are read first, because the certificate of a silent instance could not be read from it again.
+                let mut kept = objects::endpoint_certificates(&self.kube, group).await?;
+                kept.insert(replica.clone(), certificate.clone());
+                self.kube.apply(&resources::kept_certificates(group, &kept)).await
+            }
             Step::Route(to) => {
                 let [read_write, primary, twin] = resources::route(group, to.as_ref(), writers(observation));
                 self.kube.apply_fields(&read_write, k8s::manager::ROUTE).await?;
@@ -102,10 +104,7 @@ impl Writes {
                 Ok(())
             }
             Step::Label { replica, role, readable } => {
-                let labels = BTreeMap::from([
-                    (resources::ROLE.to_string(), role.clone()),
-                    (resources::READABLE.to_string(), readable.to_string()),
-                ]);
+                let labels = json!({ resources::ROLE: role, resources::READABLE: readable.to_string() });
                 self.kube.label(&group.namespace, replica.as_str(), &labels).await
             }
             Step::SetReadiness { replica, ready } => {
@@ -143,20 +142,6 @@ impl Writes {
             // The record and the steps for instances never get here.
             other => Err(k8s::Error::Retry(format!("{} is no step for Kubernetes", other.name()))),
         }
-    }
-
-    /// Stores the certificate of a replica next to those that are stored already. They are read first, because the
-    /// certificate of a silent instance could not be read from it again.
-    async fn keep_certificate(
-        &self,
-        group: &Group,
-        replica: &ReplicaName,
-        certificate: &str,
-    ) -> Result<(), k8s::Error> {
-        let kept = objects::endpoint_certificates(&self.kube, group).await?;
-        let mut kept: BTreeMap<_, _> = kept.into_iter().map(|(name, hex)| (name.to_string(), hex)).collect();
-        kept.insert(replica.to_string(), certificate.into());
-        self.kube.apply(&resources::kept_certificates(group, &kept)).await
     }
 
     /// Sends an event about the group.

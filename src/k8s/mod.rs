@@ -13,7 +13,6 @@ mod slots;
 pub mod upgrade;
 
 pub use error::Error;
-pub use object::Kind;
 pub use read::Data;
 
 use crate::leader::Permits;

@@ -1,18 +1,15 @@
 //! The calls about one object. Their errors name it.
 
 use super::{Error, Kube};
+use crate::api::Kind;
 use kube::{
     Api, Resource, ResourceExt as _,
     api::{ApiResource, DeleteParams, DynamicObject, Patch, PatchParams, PostParams, Preconditions},
-    core::{GroupVersionKind, NamespaceResourceScope, PartialObjectMeta},
+    core::{GroupVersionKind, PartialObjectMeta},
 };
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::fmt::Debug;
-
-/// A kind whose objects are in namespaces, and have a type of their own.
-pub trait Kind: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + Debug + DeserializeOwned {}
-impl<K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + Debug + DeserializeOwned> Kind for K {}
 
 /// The address of an object, which need not exist.
 pub(super) struct Object<'a, K = DynamicObject> {

@@ -6,8 +6,8 @@ use kube::{
     Api, ResourceExt,
     api::{DeleteParams, ListParams},
 };
-use serde_json::json;
-use std::collections::{BTreeMap, BTreeSet};
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
 
 /// Most events that are read for one object. Users may write events, too, and could write many.
 const MOST_EVENTS: u32 = 5;
@@ -42,7 +42,7 @@ impl Kube {
         refusals.into_iter().max().map(|(at, note)| format!("{} ({at:.0})", short(note))).unwrap_or_default()
     }
 
-    pub async fn label(&self, namespace: &str, pod: &str, labels: &BTreeMap<String, String>) -> Result<(), Error> {
+    pub async fn label(&self, namespace: &str, pod: &str, labels: &Value) -> Result<(), Error> {
         let fields = json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": pod, "namespace": namespace, "labels": labels } });
         self.apply_fields(&fields, manager::ROUTE).await
     }

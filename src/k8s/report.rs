@@ -1,7 +1,7 @@
 //! Writes statuses, the record of elections, answers to `Failover` objects, and events.
 
-use super::{Error, Kind, Kube, compare::contains, manager};
-use crate::api::{AvailabilityGroup, RollingUpgrade};
+use super::{Error, Kube, compare::contains, manager};
+use crate::api::{AvailabilityGroup, Kind, RollingUpgrade};
 use k8s_openapi::{
     api::events::v1::Event,
     apimachinery::pkg::apis::meta::v1::{Condition, MicroTime, ObjectMeta},

@@ -7,7 +7,7 @@ use super::{
     authority_name, authority_secret_name, certificates_name, object, own_secret, read_only_service,
     read_write_service, replicas_service, server_secret_name, tls_history_name, with,
 };
-use crate::model::Group;
+use crate::model::{Group, ReplicaName};
 use k8s_openapi::ByteString;
 use rcgen::{
     BasicConstraints, CertificateParams, CidrSubnet, DnType, ExtendedKeyUsagePurpose, GeneralSubtree, IsCa, Issuer,
@@ -114,7 +114,7 @@ pub fn server_certificate(group: &Group, authority: &Authority, key: &KeyPair) -
 
 /// The Secret with the public certificates of instances, lower-case hex by replica. They are not confidential. They
 /// are stored in a Secret because a user who may change them could give a replica another identity.
-pub fn kept_certificates(group: &Group, kept: &BTreeMap<String, String>) -> Value {
+pub fn kept_certificates(group: &Group, kept: &BTreeMap<ReplicaName, String>) -> Value {
     let data: BTreeMap<_, _> = kept.iter().map(|(name, hex)| (name, ByteString(hex.clone().into_bytes()))).collect();
     with(own_secret(group, &certificates_name(group)), "data", json!(data))
 }

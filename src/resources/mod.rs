@@ -37,10 +37,14 @@ fn object(group: &Group, api_version: &str, kind: &str, name: &str, owned: bool)
         labels.remove(INSTANCE);
     }
     let owners = owned.then(|| owners("AvailabilityGroup", group.name.as_str(), &group.uid));
-    let metadata = merged(
-        json!({ "name": name, "namespace": group.namespace, "labels": labels }),
-        json!({ "annotations": unless_empty(&group.pods.annotations), "ownerReferences": owners }),
-    );
+    let annotations = unless_empty(&group.pods.annotations);
+    let metadata = json!({ "labels": labels, "annotations": annotations, "ownerReferences": owners });
+    manifest(api_version, kind, &group.namespace, name, metadata)
+}
+
+/// An object with nothing but its name and those fields of `metadata` that are not null.
+fn manifest(api_version: &str, kind: &str, namespace: &str, name: &str, metadata: Value) -> Value {
+    let metadata = merged(json!({ "name": name, "namespace": namespace }), metadata);
     json!({ "apiVersion": api_version, "kind": kind, "metadata": metadata })
 }
 

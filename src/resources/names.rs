@@ -56,12 +56,7 @@ pub fn read_only_service(group: &Group) -> String {
 }
 
 /// Secret with the passwords of the operator's own logins.
-pub fn operator_secret_name(group: &Group) -> String {
-    operator_secret_of(group.name.as_str())
-}
-
-/// The same for a group whose spec may be invalid.
-pub fn operator_secret_of(group: &str) -> String {
+pub fn operator_secret_name(group: &str) -> String {
     format!("{group}-operator")
 }
 

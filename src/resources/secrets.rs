@@ -29,7 +29,7 @@ pub fn admin_secret(group: &Group, random: &[u8; 24]) -> Value {
 /// Secret with the passwords of `quorate_look` and `quorate_act`, and with the text from which those of `quorate_admin`
 /// are derived.
 pub fn operator_secret(group: &Group, random: [[u8; 24]; 3]) -> Value {
-    let secret = own_secret(group, &operator_secret_name(group));
+    let secret = own_secret(group, &operator_secret_name(group.name.as_str()));
     let [look, act, admin] = random.map(|random| password(&random));
     with(secret, "stringData", json!({ "look": look, "act": act, "admin": admin }))
 }

@@ -1,8 +1,8 @@
 //! Services. `-rw` and `-primary` select one pod by name. [`route`] sets their selectors, not the apply of these objects.
 
 use super::{
-    GROUP, NOBODY, POD_NAME, READABLE, merged, object, read_only_service, read_write_service, replicas_service,
-    twin_service, unless_empty, with,
+    GROUP, NOBODY, POD_NAME, READABLE, manifest, merged, object, read_only_service, read_write_service,
+    replicas_service, twin_service, unless_empty, with,
 };
 use crate::model::{
     Group, ReplicaName, Writers,
@@ -60,11 +60,7 @@ pub fn route(group: &Group, to: Option<&ReplicaName>, writers: Writers) -> [Valu
         Writers::Nobody => json!({ GROUP: name, POD_NAME: NOBODY }),
     };
     let bare = |name: String, selector: Value| {
-        json!({
-            "apiVersion": "v1", "kind": "Service",
-            "metadata": { "name": name, "namespace": group.namespace },
-            "spec": { "selector": selector },
-        })
+        with(manifest("v1", "Service", &group.namespace, &name, json!({})), "spec", json!({ "selector": selector }))
     };
     [
         bare(read_write_service(group), read_write),

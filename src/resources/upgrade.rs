@@ -1,7 +1,7 @@
 //! The objects of a staged upgrade: traffic Service, and the Job and Secret of its script. The `RollingUpgrade` owns the last two.
 
 use super::{
-    INSTANCE, PASSWORD, merged, owners, read_write_service,
+    INSTANCE, PASSWORD, manifest, merged, owners, read_write_service,
     secrets::password,
     server_secret_name, with,
     workload::{LAST_WORDS, confined, mount, pod_spec, secret_volume},
@@ -69,8 +69,7 @@ fn unowned(desired: &DesiredUpgrade, api_version: &str, kind: &str, name: &str) 
         "app.kubernetes.io/managed-by": "quorate",
         UPGRADE: desired.name,
     });
-    let metadata = json!({ "name": name, "namespace": desired.namespace, "labels": labels });
-    json!({ "apiVersion": api_version, "kind": kind, "metadata": metadata })
+    manifest(api_version, kind, &desired.namespace, name, json!({ "labels": labels }))
 }
 
 fn object(desired: &DesiredUpgrade, api_version: &str, kind: &str, name: &str) -> Value {

@@ -1,7 +1,7 @@
 //! StatefulSets and the disruption budget.
 
 use super::{
-    CONTAINER, FORMER, GATE, GROUP, MODE, REVISION, labels, merged, object, replicas_service, revision,
+    CONTAINER, FORMER, GATE, GROUP, MODE, REVISION, labels, manifest, merged, object, replicas_service, revision,
     server_secret_name, unless_empty, with,
 };
 use crate::model::{
@@ -41,15 +41,8 @@ pub fn stateful_sets(group: &Group) -> Vec<Value> {
 
 /// Keeps the settings that all pods had last at the StatefulSet of synchronous replicas, so that another process finds them.
 pub fn former(group: &Group, settings: &str) -> Value {
-    json!({
-        "apiVersion": "apps/v1",
-        "kind": "StatefulSet",
-        "metadata": {
-            "name": group.name.stateful_set(Mode::Synchronous),
-            "namespace": group.namespace,
-            "annotations": { FORMER: settings },
-        },
-    })
+    let name = group.name.stateful_set(Mode::Synchronous);
+    manifest("apps/v1", "StatefulSet", &group.namespace, &name, json!({ "annotations": { FORMER: settings } }))
 }
 
 /// Volume claims of the replicas that the spec asks for.
@@ -139,14 +132,11 @@ pub(super) fn claim_spec(size: &str, settings: &PodSettings) -> Value {
 /// The labels and annotations that the spec asks for on a pod, for one that runs already. With its UID, they reach no other
 /// pod of that name.
 pub fn pod_metadata(group: &Group, mode: Mode, name: &ReplicaName, uid: &str) -> Value {
-    let mut metadata = json!({
-        "name": name, "namespace": group.namespace, "uid": uid,
-        "labels": group.pods.labels, "annotations": group.pods.annotations,
-    });
+    let mut metadata = json!({ "uid": uid, "labels": group.pods.labels, "annotations": group.pods.annotations });
     if let Some(settings) = group.pods.by_mode.get(&mode) {
         metadata = merged(metadata, pod_fields(settings, &["labels", "annotations"]));
     }
-    json!({ "apiVersion": "v1", "kind": "Pod", "metadata": metadata })
+    manifest("v1", "Pod", &group.namespace, name.as_str(), metadata)
 }
 
 /// Those of these fields that the spec sets for the pods.

@@ -155,8 +155,7 @@ impl Actor<'_> {
             SqlStep::CreateRunner { .. } => Some(self.runner().await.map_err(|error| Error::Retry(error.to_string()))?),
             _ => None,
         };
-        let random = self.shared.password();
-        let context = statement::Context { hashes, runner: runner.as_ref(), random: &*random };
+        let context = statement::Context { hashes, runner: runner.as_ref(), random: &|| self.shared.password() };
         statement::batches(step, &context).map_err(|error| Error::Retry(error.to_string()))
     }
 

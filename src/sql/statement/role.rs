@@ -230,7 +230,8 @@ fn not_connected_to(group: &GroupName, primary: &ReplicaName) -> String {
 fn admission(replica: &ReplicaName, deny: &BTreeSet<ReplicaName>, context: &Context<'_>) -> Vec<String> {
     let partners = context.partners.iter().filter(|partner| *partner != replica);
     let line = |partner: &ReplicaName| {
-        let (login, verb) = (name::partner(partner), if deny.contains(partner) { "DENY" } else { "GRANT" });
+        let verb = if deny.contains(partner) { "DENY" } else { "GRANT" };
+        let login = name::partner(partner);
         let (quoted, text) = (bracket(&login), literal(&login));
         format!("IF SUSER_ID({text}) IS NOT NULL {verb} CONNECT ON ENDPOINT::{} TO {quoted};", bracket(ENDPOINT))
     };

@@ -1,7 +1,7 @@
 use super::*;
 use crate::{
     decide,
-    model::{ReplicaName, twin::Card},
+    model::{DatabaseName, ReplicaName, twin::Card},
     sql::{statement::tests::text, twin, upgrade::ProbeQuery},
 };
 
