@@ -60,18 +60,10 @@ pub struct Preferences<'a> {
 /// What the gate decides.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// Promote a replica.
-    Elect {
-        candidate: ReplicaName,
-        /// The highest sequence number, which the candidate has.
-        number: SequenceNumber,
-    },
-    /// Promote no replica.
-    Refuse {
-        reason: Reason,
-        /// What is missing, in one sentence.
-        message: String,
-    },
+    /// Promote a replica. It has the highest sequence number.
+    Elect { candidate: ReplicaName, number: SequenceNumber },
+    /// Promote no replica. The message says in one sentence what is missing.
+    Refuse { reason: Reason, message: String },
 }
 
 /// Decides which replica an election promotes.

@@ -45,7 +45,6 @@ pub struct Observation {
     /// Every replica that the spec asks for, that the record counts as a voter, or that is still a member.
     pub replicas: BTreeMap<ReplicaName, Replica>,
     /// The last log backup of each database in FULL recovery, as a primary reported it last. `None`: not read yet.
-    #[serde(default)]
     pub log_backups: Option<BTreeMap<DatabaseName, LogBackup>>,
     /// Kinds of objects that the operator cannot watch, each with the error of the API server.
     #[serde(default)]
@@ -65,7 +64,6 @@ pub struct Observation {
     #[serde(default)]
     pub promoted_for: Duration,
     /// The sequence number of that replica when this operator first observed it as PRIMARY.
-    #[serde(default)]
     pub promoted_at: Option<SequenceNumber>,
     /// The time since the last unplanned promotion. `None`: there was none.
     pub since_unplanned: Option<Duration>,
@@ -73,10 +71,8 @@ pub struct Observation {
     pub failover: Option<FailoverMemo>,
     /// The last commit quorum that SQL Server refused. The refusal counts for the same primary with the same members
     /// only.
-    #[serde(default)]
     pub commit_quorum_refused: Option<QuorumRefused>,
     /// The staged upgrade that the group takes part in (`status.upgrade`). It is read in the same way as the record.
-    #[serde(default)]
     pub upgrade: Option<ActiveUpgrade>,
     /// Whether the API server reported that this upgrade does not exist any more.
     #[serde(default)]

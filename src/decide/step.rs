@@ -30,56 +30,26 @@ pub enum Step {
         /// In the format of [`super::Observation::passwords`].
         version: String,
     },
-    /// Import the public certificate of another replica, create a login for it, and let it connect to the endpoint.
-    ImportPartner {
-        replica: ReplicaName,
-        partner: ReplicaName,
-        /// DER, lower-case hex.
-        certificate: String,
-    },
-    /// Store the public certificate of a replica in the Secret `<name>-certificates`.
-    KeepCertificate {
-        replica: ReplicaName,
-        /// DER, lower-case hex.
-        certificate: String,
-    },
-    /// `CREATE AVAILABILITY GROUP` with commit quorum 0, then `GRANT CREATE ANY DATABASE`.
-    CreateGroup {
-        /// The first primary.
-        replica: ReplicaName,
-        /// All members and their modes, including the first primary.
-        members: Vec<(ReplicaName, Mode)>,
-    },
+    /// Import the public certificate of another replica (DER, lower-case hex), create a login for it, and let it connect
+    /// to the endpoint.
+    ImportPartner { replica: ReplicaName, partner: ReplicaName, certificate: String },
+    /// Store the public certificate of a replica (DER, lower-case hex) in the Secret `<name>-certificates`.
+    KeepCertificate { replica: ReplicaName, certificate: String },
+    /// `CREATE AVAILABILITY GROUP` with commit quorum 0, then `GRANT CREATE ANY DATABASE`, on the first primary. That is
+    /// one of the members, too.
+    CreateGroup { replica: ReplicaName, members: Vec<(ReplicaName, Mode)> },
     /// `JOIN` on a new member, then `GRANT CREATE ANY DATABASE` if the replica holds data.
     Join { replica: ReplicaName, holds_data: bool },
     /// `ADD REPLICA`, on the primary.
     AddReplica { primary: ReplicaName, replica: ReplicaName, mode: Mode },
     /// `REMOVE REPLICA`, on the primary.
     RemoveReplica { primary: ReplicaName, replica: ReplicaName },
-    /// `MODIFY REPLICA .. WITH (AVAILABILITY_MODE = ..)`, on the primary.
-    SetMode {
-        primary: ReplicaName,
-        replica: ReplicaName,
-        /// Synchronous or asynchronous.
-        mode: Mode,
-        epoch: u64,
-    },
+    /// `MODIFY REPLICA .. WITH (AVAILABILITY_MODE = ..)`, on the primary. The mode is synchronous or asynchronous.
+    SetMode { primary: ReplicaName, replica: ReplicaName, mode: Mode, epoch: u64 },
     /// `MODIFY REPLICA .. WITH (SECONDARY_ROLE (ALLOW_CONNECTIONS = ..))`, on the primary.
-    SetConnections {
-        primary: ReplicaName,
-        replica: ReplicaName,
-        /// Which clients may connect to the replica while it is a secondary.
-        allowed: SecondaryConnections,
-        epoch: u64,
-    },
-    /// `MODIFY REPLICA .. WITH (SEEDING_MODE = ..)`, on the primary.
-    SetSeeding {
-        primary: ReplicaName,
-        replica: ReplicaName,
-        /// True: AUTOMATIC. False: MANUAL.
-        automatic: bool,
-        epoch: u64,
-    },
+    SetConnections { primary: ReplicaName, replica: ReplicaName, allowed: SecondaryConnections, epoch: u64 },
+    /// `MODIFY REPLICA .. WITH (SEEDING_MODE = AUTOMATIC | MANUAL)`, on the primary.
+    SetSeeding { primary: ReplicaName, replica: ReplicaName, automatic: bool, epoch: u64 },
     /// Store `epoch` on the instance and change nothing else.
     StoreEpoch { replica: ReplicaName, epoch: u64 },
     /// Store `epoch` and stop the mirroring endpoint. The replica keeps its role, but it cannot harden commits for any
@@ -127,13 +97,8 @@ pub enum Step {
     StoreSettled { replica: ReplicaName, record: Box<Election> },
     /// `SET (REQUIRED_SYNCHRONIZED_SECONDARIES_TO_COMMIT = ..)`, on the primary.
     SetCommitQuorum { replica: ReplicaName, epoch: u64, value: u32 },
-    /// Stop the mirroring endpoint, wait for three seconds, and start it again.
-    RestartEndpoint {
-        replica: ReplicaName,
-        epoch: u64,
-        /// Whether the replica goes `OFFLINE` first.
-        offline: bool,
-    },
+    /// Stop the mirroring endpoint, wait for three seconds, and start it again. With `offline`, `OFFLINE` comes first.
+    RestartEndpoint { replica: ReplicaName, epoch: u64, offline: bool },
     /// Delete a pod, so that its instance restarts. Its volume stays.
     DeletePod(ReplicaName),
     /// Try the image that the spec asks for on the node of this replica, in a pod of its own.
@@ -174,16 +139,13 @@ pub enum Step {
         /// The trigger recognizes the primary by its role for these databases.
         databases: BTreeSet<DatabaseName>,
     },
-    /// End all client sessions, so that clients connect again through the Services.
-    EndSessions {
-        /// A former primary, or a secondary to which Service `-rw` led while a fence was closed.
-        replica: ReplicaName,
-    },
+    /// End all client sessions on a former primary, or on a secondary to which Service `-rw` led while a fence was
+    /// closed, so that clients connect again through the Services.
+    EndSessions { replica: ReplicaName },
     /// Drop what is left of the link of an upgrade that does not exist any more. Otherwise the primary keeps its log
     /// for a stage that will never read it.
     DropLink {
         replica: ReplicaName,
-        /// The distributed availability group that is the link.
         link: GroupName,
         /// Whether the replica is the primary of its group.
         leads: bool,
@@ -221,14 +183,8 @@ pub enum Step {
     StartJob(Box<Job>),
     /// Delete such a Job.
     DeleteJob(JobKind),
-    /// Write the status of a `Backup` object.
-    UpdateBackupStatus {
-        /// The name of the `Backup`.
-        request: String,
-        /// `None`: it is not finished.
-        outcome: Option<Outcome>,
-        message: String,
-    },
+    /// Write the status of the `Backup` object of this name. Without an outcome it is not finished.
+    UpdateBackupStatus { request: String, outcome: Option<Outcome>, message: String },
     /// Create an event with one sentence on the `AvailabilityGroup`.
     EmitEvent { reason: Reason, message: String },
 }

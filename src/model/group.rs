@@ -43,11 +43,9 @@ pub struct Group {
     #[serde(default)]
     pub protection: Protection,
     /// The group that leads or follows this one.
-    #[serde(default)]
     pub twin: Option<Box<Twin>>,
     /// Any text that the user chooses. When it changes, every instance gets a new certificate for its mirroring
     /// endpoint.
-    #[serde(default)]
     pub certificate_rotation: Option<String>,
     /// The operator does nothing for this group while this is true, failover included.
     pub paused: bool,
@@ -228,7 +226,6 @@ pub struct Pods {
     #[serde(default)]
     pub store_authorities: BTreeSet<String>,
     /// Any text that the user chooses. When it changes, every pod restarts.
-    #[serde(default)]
     pub restart: Option<String>,
     /// Labels that every object of the group gets.
     #[serde(default)]
@@ -246,7 +243,6 @@ pub struct Pods {
     pub read_only: ServiceSettings,
     /// `services.allowFrom`: the peers of a NetworkPolicy that may connect to SQL Server. `None`: every client may
     /// connect.
-    #[serde(default)]
     pub allow_from: Option<Vec<serde_json::Value>>,
 }
 

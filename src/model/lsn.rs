@@ -1,12 +1,13 @@
 //! Positions in the log of a database.
 
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
+use serde_with::SerializeDisplay;
 use std::fmt;
 
 /// A log sequence number, as SQL Server's views show it (`numeric(25,0)`). File, block and slot form one number. A
 /// later position is a higher number.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(try_from = "String", into = "String")]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, SerializeDisplay, Deserialize)]
+#[serde(try_from = "String")]
 pub struct Lsn(u128);
 
 /// The error for a text that is not a decimal number.
@@ -31,12 +32,6 @@ impl TryFrom<String> for Lsn {
     type Error = NotAnLsn;
     fn try_from(text: String) -> Result<Self, NotAnLsn> {
         Self::new(&text)
-    }
-}
-
-impl From<Lsn> for String {
-    fn from(lsn: Lsn) -> Self {
-        lsn.to_string()
     }
 }
 

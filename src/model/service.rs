@@ -12,7 +12,6 @@ pub struct ServiceSettings {
     pub kind: Option<String>,
     pub annotations: BTreeMap<String, String>,
     /// The port that clients use. `None`: [`SQL_PORT`].
-    #[serde(default)]
     pub port: Option<u16>,
     /// Other fields of the Service's spec, which the operator passes on without reading them.
     #[serde(default)]

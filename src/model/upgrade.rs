@@ -22,7 +22,6 @@ pub struct ActiveUpgrade {
     #[serde(default)]
     pub switched: bool,
     /// The secondary of this stage whose copies are outside the group, because the script is rehearsed on them.
-    #[serde(default)]
     pub lent: Option<ReplicaName>,
     /// Whether the databases of this stage are dropped for another attempt. It has no link to its twin meanwhile.
     #[serde(default)]

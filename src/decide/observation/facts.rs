@@ -25,7 +25,6 @@ pub struct Facts {
     /// The SIDs of the application logins that exist on the instance, in upper-case hex.
     pub logins: BTreeMap<LoginName, String>,
     /// The logon trigger of a staged upgrade. `None`: there is none.
-    #[serde(default)]
     pub fence: Option<FenceFacts>,
 }
 
@@ -59,7 +58,6 @@ pub struct Server {
     /// When the process started, by the clock of the instance: milliseconds since 1970.
     pub started: i64,
     /// How long the oldest full backup that runs now has been running. `None`: none runs.
-    #[serde(default)]
     pub backup_for: Option<Duration>,
 }
 
@@ -113,7 +111,6 @@ pub struct Stored {
     pub settled: Option<Election>,
     /// The versions of the Secrets whose passwords were last set on this instance, in the format of
     /// [`super::Observation::passwords`].
-    #[serde(default)]
     pub passwords: Option<String>,
 }
 
@@ -158,7 +155,6 @@ pub struct Member {
     pub seeded_by_hand: bool,
     /// Which clients may connect to the member while it is a secondary. `None`: no client can, because it holds no
     /// data.
-    #[serde(default)]
     pub connections: Option<SecondaryConnections>,
 }
 
@@ -181,7 +177,6 @@ pub struct GroupDatabase {
     #[serde(default)]
     pub suspended_by_server: bool,
     /// The LSN at which the log of the local copy ends, as a decimal number. `None`: there is no local copy.
-    #[serde(default)]
     pub end_of_log: Option<String>,
     /// The redo queue of the local copy, in KiB.
     pub redo_queue: i64,

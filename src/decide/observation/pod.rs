@@ -9,11 +9,9 @@ use std::{collections::BTreeMap, time::Duration};
 pub struct Pod {
     /// Whether the pod object exists.
     pub exists: bool,
-    #[serde(default)]
     pub uid: Option<String>,
     /// When SQL Server's container ended last, in milliseconds since 1970, with a precision of one second. Only an end
     /// that the container runtime observed counts.
-    #[serde(default)]
     pub ended: Option<i64>,
     /// Whether SQL Server's container runs.
     pub running: bool,
@@ -25,10 +23,8 @@ pub struct Pod {
     /// The state of the operator's readiness gate on the pod. `None`: never set.
     pub gate: Option<bool>,
     /// The node on which the pod runs. `None`: the pod is not scheduled yet.
-    #[serde(default)]
     pub node: Option<String>,
     /// The zone of that node. `None`: the node has no such label, or the node is not known.
-    #[serde(default)]
     pub zone: Option<String>,
     /// Whether the node is cordoned. It takes no new pods and will be drained.
     #[serde(default)]
@@ -37,19 +33,15 @@ pub struct Pod {
     #[serde(default)]
     pub waits_for_node: bool,
     /// When the node stopped reporting to Kubernetes, in seconds since 1970. `None`: it reports.
-    #[serde(default)]
     pub node_silent_since: Option<i64>,
     /// The image of SQL Server.
-    #[serde(default)]
     pub image: Option<String>,
     /// Identifies the settings from which the pod was made. `None`: an older version of Quorate made it.
-    #[serde(default)]
     pub revision: Option<String>,
     /// Whether the pod serves a certificate that has to be replaced.
     #[serde(default)]
     pub old_certificate: bool,
     /// When the certificate that it serves expires, in seconds since 1970. `None`: Quorate made it, and it does not.
-    #[serde(default)]
     pub certificate_ends: Option<i64>,
     /// Whether the operator would now create the pod differently, or its certificate has to be replaced.
     #[serde(default)]

@@ -22,7 +22,6 @@ pub struct Replica {
     pub silent_since: Option<i64>,
     /// How long the instance has refused a login that a step of the operator needed, and `sa` as well if that could
     /// have helped. `None`: no refusal is known.
-    #[serde(default)]
     pub admin_refused: Option<Refusal>,
     /// How long the replica has answered without following the primary, or without synchronizing with it. Zero if it is
     /// in order, or is the primary.
@@ -55,7 +54,6 @@ pub enum Probe {
         /// The reason, for messages.
         why: String,
         /// The name that the instance gives itself, if it is not the name of the replica.
-        #[serde(default)]
         server: Option<String>,
         /// Whether it refuses every login because scripts upgrade its system databases.
         #[serde(default)]

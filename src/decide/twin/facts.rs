@@ -29,7 +29,6 @@ pub struct Facts {
     /// Since when the link has not been connected, in seconds since 1970.
     pub unlinked_since: Option<i64>,
     /// Since when copies that cannot follow yet have made no progress, in seconds since 1970.
-    #[serde(default)]
     pub waiting_since: Option<i64>,
     /// When the follower was last known to have the last commit of each database, in seconds since 1970.
     #[serde(default, rename = "level_at")]

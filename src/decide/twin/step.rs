@@ -29,23 +29,14 @@ pub type Members = [(GroupName, String); 2];
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Change {
-    Create {
-        link: GroupName,
-        members: Members,
-    },
-    Join {
-        link: GroupName,
-        members: Members,
-    },
-    SetAddresses {
-        link: GroupName,
-        members: Members,
-    },
+    /// On the leader.
+    Create { link: GroupName, members: Members },
+    /// On the follower.
+    Join { link: GroupName, members: Members },
+    /// On either side, for its own definition of the link.
+    SetAddresses { link: GroupName, members: Members },
     /// Whether every commit needs the other side.
-    Require {
-        link: GroupName,
-        required: bool,
-    },
+    Require { link: GroupName, required: bool },
     /// `FORCE_FAILOVER_ALLOW_DATA_LOSS`, the only way to change the leading side of a link.
     Promote(GroupName),
     /// `SET (ROLE = SECONDARY)`
@@ -53,10 +44,7 @@ pub enum Change {
     /// On a side that follows, the databases are RESTORING afterwards.
     DropLink(GroupName),
     /// `SET HADR AVAILABILITY GROUP` for a copy that was restored from backups.
-    JoinCopy {
-        link: GroupName,
-        database: DatabaseName,
-    },
+    JoinCopy { link: GroupName, database: DatabaseName },
     /// Drop a copy, so that it can be re-created. Refused while a link is defined.
     DropCopy(DatabaseName),
 }
@@ -86,12 +74,12 @@ impl Step {
 
     /// What the step does, in words that may stand before "fails".
     pub fn title(&self) -> String {
-        let words = match self {
+        let words: &str = match self {
             Self::Admit(_) => "making the login of the twin",
             Self::Forget => "dropping the login of the twin",
             Self::StoreRow(_) => "storing what the twin reads",
             Self::CarryLogins(_) => "making the logins of the leader",
-            Self::Shared(step) => return step.title(),
+            Self::Shared(step) => &step.title(),
             Self::Change { change, .. } => match change {
                 Change::Create { .. } => "creating the link to the twin",
                 Change::Join { .. } => "joining the link to the twin",
@@ -99,11 +87,9 @@ impl Step {
                 Change::Require { .. } => "setting whether commits need the twin",
                 Change::Promote(_) => "taking over the link",
                 Change::StepDown(_) => "becoming the follower of the link",
-                Change::DropLink(link) => return format!("dropping link {link}"),
-                Change::JoinCopy { database, .. } => {
-                    return format!("joining the restored copy of {database} to the link");
-                }
-                Change::DropCopy(database) => return format!("dropping the outdated copy of {database}"),
+                Change::DropLink(link) => &format!("dropping link {link}"),
+                Change::JoinCopy { database, .. } => &format!("joining the restored copy of {database} to the link"),
+                Change::DropCopy(database) => &format!("dropping the outdated copy of {database}"),
             },
         };
         words.into()

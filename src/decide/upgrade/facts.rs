@@ -135,7 +135,6 @@ pub struct Seeding {
     /// Size of the whole transfer in bytes.
     pub total: Option<i64>,
     /// Milliseconds that it took. `None`: it has not ended.
-    #[serde(default)]
     pub took: Option<i64>,
     /// Why it failed, in the words of SQL Server.
     pub failure: Option<String>,
@@ -155,7 +154,6 @@ pub struct DatabaseFacts {
     /// The availability group that the database is in, never a link. `None`: it is in none.
     pub group: Option<GroupName>,
     /// Size of its data files, free pages included.
-    #[serde(default)]
     pub bytes: Option<i64>,
     /// State of the local copy in that group. On a forwarder it also shows whether the copy receives log from the other side.
     pub own: Option<CopyFacts>,
@@ -171,12 +169,7 @@ pub enum Inside {
     /// The database could be read.
     Read(Marks),
     /// The database could not be read, e.g. error 976 on a secondary that does not allow reading, or 1222 if it is locked.
-    Unreadable {
-        /// Number of the error.
-        number: i64,
-        /// Text of the error.
-        why: String,
-    },
+    Unreadable { number: i64, why: String },
 }
 
 /// The operator's extended properties of a database, and how full its log is.
@@ -189,12 +182,10 @@ pub struct Marks {
     /// `quorate_script_done`: the script ended successfully on this database's stage.
     pub completion: Option<String>,
     /// `quorate_superseded`: the users of this database were led to a new version, or are about to be.
-    #[serde(default)]
     pub superseded: Option<String>,
     /// Used part of the log in percent, rounded up.
     pub log_used_percent: Option<i64>,
     /// Bytes of log since the last log backup.
-    #[serde(default)]
     pub log_bytes: Option<i64>,
 }
 

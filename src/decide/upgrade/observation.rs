@@ -20,7 +20,6 @@ pub struct Observation {
     /// The new version of the application, with its group.
     pub stage: Slot,
     /// What the upgrade of this name in the cluster of production's twin reports. `None`: nothing was heard in the last seconds.
-    #[serde(default)]
     pub heard: Option<Progress>,
     /// The traffic Service. `None`: it does not exist.
     pub traffic: Option<Traffic>,
@@ -64,7 +63,6 @@ pub struct Group {
     /// Reason and message of its condition Ready.
     pub message: String,
     /// `Ok` if its condition Recoverable is True, otherwise the message. `None`: it has no `spec.backup`.
-    #[serde(default)]
     pub recoverable: Option<Result<(), String>>,
     /// Number of databases in its spec.
     pub databases: usize,
@@ -80,7 +78,6 @@ pub struct Group {
     pub silence: BTreeMap<ReplicaName, String>,
     /// Its `-rw` Service selects readable secondaries instead of the primary.
     pub readers: bool,
-    #[serde(default)]
     pub twin: Option<Twin>,
 }
 

@@ -177,12 +177,11 @@ impl Cutover {
 }
 
 /// The written form of a [`Cutover`], among the other fields of the record.
+#[skip_serializing_none]
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 struct Wire {
-    #[serde(skip_serializing_if = "Option::is_none")]
     read_only_since: Option<i64>,
-    #[serde(skip_serializing_if = "Option::is_none")]
     read_only_until: Option<i64>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     last_commits: BTreeMap<DatabaseName, Lsn>,
@@ -190,7 +189,6 @@ struct Wire {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     superseded: bool,
     switching: bool,
-    #[serde(skip_serializing_if = "Option::is_none")]
     leader: Option<Leading>,
 }
 

@@ -46,62 +46,24 @@ pub enum DropAs {
 /// One change on an instance.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, strum::IntoStaticStr)]
 pub enum SqlStep {
-    /// Import the public certificate of a replica of another group, with a login and a user, and let that replica connect.
-    TrustPartner {
-        at: Instance,
-        /// The replica whose certificate it is.
-        partner: Instance,
-        /// DER, lower-case hex.
-        certificate: String,
-    },
+    /// Import the public certificate of a replica of another group (DER, lower-case hex), with a login and a user, and
+    /// let that replica connect.
+    TrustPartner { at: Instance, partner: Instance, certificate: String },
     /// Undo [`Self::TrustPartner`].
-    ForgetPartner {
-        at: Instance,
-        /// The replica that is no longer trusted.
-        partner: Instance,
-    },
-    /// `CREATE AVAILABILITY GROUP .. WITH (DISTRIBUTED)`, with asynchronous commit and automatic seeding. Refused
-    /// unless the instance is primary of its group, and if a link of that name has other members.
-    CreateLink {
-        /// The primary replica of the side that leads.
-        at: Instance,
-        link: GroupName,
-        /// The side that leads.
-        from: Side,
-        /// The side that follows.
-        to: Side,
-    },
-    /// `JOIN AVAILABILITY GROUP` with the same members. Refused under the same conditions.
-    JoinLink {
-        /// The primary replica of the side that follows.
-        at: Instance,
-        link: GroupName,
-        /// The side that leads.
-        from: Side,
-        /// The side that follows.
-        to: Side,
-    },
-    /// `MODIFY AVAILABILITY GROUP` for both members. Each side has its own definition, so both sides need this step.
-    /// Refused unless the instance is primary of its group.
-    SetLinkMode {
-        /// The primary replica of one side.
-        at: Instance,
-        link: GroupName,
-        members: BTreeSet<GroupName>,
-        /// Synchronous or asynchronous.
-        mode: Mode,
-    },
+    ForgetPartner { at: Instance, partner: Instance },
+    /// `CREATE AVAILABILITY GROUP .. WITH (DISTRIBUTED)` on the side that leads (`from`), with asynchronous commit and
+    /// automatic seeding. Refused unless the instance is primary of its group, and if a link of that name has other members.
+    CreateLink { at: Instance, link: GroupName, from: Side, to: Side },
+    /// `JOIN AVAILABILITY GROUP` on the side that follows (`to`), with the same members. Refused under the same conditions.
+    JoinLink { at: Instance, link: GroupName, from: Side, to: Side },
+    /// `MODIFY AVAILABILITY GROUP` that makes both members synchronous or asynchronous. Each side has its own definition,
+    /// so both sides need this step. Refused unless the instance is primary of its group.
+    SetLinkMode { at: Instance, link: GroupName, members: BTreeSet<GroupName>, mode: Mode },
     /// `DROP AVAILABILITY GROUP` of a link, on one instance. Refused unless the roles are those that `as_what` describes.
-    DropLink {
-        at: Instance,
-        link: GroupName,
-        /// What the instance loses with the definition.
-        as_what: DropAs,
-    },
+    DropLink { at: Instance, link: GroupName, as_what: DropAs },
     /// `FORCE_FAILOVER_ALLOW_DATA_LOSS` on the forwarder, whose side leads from then on. Refused unless the link exists,
     /// the instance is primary of its group, its side is the secondary one, and no database is REVERTING or INITIALIZING.
     Promote {
-        /// The forwarder.
         at: Instance,
         link: GroupName,
         /// Refuse while the other side is still connected, because two sides would lead.
@@ -116,7 +78,6 @@ pub enum SqlStep {
     /// Write an extended property of a database. Refused unless the instance is primary of its group, and the database
     /// is in that group and writable.
     WriteMark {
-        /// The primary.
         at: Instance,
         database: DatabaseName,
         mark: Mark,
@@ -126,7 +87,6 @@ pub enum SqlStep {
     /// Drop a copy that belongs to an attempt that was given up, after removing it from the stage's group. Refused
     /// while a link is defined on the instance.
     Discard {
-        /// An instance of the stage.
         at: Instance,
         database: DatabaseName,
         /// The value of [`Mark::Stage`] in a copy that was promoted. The instance then has to be the primary of its
@@ -152,12 +112,7 @@ pub enum SqlStep {
     },
     /// Create a login with the SID and password hash that it has on production, or set the hash if it exists. Refused
     /// if the name has another SID, or the SID another name. The caller adds the hash when it builds the batch.
-    CarryLogin {
-        at: Instance,
-        login: LoginName,
-        /// Its properties on production.
-        facts: LoginFacts,
-    },
+    CarryLogin { at: Instance, login: LoginName, facts: LoginFacts },
     /// Create the login that the script uses, and make it a member of `db_owner` in each database. Refused unless the
     /// instance is primary of its group, and each database is writable and carries this mark of a stage. The caller
     /// adds the password when it builds the batch.
@@ -173,12 +128,7 @@ pub enum SqlStep {
     },
     /// End the sessions of that login, then drop it. Its user is dropped in each database that is writable here, and
     /// what the user owned goes to `dbo`.
-    DropRunner {
-        at: Instance,
-        /// Identifies the attempt, as in [`Self::CreateRunner`].
-        attempt: String,
-        databases: BTreeSet<DatabaseName>,
-    },
+    DropRunner { at: Instance, attempt: String, databases: BTreeSet<DatabaseName> },
     /// `KILL` sessions. A session is only ended if it is still the one that was observed, and not the operator's own.
     KillSessions {
         at: Instance,
