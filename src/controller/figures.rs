@@ -93,11 +93,8 @@ fn of_replicas(observation: &Observation) -> Vec<Sample> {
             .extend(replica.pod.certificate_ends.map(|ends| Sample::new(Figure::CertificateEnd, [label], ends as f64)));
         let copies = observation.member(name).into_iter().flat_map(|group| &group.databases);
         for (database, copy) in copies.filter(|(_, copy)| copy.local.is_some()) {
-            samples.push(Sample::new(
-                Figure::DatabaseSuspended,
-                [label, ("database", &database.to_string())],
-                number(copy.suspended),
-            ));
+            let labels = [label, ("database", &database.to_string())];
+            samples.push(Sample::new(Figure::DatabaseSuspended, labels, number(copy.suspended)));
         }
     }
     samples
@@ -110,11 +107,8 @@ fn of_primary(group: &GroupFacts) -> Vec<Sample> {
         for (replica, state) in &copies.remote {
             let labels = [("replica", &replica.to_string()), ("database", &database.to_string())];
             let is_connected = group.members.get(replica).is_some_and(|member| member.connected);
-            samples.push(Sample::new(
-                Figure::DatabaseSynchronized,
-                labels,
-                number(is_connected && state == SYNCHRONIZED),
-            ));
+            let is_synchronized = is_connected && state == SYNCHRONIZED;
+            samples.push(Sample::new(Figure::DatabaseSynchronized, labels, number(is_synchronized)));
         }
         for (replica, Behind { send_queue, redo_queue, lag }) in &copies.behind {
             let (replica, database) = (replica.to_string(), database.to_string());

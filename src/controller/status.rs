@@ -12,6 +12,7 @@ use crate::{
     },
     decide::{
         self, Election, Observation, Part, Reason,
+        diagnose::list,
         observation::Probe,
         report::{Report, served},
     },
@@ -212,8 +213,7 @@ pub fn last_failover(observation: &Observation, record: &Election, parts: &[(Par
     };
     let numbers: Vec<_> = observation.members().map(|(name, _, group)| format!("{name} at {}", group.number)).collect();
     let silent = observation.replicas.iter().filter(|(_, replica)| matches!(replica.probe, Probe::Silent { .. }));
-    let silent: Vec<_> = silent.map(|(name, _)| name.as_str()).collect();
-    let missing = if silent.is_empty() { String::new() } else { format!("; missing: {}", silent.join(", ")) };
+    let missing = list(silent.map(|(name, _)| name)).map_or_else(String::new, |names| format!("; missing: {names}"));
     LastFailover {
         epoch: i64::try_from(record.epoch).ok(),
         from: record.cause.from.as_ref().map(ToString::to_string),

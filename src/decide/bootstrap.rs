@@ -4,7 +4,7 @@
 
 use super::{
     Observation,
-    diagnose::View,
+    diagnose::{View, list},
     election::{Election, Leadership},
     housekeeping,
     observation::{FAR, Probe},
@@ -35,13 +35,11 @@ pub fn without_record(observation: &Observation) -> Plan {
         (trouble, _) if trouble.is_empty() || std::mem::replace(&mut is_reported, true) => name.to_string(),
         (trouble, _) => format!("{name} ({trouble})"),
     });
-    let waiting: Vec<_> = waiting.collect();
-    if !waiting.is_empty() {
+    if let Some(waiting) = list(waiting) {
         let failing = observation.failing.iter().filter(|failing| failing.of == observation.group.name.as_str());
         let failing: String = failing.map(|failing| format!("; {}", failing.short())).collect();
         let message = format!(
-            "waiting for {} to answer before the group is created: an instance that does not answer may still have this group from before{failing}",
-            waiting.join(", ")
+            "waiting for {waiting} to answer before the group is created: an instance that does not answer may still have this group from before{failing}"
         );
         let reason = if steps.is_empty() { Reason::WaitingForPods } else { Reason::SettingUp };
         return Plan::new(reason, message).wave(steps).recheck(WATCH);

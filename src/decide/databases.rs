@@ -1,17 +1,13 @@
 //! Databases of a group whose primary serves.
 
 use super::{
-    diagnose::{View, follows},
+    diagnose::{View, follows, list},
     observation::{Facts, GroupDatabase, GroupFacts, SYNCHRONIZED, SYNCHRONIZING},
     plan::{Reason, Step},
     protection::restore,
     timing::{INCOMPLETE, YOUNG},
 };
-use crate::model::{Database, DatabaseName, Management, Mode, ReplicaName, name::bracket};
-
-pub fn managed<'a>(view: &View<'a>) -> impl Iterator<Item = &'a Database> {
-    view.observation.group.databases.iter().filter(|database| database.management == Management::Managed)
-}
+use crate::model::{DatabaseName, Mode, ReplicaName};
 
 /// Managed databases that were in the group before and are gone from the primary. A user has to decide about them. The
 /// operator never replaces one by an empty database.
@@ -23,9 +19,8 @@ fn missing<'a>(view: &View<'a>) -> impl Iterator<Item = &'a DatabaseName> {
         let listed = facts.group.as_ref().is_some_and(|group| group.databases.contains_key(name));
         !listed && !facts.databases.contains_key(name)
     };
-    managed(view)
-        .map(|database| &database.name)
-        .filter(move |name| observation.known_databases.contains(*name) && own.is_some_and(|facts| gone(facts, name)))
+    let known = observation.group.managed().filter(|name| observation.known_databases.contains(*name));
+    known.filter(move |name| own.is_some_and(|facts| gone(facts, name)))
 }
 
 /// Whether every managed database is in the group. One that is restored beside the living ones may take hours, and does not
@@ -33,17 +28,15 @@ fn missing<'a>(view: &View<'a>) -> impl Iterator<Item = &'a DatabaseName> {
 pub fn all_there(view: &View<'_>) -> bool {
     let Some(own) = view.primary() else { return false };
     let is_there = |name| own.databases.contains_key(name) || restore::awaits(view.observation, name);
-    !restore::is_new(view.observation) && managed(view).all(|database| is_there(&database.name))
+    !restore::is_new(view.observation) && view.observation.group.managed().all(is_there)
 }
 
 /// The most severe problem with databases.
 pub fn problem(view: &View<'_>) -> Option<(Reason, String)> {
-    let gone: Vec<_> = missing(view).map(DatabaseName::as_str).collect();
-    if !gone.is_empty() {
+    let primary = view.record.primary();
+    if let Some(gone) = list(missing(view)) {
         let message = format!(
-            "{} was there and is gone from {}; to go on: restore it there and it is added again, or take it out of spec.databases",
-            gone.join(", "),
-            view.record.primary()
+            "{gone} was there and is gone from {primary}; to go on: restore it there and it is added again, or take it out of spec.databases"
         );
         return Some((Reason::DatabaseMissing, message));
     }
@@ -51,16 +44,9 @@ pub fn problem(view: &View<'_>) -> Option<(Reason, String)> {
         return Some((Reason::NotOnline, message));
     }
     let own = view.primary()?;
-    let suspended: Vec<_> =
-        own.databases.iter().filter(|(_, database)| database.suspended).map(|(name, _)| name.as_str()).collect();
-    if !suspended.is_empty() {
-        let resume = suspended.iter().map(|name| format!("ALTER DATABASE {} SET HADR RESUME;", bracket(name)));
-        let message = format!(
-            "data movement of {} is suspended; to go on, on {}: {}",
-            suspended.join(", "),
-            view.record.primary(),
-            resume.collect::<Vec<_>>().join(" ")
-        );
+    let suspended = own.databases.iter().filter(|(_, database)| database.suspended).map(|(name, _)| name);
+    if let Some(names) = list(suspended.clone()) {
+        let message = format!("data movement of {names} is suspended; to go on, on {primary}:{}", resumes(suspended));
         return Some((Reason::Suspended, message));
     }
     if let Some(message) = left_behind_in_words(view) {
@@ -69,19 +55,24 @@ pub fn problem(view: &View<'_>) -> Option<(Reason, String)> {
     blocked_in_words(view).map(|message| (Reason::NotSynchronizing, message))
 }
 
+/// The statements with which a user resumes these databases, each after a blank.
+fn resumes<'a>(names: impl Iterator<Item = &'a DatabaseName>) -> String {
+    names.map(|name| format!(" ALTER DATABASE {} SET HADR RESUME;", name.quoted())).collect()
+}
+
 /// A sentence about the databases that are still being created.
 pub fn being_added(view: &View<'_>) -> Option<String> {
-    let coming: Vec<_> = coming(view, view.primary()?).map(|database| database.name.as_str()).collect();
-    (!coming.is_empty()).then(|| format!("{} is being created and added", coming.join(", ")))
+    let coming = list(coming(view, view.primary()?))?;
+    Some(format!("{coming} is being created and added"))
 }
 
 /// Managed databases that are not in the group yet. A basic group can hold only one (error 35200), which `requirements`
 /// reports. Those that a restore has not made yet are left out.
-fn coming<'a>(view: &View<'a>, own: &'a GroupFacts) -> impl Iterator<Item = &'a Database> {
+fn coming<'a>(view: &View<'a>, own: &'a GroupFacts) -> impl Iterator<Item = &'a DatabaseName> {
     let full = own.basic && !own.databases.is_empty();
     let observation = view.observation;
-    let absent = managed(view).filter(move |database| !full && !own.databases.contains_key(&database.name));
-    absent.filter(move |database| !restore::awaits(observation, &database.name))
+    let absent = observation.group.managed().filter(move |name| !full && !own.databases.contains_key(*name));
+    absent.filter(move |name| !restore::awaits(observation, name))
 }
 
 /// Databases that the primary copies to a replica as a whole although the replica already has a copy. That copy cannot
@@ -107,22 +98,18 @@ fn copies<'a>(view: &View<'a>) -> impl Iterator<Item = (&'a ReplicaName, &'a Dat
 
 fn left_behind_in_words(view: &View<'_>) -> Option<String> {
     let end = |copy: &GroupDatabase| copy.end_of_log.clone().unwrap_or_else(|| "?".into());
-    let copies: Vec<_> = copies(view)
-        .filter(|(_, _, copy)| copy.left_behind)
-        .map(|(name, database, copy)| format!("{database} on {name} (its log ends at {})", end(copy)))
-        .collect();
+    let left = copies(view).filter(|(_, _, copy)| copy.left_behind);
+    let left =
+        list(left.map(|(name, database, copy)| format!("{database} on {name} (its log ends at {})", end(copy))))?;
     let remedy = if view.record.may_discard() {
         "it is being resumed"
     } else {
         "to go on: save what only they have (a snapshot of the volume), then run ALTER DATABASE .. SET HADR RESUME there"
     };
-    (!copies.is_empty()).then(|| {
-        format!(
-            "the forced failover to {} left behind {}; resuming discards what they hold beyond the primary; {remedy}",
-            view.record.primary(),
-            copies.join(", ")
-        )
-    })
+    Some(format!(
+        "the forced failover to {} left behind {left}; resuming discards what they hold beyond the primary; {remedy}",
+        view.record.primary()
+    ))
 }
 
 /// A sentence about copies that are outside the group, on replicas that follow the primary. If such a copy cannot catch
@@ -132,23 +119,18 @@ fn blocked_in_words(view: &View<'_>) -> Option<String> {
     let primary = view.record.primary();
     let followers =
         view.observation.members().filter(|(name, _, group)| follows(group, primary) && view.lent_to(name).is_none());
-    let copies: Vec<_> = followers
-        .flat_map(|(name, facts, group)| {
-            let outside = |database: &&DatabaseName| {
-                let copy = facts.databases.get(*database);
-                copy.is_some_and(|copy| copy.state == "RESTORING" && !copy.in_group)
-                    && !copied_to(view, name).any(|copied| copied == *database)
-            };
-            group.databases.keys().filter(outside).map(move |database| format!("{database} on {name}"))
-        })
-        .collect();
-    (!copies.is_empty()).then(|| {
-        format!(
-            "these copies are not in the group: {}; to go on, if this does not change within two minutes: DROP DATABASE there, and it is \
-             copied again from {primary}",
-            copies.join(", ")
-        )
-    })
+    let copies = list(followers.flat_map(|(name, facts, group)| {
+        let outside = |database: &&DatabaseName| {
+            let copy = facts.databases.get(*database);
+            copy.is_some_and(|copy| copy.state == "RESTORING" && !copy.in_group)
+                && !copied_to(view, name).any(|copied| copied == *database)
+        };
+        group.databases.keys().filter(outside).map(move |database| format!("{database} on {name}"))
+    }))?;
+    Some(format!(
+        "these copies are not in the group: {copies}; to go on, if this does not change within two minutes: DROP DATABASE there, and it is \
+         copied again from {primary}"
+    ))
 }
 
 /// Resumes copies that a forced failover suspended, if the user allowed it in the `Failover`, and copies that SQL Server
@@ -186,8 +168,7 @@ pub fn steps(view: &View<'_>) -> Vec<Step> {
     let primary = view.record.primary();
     let (Some(facts), Some(own)) = (view.observation.facts(primary), view.primary()) else { return vec![] };
     let mut steps = Vec::new();
-    for database in coming(view, own) {
-        let name = &database.name;
+    for name in coming(view, own) {
         match facts.databases.get(name) {
             None if view.observation.known_databases.contains(name) => {}
             None => steps.push(Step::CreateDatabase { replica: primary.clone(), database: name.clone() }),
@@ -204,13 +185,10 @@ pub fn not_online(view: &View<'_>) -> Option<String> {
     let facts = view.observation.facts(primary)?;
     let state = |name: &DatabaseName| facts.databases.get(name).map_or("not shown", |database| &database.state);
     let others = facts.group.iter().flat_map(|group| group.databases.keys()).filter(|name| state(name) != "ONLINE");
-    let others: Vec<_> = others.map(|name| format!("{name} is {}", state(name))).collect();
-    (!others.is_empty()).then(|| {
-        format!(
-            "on {primary} {}; to go on, if this lasts: see its error log, or move the primary with a Failover of mode Planned",
-            others.join(", ")
-        )
-    })
+    let others = list(others.map(|name| format!("{name} is {}", state(name))))?;
+    Some(format!(
+        "on {primary} {others}; to go on, if this lasts: see its error log, or move the primary with a Failover of mode Planned"
+    ))
 }
 
 /// Whether other replicas may be sent to the primary. After a change of roles, the primary recovers its databases
@@ -258,8 +236,7 @@ fn suspended_in_words(view: &View<'_>, name: &ReplicaName) -> String {
     let is_resumed =
         |copy: &GroupDatabase| copy.left_behind || copy.suspended_by_server && view.observation.update.since.is_some();
     let suspended = copies.filter(|(_, copy)| copy.suspended && !is_resumed(copy));
-    let resume = suspended.map(|(database, _)| format!(" ALTER DATABASE {} SET HADR RESUME;", database.quoted()));
-    let resume: String = resume.collect();
+    let resume = resumes(suspended.map(|(database, _)| database));
     if resume.is_empty() { resume } else { format!(": data movement is suspended there; to go on, on {name}:{resume}") }
 }
 
@@ -280,17 +257,15 @@ pub fn incomplete_in_words(view: &View<'_>, name: &ReplicaName) -> String {
         let why = facts.seeding_failed.get(name)?;
         Some(format!("{database} could not be copied there ({why})"))
     });
-    let failed: Vec<_> = failed.collect();
     let there = |database: &DatabaseName| view.observation.facts(name)?.databases.get(database);
     let outside = own().find(|(database, _)| there(database).is_some_and(|it| !it.in_group && it.state == "ONLINE"));
     let remedy =
         outside.map(|(database, _)| format!("{database} on {name} is outside the group: drop it if nobody needs it"));
-    if failed.is_empty() {
+    let Some(failed) = list(failed) else {
         let remedy = remedy.map(|remedy| format!("; to go on: {remedy}")).unwrap_or_default();
         return format!("{name} has not every database yet{remedy}");
-    }
+    };
     let remedy = remedy.unwrap_or_else(|| format!("see the error log of {name}, and whether its volume is full"));
-    let failed = failed.join(", ");
     format!("{name} has not every database yet: {failed}; it is tried again; to go on, if this lasts: {remedy}")
 }
 

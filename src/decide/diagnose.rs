@@ -314,6 +314,10 @@ impl<'a> View<'a> {
         missing.map(|name| (name.clone(), self.why_missing(&name))).collect()
     }
 
+    pub fn missing_in_words(&self) -> Option<String> {
+        list(self.missing().iter().map(|(name, why)| format!("{name} ({why})")))
+    }
+
     fn why_missing(&self, name: &ReplicaName) -> String {
         let Some(replica) = self.observation.replicas.get(name) else { return "no pod known".into() };
         match &replica.probe {
@@ -333,12 +337,11 @@ impl<'a> View<'a> {
     /// A summary such as `1 of 2 sequence numbers seen (orders-1 at 1:7); missing: orders-2 (silent since ..)`.
     pub fn count_in_words(&self) -> String {
         let seen: Vec<_> = self.answering().map(|(name, _, group)| format!("{name} at {}", group.number)).collect();
-        let missing: Vec<_> = self.missing().iter().map(|(name, why)| format!("{name} ({why})")).collect();
         let need = self.need();
         let of = if seen.len() < need as usize { format!(" of {need}") } else { String::new() };
-        let list = if seen.is_empty() { String::new() } else { format!(" ({})", seen.join(", ")) };
-        let numbers = format!("{}{of} sequence numbers seen{list}", seen.len());
-        if missing.is_empty() { numbers } else { format!("{numbers}; missing: {}", missing.join(", ")) }
+        let which = list(&seen).map_or_else(String::new, |seen| format!(" ({seen})"));
+        let missing = self.missing_in_words().map_or_else(String::new, |missing| format!("; missing: {missing}"));
+        format!("{}{of} sequence numbers seen{which}{missing}", seen.len())
     }
 }
 
@@ -350,4 +353,10 @@ pub fn follows(group: &GroupFacts, primary: &ReplicaName) -> bool {
 /// Formats a second of the wall clock for messages.
 pub fn utc(second: i64) -> String {
     jiff::Timestamp::from_second(second).map_or_else(|_| format!("second {second}"), |time| time.to_string())
+}
+
+/// Items for a message, with commas between them. `None`: there are none.
+pub fn list(items: impl IntoIterator<Item = impl ToString>) -> Option<String> {
+    let items: Vec<_> = items.into_iter().map(|item| item.to_string()).collect();
+    (!items.is_empty()).then(|| items.join(", "))
 }

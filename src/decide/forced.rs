@@ -159,8 +159,7 @@ fn evidence(view: &View<'_>) -> String {
         let logs: Vec<_> = logs.map(|(database, end)| format!(", log of {database} to {end}")).collect();
         format!("{name} at {}{}", group.number, logs.concat())
     });
-    let missing: Vec<_> = view.missing().iter().map(|(name, why)| format!("{name} ({why})")).collect();
     let seen: Vec<_> = seen.collect();
-    let missing = if missing.is_empty() { "nobody".into() } else { missing.join(", ") };
+    let missing = view.missing_in_words().unwrap_or_else(|| "nobody".into());
     format!("{}; not seen: {missing}", seen.join("; "))
 }

@@ -1,7 +1,7 @@
 //! A new image is tried on the nodes of a group before the first pod restarts with it (docs/design/updates.md).
 
 use super::{
-    diagnose::View,
+    diagnose::{View, list},
     observation::{ImageCheck, Pod},
     plan::{Reason, Step},
 };
@@ -30,15 +30,12 @@ pub fn unproven(view: &View<'_>, old: &[ReplicaName]) -> Option<(Reason, String,
         return Some((Reason::ImageUnusable, format!("{image} {why}; {remedy}"), checks(view, &nodes)));
     }
     let waits = |answer: &Option<&ImageCheck>| matches!(answer, None | Some(ImageCheck::Runs(_)));
-    let open: Vec<_> = answers.iter().filter(|(_, answer)| waits(answer)).map(|(node, _)| node.as_str()).collect();
-    if open.is_empty() {
-        return None;
-    }
+    let open = list(answers.iter().filter(|(_, answer)| waits(answer)).map(|(node, _)| node))?;
     let mut delays = answers.iter().filter_map(|(_, answer)| match answer {
         Some(ImageCheck::Runs(why)) if !why.is_empty() => Some(format!(" ({why})")),
         _ => None,
     });
-    let message = format!("{image} is tried on {} first{}", open.join(", "), delays.next().unwrap_or_default());
+    let message = format!("{image} is tried on {open} first{}", delays.next().unwrap_or_default());
     Some((Reason::Updating, message, checks(view, &nodes)))
 }
 

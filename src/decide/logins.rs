@@ -1,7 +1,7 @@
 //! Application logins of a group whose primary serves, and their users in its databases.
 
 use super::{
-    diagnose::View,
+    diagnose::{View, list},
     fence,
     observation::Facts,
     plan::{Reason, Step},
@@ -58,13 +58,11 @@ fn taken_roles<'a>(own: &'a Facts, login: &'a Login) -> impl Iterator<Item = Str
 pub fn missing_login(view: &View<'_>) -> Option<String> {
     let own = view.observation.facts(view.record.primary())?;
     view.observation.group.logins.iter().find_map(|login| {
-        let without: Vec<_> = lacking(view, login).map(ReplicaName::as_str).collect();
         let (secret, key) = &login.password_secret;
-        if !without.is_empty() {
+        if let Some(without) = list(lacking(view, login)) {
             return Some(format!(
-                "login {} is not on {} yet; it needs key {key} of Secret {secret}, with a password that SQL Server's policy accepts",
-                login.name,
-                without.join(", ")
+                "login {} is not on {without} yet; it needs key {key} of Secret {secret}, with a password that SQL Server's policy accepts",
+                login.name
             ));
         }
         if let Some(database) = login.databases.keys().find(|database| !own.databases.contains_key(*database)) {
@@ -104,5 +102,5 @@ pub fn differing_logins(view: &View<'_>) -> Option<String> {
         }
     }
     let remedy = "DROP LOGIN there, and it is re-created with the SID that the users of its databases have";
-    (!found.is_empty()).then(|| format!("another SID than on the primary: {}; to go on: {remedy}", found.join(", ")))
+    Some(format!("another SID than on the primary: {}; to go on: {remedy}", list(found)?))
 }

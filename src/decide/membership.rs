@@ -3,7 +3,7 @@
 
 use super::{
     Election, commit_quorum, databases,
-    diagnose::View,
+    diagnose::{View, list},
     observation::{GroupFacts, Member, Replica},
     plan::Step,
     requirements, setup,
@@ -104,8 +104,7 @@ pub fn difference(view: &View<'_>) -> Option<String> {
         Some(trouble) => format!("{name} is to join ({trouble})"),
     });
     let goes = own.members.keys().filter(|name| !wanted.contains_key(*name)).map(|name| format!("{name} is to leave"));
-    let all: Vec<_> = comes.chain(goes).collect();
-    (!all.is_empty()).then(|| format!("{}{}", all.join(", "), view.postponed()))
+    Some(list(comes.chain(goes))? + &view.postponed())
 }
 
 /// Changes the modes of replicas. An asynchronous replica that became primary by a forced failover becomes synchronous.

@@ -3,14 +3,14 @@
 
 use super::{
     databases,
-    diagnose::View,
+    diagnose::{View, list},
     election::Election,
     failover, fence, housekeeping, membership, opening,
     plan::{Plan, Reason, Step},
     rejoin, routing, serving, setup,
     timing::{PATIENCE, POLL},
 };
-use crate::model::{ReplicaName, Role};
+use crate::model::Role;
 use std::time::Duration;
 
 /// Decides while the elected replica has the role PRIMARY and the election is not settled.
@@ -76,7 +76,6 @@ fn sessions(view: &View<'_>, settled: &Election) -> Option<Step> {
 }
 
 fn promoted_message(view: &View<'_>, settled: &Election) -> String {
-    let names: Vec<_> = settled.last().followers.iter().map(ReplicaName::as_str).collect();
     let from = settled.cause.from.as_ref().filter(|from| *from != settled.primary());
     let from = from.map_or_else(String::new, |from| format!(" (before: {from})"));
     let lost = settled.cause.forced.as_ref().map_or_else(String::new, |forced| {
@@ -86,6 +85,6 @@ fn promoted_message(view: &View<'_>, settled: &Election) -> String {
         "{} is primary{from} at {}; followed by {}{lost}",
         settled.primary(),
         view.primary().map_or_else(|| "?".into(), |own| own.number.to_string()),
-        if names.is_empty() { "nobody yet".into() } else { names.join(", ") }
+        list(&settled.last().followers).unwrap_or_else(|| "nobody yet".into())
     )
 }

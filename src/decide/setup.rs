@@ -2,7 +2,7 @@
 //! certificates.
 
 use super::{
-    diagnose::View,
+    diagnose::{View, list},
     observation::{Facts, Observation, Probe, Replica},
     plan::{Plan, Reason, Step},
     twin,
@@ -115,10 +115,9 @@ pub fn rotate(view: &View<'_>) -> Vec<Step> {
 pub fn older_certificates(view: &View<'_>) -> Option<String> {
     let word = view.observation.group.certificate_rotation.as_ref()?;
     let old = view.observation.members().filter(|(_, facts, _)| facts.setup.rotation != *word);
-    let old: Vec<_> = old.map(|(name, _, _)| name.as_str()).collect();
-    let (old, waits) = (old.join(", "), twin::holds_rotation(view).unwrap_or_else(|| view.postponed()));
-    (!old.is_empty())
-        .then(|| format!("endpoint certificates still to be replaced (spec.certificateRotation: {word}): {old}{waits}"))
+    let old = list(old.map(|(name, _, _)| name))?;
+    let waits = twin::holds_rotation(view).unwrap_or_else(|| view.postponed());
+    Some(format!("endpoint certificates still to be replaced (spec.certificateRotation: {word}): {old}{waits}"))
 }
 
 /// Sets up instances again that refuse a login of the operator, or on which the login lacks a right. The login was
@@ -150,23 +149,16 @@ pub fn passwords(observation: &Observation) -> Vec<Step> {
 
 /// A message about instances that refuse every administrator the operator knows.
 pub fn refused(observation: &Observation) -> Option<(Reason, String)> {
-    let refused: Vec<_> = observation
-        .replicas
-        .iter()
-        .filter(|(_, replica)| !matches!(replica.probe, Probe::Silent { .. }))
-        .filter(|(_, replica)| replica.admin_refused.is_some_and(|refusal| refusal.lasting >= SETS_PASSWORD))
-        .map(|(name, _)| name.as_str())
-        .collect();
+    let answering = observation.replicas.iter().filter(|(_, replica)| !matches!(replica.probe, Probe::Silent { .. }));
+    let refusing = answering.filter(|(_, it)| it.admin_refused.is_some_and(|refusal| refusal.lasting >= SETS_PASSWORD));
+    let refusing = list(refusing.map(|(name, _)| name))?;
     let (secret, key) = &observation.group.pods.admin_secret;
-    (!refused.is_empty()).then(|| {
-        let message = format!(
-            "{} refuses the operator's logins, and sa with the password in Secret {secret}, key {key}, which would set them up \
-             again; to go on: put the password that sa has there into the Secret, or run ALTER LOGIN [sa] WITH PASSWORD = N'<password from the Secret>' and \
-             ALTER LOGIN [sa] ENABLE there, as another administrator; sa may be disabled again afterwards",
-            refused.join(", ")
-        );
-        (Reason::CredentialsRefused, message)
-    })
+    let message = format!(
+        "{refusing} refuses the operator's logins, and sa with the password in Secret {secret}, key {key}, which would set them up \
+         again; to go on: put the password that sa has there into the Secret, or run ALTER LOGIN [sa] WITH PASSWORD = N'<password from the Secret>' and \
+         ALTER LOGIN [sa] ENABLE there, as another administrator; sa may be disabled again afterwards"
+    );
+    Some((Reason::CredentialsRefused, message))
 }
 
 /// The public certificate of a partner: as the partner reports it, otherwise as stored in the Secret.

@@ -3,7 +3,7 @@
 
 use super::{
     databases,
-    diagnose::{View, utc},
+    diagnose::{View, list, utc},
     election::{Cause, OldPrimary},
     image,
     observation::{FailedPod, Observation},
@@ -76,14 +76,11 @@ pub fn progress(view: &View<'_>, plan: &Plan) -> Option<Progress> {
 /// What may be left for a person after a new version of SQL Server (SQL Server docs, "Upgrade availability group replicas").
 pub fn afterwards(observation: &Observation) -> Option<String> {
     let databases = observation.primary()?.databases.iter();
-    let names: Vec<_> = databases.filter(|(_, facts)| facts.replicates).map(|(name, _)| name.as_str()).collect();
-    (!names.is_empty()).then(|| {
-        format!(
-            "if its release notes say so, run sys.sp_vupgrade_replication on the primary, for change data capture or \
-             replication in {}",
-            names.join(", ")
-        )
-    })
+    let names = list(databases.filter(|(_, facts)| facts.replicates).map(|(name, _)| name))?;
+    Some(format!(
+        "if its release notes say so, run sys.sp_vupgrade_replication on the primary, for change data capture or \
+         replication in {names}"
+    ))
 }
 
 /// Adds the next step of an update to the plan for a group whose primary serves.
@@ -196,9 +193,8 @@ fn waits_alone(view: &View<'_>, plan: &Plan, next: &ReplicaName) -> bool {
 
 /// Says which pod restarts now, and which ones follow.
 fn restarts(old: &[ReplicaName]) -> String {
-    let mut names = old.iter().map(ReplicaName::as_str);
-    let (now, rest) = (names.next().unwrap_or_default(), names.collect::<Vec<_>>().join(", "));
-    let then = if rest.is_empty() { rest } else { format!("; then {rest}") };
+    let now = old.first().map_or("", ReplicaName::as_str);
+    let then = list(old.iter().skip(1)).map_or_else(String::new, |rest| format!("; then {rest}"));
     format!("{now} restarts with the new settings{then}")
 }
 

@@ -1,8 +1,8 @@
 //! Warnings about things that work, but not as well as users may expect.
 
 use super::{
-    Reason, databases,
-    diagnose::{View, utc},
+    Reason,
+    diagnose::{View, list, utc},
     logins,
     observation::Failing,
     routing,
@@ -110,12 +110,10 @@ fn certificate_ends(view: &View<'_>) -> Option<String> {
 
 /// A sentence about logins that the spec no longer lists.
 fn unlisted(logins: &BTreeSet<LoginName>) -> Option<String> {
-    let first = logins.first()?;
-    let names: Vec<_> = logins.iter().map(LoginName::as_str).collect();
     Some(format!(
         "spec.logins no longer has {}, which can still connect with all rights; to end that: DROP LOGIN {} on every replica",
-        names.join(", "),
-        first.quoted(),
+        list(logins)?,
+        logins.first()?.quoted(),
     ))
 }
 
@@ -147,21 +145,17 @@ const LOG_BACKUP_OVERDUE: i64 = 24 * 3_600;
 /// creation: the first backup that the operator takes is a full backup to nowhere.
 fn overdue(view: &View<'_>) -> Option<String> {
     let backups = view.observation.log_backups.as_ref()?;
-    let overdue = databases::managed(view).filter_map(|database| {
-        let backup = backups.get(&database.name)?;
+    let overdue = list(view.observation.group.managed().filter_map(|name| {
+        let backup = backups.get(name)?;
         let since = backup.last.unwrap_or(backup.created);
         let words = match backup.last {
-            Some(last) => format!("{} (last one at {})", database.name, utc(last)),
-            None => format!("{} (never; there since {})", database.name, utc(backup.created)),
+            Some(last) => format!("{name} (last one at {})", utc(last)),
+            None => format!("{name} (never; there since {})", utc(backup.created)),
         };
         (backup.read - since > LOG_BACKUP_OVERDUE).then_some(words)
-    });
-    let overdue: Vec<_> = overdue.collect();
-    (!overdue.is_empty()).then(|| {
-        format!(
-            "no log backup for more than 24 h: {}; FULL recovery keeps the whole log until BACKUP LOG, and without it a \
-             restore ends at the last full backup; to go on: set spec.backup",
-            overdue.join(", ")
-        )
-    })
+    }))?;
+    Some(format!(
+        "no log backup for more than 24 h: {overdue}; FULL recovery keeps the whole log until BACKUP LOG, and without it a \
+         restore ends at the last full backup; to go on: set spec.backup"
+    ))
 }

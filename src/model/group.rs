@@ -296,6 +296,11 @@ impl Group {
         is_standard(&self.pods.edition)
     }
 
+    /// The databases that the operator creates and adds to the group, in the order of the spec.
+    pub fn managed(&self) -> impl Iterator<Item = &DatabaseName> {
+        self.databases.iter().filter(|it| it.management == Management::Managed).map(|it| &it.name)
+    }
+
     /// The number of synchronous replicas that the spec asks for.
     pub fn synchronous(&self) -> u32 {
         self.replicas.values().filter(|mode| **mode == Mode::Synchronous).count() as u32

@@ -16,7 +16,7 @@ use crate::{
         observation::Slot,
         rehearsal::{Outcome, Phase},
     },
-    model::{DatabaseName, FenceState, condition::ConditionType, upgrade::RehearsalMode},
+    model::{self, DatabaseName, FenceState, condition::ConditionType, upgrade::RehearsalMode},
 };
 use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::{Condition, Time},
@@ -109,9 +109,8 @@ fn conditions(observation: &Observation, record: Option<&Record>, reason: Reason
 /// The endpoint whose pods users reach.
 fn online(observation: &Observation) -> Option<String> {
     let traffic = observation.traffic.as_ref().filter(|traffic| traffic.ours)?;
-    let leads = |slot: &&Slot| slot.endpoint.selector.as_ref() == Some(&traffic.selector);
-    let slots = [&observation.production, &observation.stage];
-    slots.into_iter().find(leads).map(|slot| slot.endpoint.name.clone())
+    let mut endpoints = observation.slots().map(|(_, slot)| &slot.endpoint);
+    Some(endpoints.find(|endpoint| endpoint.selector.as_ref() == Some(&traffic.selector))?.name.clone())
 }
 
 fn endpoints(observation: &Observation) -> Vec<EndpointStatus> {
@@ -140,7 +139,7 @@ fn part(step: UpgradeStep) -> Option<&'static str> {
 
 /// Converts milliseconds since 1970 to a time in whole seconds.
 fn time(at: i64) -> Option<Time> {
-    Timestamp::from_second(at.div_euclid(1_000)).ok().map(Time)
+    model::status::time(at.div_euclid(1_000))
 }
 
 /// A moment at which production had every commit of its users and took no more. It stays when production is deleted.

@@ -2,11 +2,7 @@
 
 use super::{Reason, restore};
 use crate::{
-    decide::{
-        Observation,
-        observation::{Facts, Reported},
-        twin,
-    },
+    decide::{Observation, observation::Reported, twin},
     model::{
         DatabaseName, Slot,
         backup::{HEARTBEAT, LOGIN, Protection, Report},
@@ -20,18 +16,11 @@ pub const SILENT: Duration = HEARTBEAT.saturating_mul(6);
 /// SQL Server 2022 is the first that backs up to S3.
 const WITH_S3: u32 = 16;
 
-fn primary(observation: &Observation) -> Option<&Facts> {
-    observation.facts(observation.record.as_ref()?.primary())
-}
-
 /// The databases that are backed up: all of the group. While the primary is silent, those that were reported on last.
 pub fn databases(observation: &Observation) -> impl Iterator<Item = &DatabaseName> {
-    let own = primary(observation).into_iter().flat_map(|own| &own.databases).filter(|(_, facts)| facts.in_group);
-    let last = observation
-        .protection
-        .reports
-        .keys()
-        .filter(|name| primary(observation).is_none() && observation.known_databases.contains(*name));
+    let own = observation.primary().into_iter().flat_map(|own| &own.databases).filter(|(_, facts)| facts.in_group);
+    let reported = observation.protection.reports.keys();
+    let last = reported.filter(|name| observation.primary().is_none() && observation.known_databases.contains(*name));
     own.map(|(name, _)| name).chain(last)
 }
 
@@ -94,7 +83,7 @@ pub fn reports(observation: &Observation) -> Option<BTreeMap<&DatabaseName, &Pro
 /// could not report yet.
 pub fn condition(observation: &Observation) -> Option<(Reason, String)> {
     let (backup, facts) = (observation.group.protection.backup.as_ref()?, &observation.protection);
-    let version = primary(observation).map(|own| &own.server.version);
+    let version = observation.primary().map(|own| &own.server.version);
     if let Some(old) = version.filter(|version| major(version).is_some_and(|major| major < WITH_S3)) {
         let message = format!("SQL Server {old} cannot back up to S3; to go on: set a spec.image of 2022 or later");
         return Some((Reason::Unsupported, message));

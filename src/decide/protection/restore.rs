@@ -9,7 +9,7 @@ use crate::{
         twin::{self, copies},
     },
     model::{
-        DatabaseName, Management,
+        DatabaseName,
         backup::{Cause, Done, Outcome, Report, Restore, Source, Store, Task},
         name::hash,
         protection::{Job, JobKind, RestoreFrom},
@@ -22,11 +22,6 @@ use std::time::Duration;
 /// A Job that has ended is started again after this time, if its databases are still not there. After a long attempt the
 /// pause is as long, because the next one may read everything again and fail in the same place.
 const AGAIN: Duration = Duration::from_secs(60);
-
-fn managed(observation: &Observation) -> impl Iterator<Item = &DatabaseName> {
-    let managed = observation.group.databases.iter().filter(|database| database.management == Management::Managed);
-    managed.map(|database| &database.name)
-}
 
 /// Whether a database is in the group, or ever was. Such a one is never restored.
 fn has_arrived(observation: &Observation, name: &DatabaseName) -> bool {
@@ -43,8 +38,8 @@ pub fn is_new(observation: &Observation) -> bool {
         return false;
     }
     // In a group that begins empty, a database with a source of its own needs the first backups of that group.
-    managed(observation)
-        .any(|name| !(has_arrived(observation, name) || from.or_create && spec.sources.contains_key(name)))
+    let comes_later = |name| from.or_create && spec.sources.contains_key(name);
+    observation.group.managed().any(|name| !(has_arrived(observation, name) || comes_later(name)))
 }
 
 /// The Job that should run now.
@@ -67,14 +62,15 @@ fn all_together(observation: &Observation, from: &RestoreFrom) -> Restore {
         let own = observation.group.protection.sources.get(name).map(|(source, _)| source.clone());
         (name.clone(), [same].into_iter().chain(own).collect())
     };
-    let databases = managed(observation).map(sources).collect();
+    let databases = observation.group.managed().map(sources).collect();
     Restore { group: from.group.clone(), databases, or_create: from.or_create, link: None }
 }
 
 /// The restore of the next database that has a source of its own.
 fn next_alone(observation: &Observation) -> Option<(&Store, Restore)> {
     let sources = &observation.group.protection.sources;
-    let name = managed(observation).find(|name| sources.contains_key(*name) && !has_arrived(observation, name))?;
+    let name =
+        observation.group.managed().find(|name| sources.contains_key(*name) && !has_arrived(observation, name))?;
     let (source, store) = sources.get(name)?;
     let is_twins = |record: &&Record| source.era.is_some_and(|era| (era % 2 == 1) != record.odd);
     let group = twin::record(observation).filter(is_twins).map_or(&observation.group.name, |record| &record.twin);
@@ -98,8 +94,7 @@ pub fn awaits(observation: &Observation, name: &DatabaseName) -> bool {
     let job = job(observation).filter(|job| databases(job).contains(&name));
     match job.and_then(|job| jobs::outcome(observation, &job)) {
         Some(Outcome::Done(_)) => {
-            let own = observation.record.as_ref().and_then(|record| observation.facts(record.primary()));
-            own.and_then(|own| own.databases.get(name)).is_none_or(|there| there.state != "ONLINE")
+            observation.primary().and_then(|own| own.databases.get(name)).is_none_or(|there| there.state != "ONLINE")
         }
         Some(Outcome::NothingToRestore) => has_source,
         Some(Outcome::Failed(_)) | None => true,

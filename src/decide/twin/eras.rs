@@ -261,10 +261,7 @@ pub fn keeps_copy<'a>(pair: &Pair<'a>) -> Option<&'a DatabaseName> {
 /// A user allows one loss, not all later ones. It has happened when every copy follows.
 fn consent_ends(pair: &Pair<'_>) -> Option<Record> {
     let (own, change) = (pair.fresh()?, pair.record.change.clone().filter(|change| change.discards)?);
-    let follows = |name| {
-        let copy = own.facts.databases.get(name).and_then(|database| database.own.as_ref());
-        copy.is_some_and(|copy| copy.follows())
-    };
+    let follows = |name| own.facts.copy(name).is_some_and(|copy| copy.follows());
     let is_over = pair.agrees(State::takes_writes).is_some() && pair.is_connected() && pair.databases().all(follows);
     (is_over && pair.has_lasted(HAND_OVER))
         .then(|| Record { change: Some(Change { discards: false, ..change }), ..pair.record.clone() })

@@ -48,8 +48,7 @@ pub fn adapt_spec(observation: &mut Observation) {
         let is_forced = |it: &Record| it.change.as_ref().is_some_and(|change| change.forced);
         if record(observation).is_some_and(|it| is_forced(it) && observation.since(it.since / 1_000) < eras::HAND_OVER)
         {
-            let names =
-                observation.group.databases.iter().filter(|it| it.management == Management::Managed).map(|it| &it.name);
+            let names = observation.group.managed();
             let sources = &observation.group.protection.sources;
             observation.known_databases.extend(names.filter(|name| !sources.contains_key(*name)).cloned());
         }
@@ -161,13 +160,8 @@ pub fn advance(view: &View<'_>, mut plan: Plan) -> Plan {
             Verdict::Done(what) => (Some(true), decide::Reason::LeaderChanged, what),
             Verdict::Refuse(reason, why) => (Some(false), reason, why),
         };
-        Some(decide::Step::UpdateFailoverStatus {
-            request: request.name.clone(),
-            epoch: None,
-            finished,
-            reason,
-            message,
-        })
+        let request = request.name.clone();
+        Some(decide::Step::UpdateFailoverStatus { request, epoch: None, finished, reason, message })
     });
     // In a wave of its own, a step before it that keeps failing would prevent it.
     if let Some(answer) = answer {

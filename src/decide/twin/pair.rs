@@ -178,9 +178,7 @@ impl<'a> Pair<'a> {
     pub fn is_synchronized(&self) -> bool {
         self.link().is_some_and(|(_, link)| {
             let has = |name| link.databases.get(name).is_some_and(|copy| copy.state == "SYNCHRONIZED");
-            self.is_connected()
-                && link.members.values().all(|member| member.mode == Mode::Synchronous)
-                && self.databases().all(has)
+            self.is_connected() && link.has_mode(Mode::Synchronous) && self.databases().all(has)
         })
     }
 

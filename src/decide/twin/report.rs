@@ -223,7 +223,7 @@ fn connected(pair: &Pair<'_>) -> (Reason, String) {
     let reported = pair.attended().into_iter().flat_map(|(_, heartbeat)| heartbeat.commits.keys());
     let copy = |name: &DatabaseName| match pair.record.state.leads() {
         true => pair.link()?.1.databases.get(name),
-        false => pair.own()?.facts.databases.get(name)?.own.as_ref(),
+        false => pair.own()?.facts.copy(name),
     };
     for name in pair.databases().chain(reported.filter(|_| !pair.record.state.leads())) {
         match copy(name) {

@@ -8,9 +8,12 @@ use super::{
     pair::{self, Pair},
 };
 use crate::{
-    decide::{Reason, diagnose::View},
+    decide::{
+        Reason,
+        diagnose::{View, list},
+    },
     model::{
-        DatabaseName, Role,
+        Role,
         twin::{Change, Record, State},
     },
 };
@@ -171,9 +174,8 @@ fn take(pair: &Pair<'_>, request: &Request) -> Verdict {
     let link = pair.links().find(|(.., link)| link.role != Role::Resolving).map(|(number, ..)| number);
     let has_data = link.is_some() && pair.databases().next().is_some();
     if !has_data && copies::not_joined(pair, "ONLINE").is_empty() {
-        let names: Vec<_> = copies::not_joined(pair, "RESTORING").into_iter().map(DatabaseName::as_str).collect();
-        if !names.is_empty() {
-            let (names, primary) = (names.join(", "), pair.view.record.primary());
+        if let Some(names) = list(copies::not_joined(pair, "RESTORING")) {
+            let primary = pair.view.record.primary();
             return illegal(format!(
                 "{names} on {primary} is RESTORING, and has not joined the link; to use what has arrived: RESTORE DATABASE .. WITH RECOVERY \
                  there, then force {own} again"

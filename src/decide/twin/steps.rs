@@ -336,6 +336,5 @@ fn mode(pair: &Pair<'_>) -> Option<Step> {
     };
     let mode = if synchronous { Mode::Synchronous } else { Mode::Asynchronous };
     let (at, members) = (at(pair.observation, pair.view.record.primary()), facts.members.keys().cloned().collect());
-    let differs = facts.members.values().any(|member| member.mode != mode);
-    differs.then(|| Step::Shared(SqlStep::SetLinkMode { at, link: link.clone(), members, mode }))
+    (!facts.has_mode(mode)).then(|| Step::Shared(SqlStep::SetLinkMode { at, link: link.clone(), members, mode }))
 }

@@ -290,17 +290,21 @@ impl Facts {
     /// too low or missing. The other side must then have hardened more than this side's last commit.
     pub fn is_in_sync(&self, link: &GroupName, database: &DatabaseName) -> bool {
         let there = self.links.get(link).and_then(|link| link.databases.get(database));
-        let here = self.databases.get(database).and_then(|database| database.own.as_ref());
-        let (Some(there), Some(here)) = (there, here) else { return false };
+        let (Some(there), Some(here)) = (there, self.copy(database)) else { return false };
         let has_all = there.hardened.is_some_and(|hardened| {
             here.hardened == Some(hardened) || here.committed.is_some_and(|committed| hardened > committed)
         });
         has_all && there.state == SYNCHRONIZED && !there.suspended
     }
 
+    /// Its own copy of a database.
+    pub fn copy(&self, database: &DatabaseName) -> Option<&CopyFacts> {
+        self.databases.get(database)?.own.as_ref()
+    }
+
     /// The last commit of its own copy of a database.
     pub fn last_commit(&self, database: &DatabaseName) -> Option<Lsn> {
-        self.databases.get(database)?.own.as_ref()?.committed
+        self.copy(database)?.committed
     }
 
     /// The marks inside a database. `None`: they could not be read.
@@ -309,6 +313,13 @@ impl Facts {
             Some(Inside::Read(marks)) => Some(marks),
             Some(Inside::Unreadable { .. }) | None => None,
         }
+    }
+}
+
+impl LinkFacts {
+    /// Whether both members have this mode, as defined on this side.
+    pub fn has_mode(&self, mode: Mode) -> bool {
+        self.members.values().all(|member| member.mode == mode)
     }
 }
 

@@ -179,8 +179,8 @@ fn problem(observation: &Observation, record: &Record) -> Option<String> {
     }
     let (forwarder, facts) = stage.primary()?;
     let is_late = |name: &&DatabaseName| {
-        let own = facts.databases.get(*name).and_then(|database| database.own.as_ref());
-        !own.is_some_and(|copy| copy.follows()) || prepare::late_secondary(forwarder, facts, name).is_some()
+        !facts.copy(name).is_some_and(|copy| copy.follows())
+            || prepare::late_secondary(forwarder, facts, name).is_some()
     };
     let late =
         record.inputs.databases.iter().find(is_late).map(|name| format!("{name} is on its way to {}", stage.name));

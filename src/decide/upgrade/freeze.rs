@@ -2,7 +2,7 @@
 
 use super::{
     Facts, Mark, Observation, Plan, Reason, Record, SqlStep, Step, UpgradeStep,
-    facts::{LinkFacts, Session},
+    facts::Session,
     give_up::give_up,
     links::{drops, resumes},
     record::{Barrier, Cutover, Window},
@@ -10,6 +10,7 @@ use super::{
     twins,
     view::{View, at, write_mark},
 };
+use crate::decide::diagnose::list;
 use crate::model::{DatabaseName, FenceState, Mode, ReplicaName, Role};
 use std::collections::BTreeMap;
 
@@ -57,7 +58,7 @@ pub fn fence(view: &View<'_>) -> Plan {
     if !unfenced.is_empty() || !view.production.readers {
         let message = format!(
             "waiting until -rw leads to readable secondaries and every replica has the logon trigger (missing on: {})",
-            list(&unfenced)
+            list(unfenced).unwrap_or_else(|| "none".into())
         );
         return view.wait(Reason::Fencing, message);
     }
@@ -79,10 +80,6 @@ pub fn fence(view: &View<'_>) -> Plan {
     view.wait(Reason::Fencing, message).wave(kill)
 }
 
-fn list(names: &[&str]) -> String {
-    if names.is_empty() { "none".into() } else { names.join(", ") }
-}
-
 /// Makes the link commit synchronously, writes the barrier into every database, and waits until both sides are in sync.
 pub fn synchronize(view: &View<'_>, window: Window) -> Plan {
     let (Some((global, own)), Some((forwarder, its))) = (view.production.primary(), view.stage.primary()) else {
@@ -98,7 +95,7 @@ pub fn synchronize(view: &View<'_>, window: Window) -> Plan {
     let mut steps = Vec::new();
     let sides = [(view.production, global, here), (view.stage, forwarder, there)];
     // One side is changed after the other, production first.
-    if let Some((group, name, link)) = sides.into_iter().find(|(_, _, link)| !is_synchronous(link)) {
+    if let Some((group, name, link)) = sides.into_iter().find(|(_, _, link)| !link.has_mode(Mode::Synchronous)) {
         let (at, members) = (at(group, name), link.members.keys().cloned().collect());
         steps.push(Step::Sql(SqlStep::SetLinkMode { at, link: view.link(), members, mode: Mode::Synchronous }));
     }
@@ -114,8 +111,8 @@ pub fn synchronize(view: &View<'_>, window: Window) -> Plan {
     }
     if view.observation.in_sync_passes < PASSES {
         let behind = databases.iter().filter(|name| !own.is_in_sync(&view.link(), name));
-        let behind: Vec<_> = behind.map(DatabaseName::as_str).collect();
-        return view.wait(Reason::Synchronizing, format!("databases still incomplete on the stage: {}", list(&behind)));
+        let behind = list(behind).unwrap_or_else(|| "none".into());
+        return view.wait(Reason::Synchronizing, format!("databases still incomplete on the stage: {behind}"));
     }
     if let Some(waits) = twins::lacks(view, Mark::Barrier) {
         return view.wait(Reason::Synchronizing, waits);
@@ -128,10 +125,6 @@ pub fn synchronize(view: &View<'_>, window: Window) -> Plan {
     let cutover = Cutover::Terminated(window, Barrier { last_commits, superseded: false });
     let record = Record { cutover, ..view.record.to(UpgradeStep::Terminating, view.observation.at) };
     Plan::write(record, Reason::Terminating, "the stage has everything, and the barrier is in every database")
-}
-
-fn is_synchronous(link: &LinkFacts) -> bool {
-    link.members.values().all(|member| member.mode == Mode::Synchronous)
 }
 
 /// Drops the link on production, promotes the stage, and checks that it shows the barrier. Every pass concludes from

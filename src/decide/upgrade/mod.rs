@@ -167,11 +167,8 @@ fn record_approvals(view: &View<'_>) -> Option<Plan> {
 
 /// Reports which group does not exist. The upgrade waits until that group is applied again.
 fn groups_missing(observation: &Observation) -> Plan {
-    let missing: Vec<_> = [&observation.production, &observation.stage]
-        .into_iter()
-        .filter(|slot| slot.found.is_none())
-        .map(|slot| format!("AvailabilityGroup {} does not exist", slot.group))
-        .collect();
+    let missing = observation.slots().filter(|(_, slot)| slot.found.is_none());
+    let missing: Vec<_> = missing.map(|(_, slot)| format!("AvailabilityGroup {} does not exist", slot.group)).collect();
     let message = format!("{}; apply it again, or delete this RollingUpgrade", missing.join("; "));
     Plan::new(Reason::StageLost, message)
 }

@@ -55,8 +55,7 @@ pub fn reason(observation: &Observation) -> Reason {
 
 /// Databases of production's group.
 pub fn databases(production: &Group) -> BTreeSet<DatabaseName> {
-    let primary = production.primary().map(|(_, facts)| facts);
-    let all = primary.into_iter().flat_map(|facts| &facts.databases);
+    let all = production.primary().into_iter().flat_map(|(_, facts)| &facts.databases);
     all.filter(|(_, facts)| facts.group.as_ref() == Some(&production.name)).map(|(name, _)| name.clone()).collect()
 }
 
