@@ -3,12 +3,11 @@
 //! Such a group is new, or it existed before its `AvailabilityGroup`, or the `AvailabilityGroup` has lost its status.
 
 use super::{
-    Observation,
+    Observation, Plan, Reason, Step,
     diagnose::{View, list},
     election::{Election, Leadership},
     housekeeping,
     observation::{FAR, Probe},
-    plan::{Plan, Reason, Step},
     requirements, setup,
     timing::{FIRST_START, POLL, WATCH},
 };

@@ -1,6 +1,6 @@
 //! Decides on the commit quorum and sets it (docs/design/promotion.md, section 1).
 
-use super::{Election, databases, diagnose::View, observation::QuorumRefused, plan::Step};
+use super::{Election, Step, databases, diagnose::View, observation::QuorumRefused};
 use crate::model::{Mode, ReplicaName, quorum};
 
 /// The commit quorum that fits both the present members and those in the spec. It is therefore lowered before a replica

@@ -2,12 +2,12 @@
 //! commit anything any more.
 
 use super::{
+    Plan, Reason, Step,
     diagnose::View,
     election::{Election, OldPrimary, Phase},
     forced,
     gate::{self, Evidence, Preferences, Verdict},
     opening::{blocked, elect_again},
-    plan::{Plan, Reason, Step},
     timing::{ASKED_FOR, COUNTING, PATIENCE, POLL, REFUSED, ROLE_CHANGE},
     voters::{Counted, counted, elect, to_count},
 };

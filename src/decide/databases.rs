@@ -1,9 +1,9 @@
 //! Databases of a group whose primary serves.
 
 use super::{
+    Reason, Step,
     diagnose::{View, follows, list},
     observation::{Facts, GroupDatabase, GroupFacts, SYNCHRONIZED, SYNCHRONIZING},
-    plan::{Reason, Step},
     protection::restore,
     timing::{INCOMPLETE, YOUNG},
 };

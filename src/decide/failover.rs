@@ -1,11 +1,11 @@
 //! Decides for a group with a settled election: whether its primary is lost, and whether an election may begin.
 
 use super::{
+    Plan, Reason,
     diagnose::{View, utc},
     election::{Cause, Election, Leadership, OldPrimary, Phase},
     housekeeping,
     opening::{blocked, open_election, waiting_for_answers},
-    plan::{Plan, Reason},
     serving,
     timing::{LISTENING, LISTENS, POLL, WATCH},
 };

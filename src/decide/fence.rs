@@ -6,10 +6,9 @@
 //! users already write to another group. A group that gives the lead to its twin has a fence, too.
 
 use super::{
-    Observation,
+    Observation, Step,
     diagnose::{View, utc},
     observation::Facts,
-    plan::Step,
     twin,
 };
 use crate::model::{DatabaseName, Fence, FenceState, ReplicaName, Slot, Writers, upgrade::TRIGGER};

@@ -2,11 +2,11 @@
 //! user may ask for it, and may accept the loss of data.
 
 use super::{
+    Plan, Reason, Step,
     diagnose::View,
     election::{Cause, Election, Forced, OldPrimary},
     observation::{GroupFacts, Request},
     opening::open_election,
-    plan::{Plan, Reason, Step},
     reason::Severity,
     timing::{PATIENCE, POLL, WATCH},
     voters::{counted, elect, to_count},

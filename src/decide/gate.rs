@@ -8,7 +8,7 @@
 //! 3. Only a replica with the highest sequence number may be promoted.
 //! 4. SQL Server checks in that replica's own copy whether its databases were synchronized.
 
-use super::{election::Election, plan::Reason};
+use super::{Election, Reason};
 use crate::model::{DatabaseName, Mode, ReplicaName, SequenceNumber};
 use std::collections::BTreeMap;
 

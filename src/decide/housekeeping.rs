@@ -2,10 +2,9 @@
 //! gate.
 
 use super::{
-    databases,
+    Plan, Step, databases,
     diagnose::View,
     observation::{SYNCHRONIZED, SYNCHRONIZING},
-    plan::{Plan, Step},
     rejoin, twin,
 };
 use crate::model::{Mode, ReplicaName, Role, SecondaryConnections, twin::State};

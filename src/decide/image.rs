@@ -1,9 +1,9 @@
 //! A new image is tried on the nodes of a group before the first pod restarts with it (docs/design/updates.md).
 
 use super::{
+    Reason, Step,
     diagnose::{View, list},
     observation::{ImageCheck, Pod},
-    plan::{Reason, Step},
 };
 use crate::model::{
     ReplicaName,

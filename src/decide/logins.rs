@@ -1,10 +1,10 @@
 //! Application logins of a group whose primary serves, and their users in its databases.
 
 use super::{
+    Reason, Step,
     diagnose::{View, list},
     fence,
     observation::Facts,
-    plan::{Reason, Step},
 };
 use crate::model::{DatabaseName, Login, ReplicaName, group::unwanted_roles};
 

@@ -2,10 +2,9 @@
 //! primary.
 
 use super::{
-    Election, commit_quorum, databases,
+    Election, Step, commit_quorum, databases,
     diagnose::{View, list},
     observation::{GroupFacts, Member, Replica},
-    plan::Step,
     requirements, setup,
     timing::INCOMPLETE,
 };

@@ -43,8 +43,9 @@ pub mod warnings;
 pub use election::{Election, Part, Phase};
 pub use fence::{is_closed as fence_is_closed, writers};
 pub use observation::Observation;
-pub use plan::{Plan, Step};
+pub use plan::Plan;
 pub use reason::Reason;
+pub use step::Step;
 
 /// The whole policy: from what one pass observed to what the operator does about it.
 pub fn decide(observation: &Observation) -> Plan {

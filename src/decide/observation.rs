@@ -15,7 +15,7 @@ pub use pod::{FailedPod, ImageCheck, Pod, UpdateFacts, Volume};
 pub use protection::{BackupRequest, JobFacts, JobState, LastDrill, ProtectionFacts, Reported, RestoreFailure};
 pub use replica::{Probe, Refusal, Replica};
 
-use super::{election::Election, twin};
+use super::{Election, twin};
 use crate::model::{
     ActiveUpgrade, DatabaseName, Group, LoginName, ReplicaName, SequenceNumber, Writers, name::is_same,
 };

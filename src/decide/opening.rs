@@ -1,10 +1,10 @@
 //! Opens an election, or says why the operator must not open one.
 
 use super::{
+    Plan, Reason,
     diagnose::View,
     election::{Cause, Election, OldPrimary},
     housekeeping,
-    plan::{Plan, Reason},
     timing::WATCH,
 };
 use std::time::Duration;

@@ -1,8 +1,6 @@
 //! The result of a decision: the steps to take, in waves, and the reason.
 
-pub use super::{reason::Reason, step::Step};
-
-use super::election::Election;
+use super::{Election, Reason, Step};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 

@@ -1,12 +1,10 @@
 //! One replica is elected. These rules check whether it accepts FAILOVER and becomes primary.
 
 use super::{
-    bootstrap,
+    Election, Plan, Reason, Step, bootstrap,
     diagnose::View,
-    election::Election,
     observation::{Facts, FailoverAnswer, GroupFacts},
     opening::{elect_again, waiting_for_answers},
-    plan::{Plan, Reason, Step},
     rejoin,
     settle::settle,
     setup,

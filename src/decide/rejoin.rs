@@ -4,12 +4,10 @@
 //! and by time, never by the text of the error. The waiting times are those that worked for users of SQL Server 2025.
 
 use super::{
-    databases,
+    Election, Reason, Step, databases,
     diagnose::{View, follows},
-    election::Election,
     fence,
     observation::{Facts, GroupFacts, Replica},
-    plan::{Reason, Step},
     setup,
     timing::YOUNG,
 };

@@ -1,11 +1,11 @@
 //! The settings of pods that are created during an update, and pods that are re-created because they do not work.
 
 use super::{
+    Reason, Step,
     diagnose::View,
     image,
     observation::{Observation, Replica},
     outdated::{STARTED, ends_again_and_again, has_failed, is_in_order, outdated},
-    plan::{Reason, Step},
 };
 use crate::model::{ReplicaName, update::UpdateMode};
 use std::time::Duration;

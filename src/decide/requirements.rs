@@ -2,8 +2,8 @@
 //! cannot know this.
 
 use super::{
+    Reason,
     observation::{Facts, Observation, Probe, Server},
-    plan::Reason,
 };
 use crate::model::{
     Mode, ReplicaName,

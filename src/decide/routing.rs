@@ -1,6 +1,6 @@
 //! Checks whether the Services lead clients to the primary.
 
-use super::{diagnose::View, fence, observation::Failing, plan::Step};
+use super::{Step, diagnose::View, fence, observation::Failing};
 use std::time::Duration;
 
 /// Whether the Services lead to the recorded primary. `-rw` may have to lead elsewhere.

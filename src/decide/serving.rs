@@ -1,12 +1,10 @@
 //! Decides for a group whose primary serves. It keeps the group in the state that the spec asks for.
 
 use super::{
-    commit_quorum, databases,
+    Election, Plan, Reason, Step, commit_quorum, databases,
     diagnose::{View, utc},
-    election::Election,
     fence, housekeeping, logins, membership,
     observation::Replica,
-    plan::{Plan, Reason, Step},
     protection::{self, restore},
     rejoin, requirements, routing, setup, switchover,
     timing::{POLL, WATCH},

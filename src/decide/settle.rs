@@ -2,12 +2,9 @@
 //! it, too.
 
 use super::{
-    databases,
+    Election, Plan, Reason, Step, databases,
     diagnose::{View, list},
-    election::Election,
-    failover, fence, housekeeping, membership, opening,
-    plan::{Plan, Reason, Step},
-    rejoin, routing, serving, setup,
+    failover, fence, housekeeping, membership, opening, rejoin, routing, serving, setup,
     timing::{PATIENCE, POLL},
 };
 use crate::model::Role;

@@ -2,9 +2,9 @@
 //! certificates.
 
 use super::{
+    Plan, Reason, Step,
     diagnose::{View, list},
     observation::{Facts, Observation, Probe, Replica},
-    plan::{Plan, Reason, Step},
     twin,
 };
 use crate::model::{ReplicaName, name::hash};

@@ -2,7 +2,7 @@
 
 mod title;
 
-use super::{election::Election, reason::Reason, twin};
+use super::{Election, Reason, twin};
 use crate::model::{
     ActiveUpgrade, DatabaseName, Fence, GroupName, LoginName, Mode, ReplicaName, SecondaryConnections, SequenceNumber,
     backup::Outcome,

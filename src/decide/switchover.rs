@@ -1,13 +1,12 @@
 //! Planned switchovers. A user asks for one with a `Failover` object, or the pod of the primary is deleted or evicted.
 
 use super::{
-    commit_quorum,
+    Plan, Reason, Step, commit_quorum,
     diagnose::View,
     election::{Cause, Election, OldPrimary},
     gate::MUCH_REDO,
     observation::{Observation, Request},
     opening::open_election,
-    plan::{Plan, Reason, Step},
     timing::DELETED,
 };
 use crate::model::ReplicaName;

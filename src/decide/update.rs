@@ -2,14 +2,13 @@
 //! (docs/design/updates.md).
 
 use super::{
-    databases,
+    Plan, Reason, Step, databases,
     diagnose::{View, list, utc},
     election::{Cause, OldPrimary},
     image,
     observation::{FailedPod, Observation},
     opening::open_election,
     outdated::{failed, is_behind, is_in_order, outdated},
-    plan::{Plan, Reason, Step},
     replace::is_released,
     switchover,
     timing::YOUNG,

@@ -8,12 +8,12 @@
 //! | hands over | the old primary goes OFFLINE first, then it is at rest |
 
 use super::{
+    Plan, Reason, Step,
     diagnose::View,
     election::{Election, OldPrimary},
     gate::Answer,
     housekeeping::RESOLVING,
     observation::{Facts, GroupFacts},
-    plan::{Plan, Reason, Step},
     timing::{POLL, STILL_CONNECTED, WATCH},
 };
 use crate::model::{Mode, ReplicaName, Role, SequenceNumber, version::parts};
