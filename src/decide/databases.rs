@@ -12,8 +12,8 @@ use crate::model::{DatabaseName, Mode, ReplicaName};
 /// Managed databases that were in the group before and are gone from the primary. A user has to decide about them. The
 /// operator never replaces one by an empty database.
 fn missing<'a>(view: &View<'a>) -> impl Iterator<Item = &'a DatabaseName> {
-    let own = view.observation.facts(view.record.primary());
     let observation = view.observation;
+    let own = observation.facts(view.record.primary());
     // SQL Server 2022 was observed to hide a database while it recovers. The group's configuration still lists it.
     let gone = |facts: &Facts, name: &DatabaseName| {
         let listed = facts.group.as_ref().is_some_and(|group| group.databases.contains_key(name));

@@ -88,13 +88,10 @@ pub struct Observation {
     /// Replicas on which the operator still has to end client sessions. Most of them are former primaries.
     #[serde(default)]
     pub staying: BTreeSet<ReplicaName>,
-    /// What is known of the update of the pods.
     #[serde(default)]
     pub update: UpdateFacts,
-    /// What is known of backups and restores.
     #[serde(default)]
     pub protection: ProtectionFacts,
-    /// What is known of the twin.
     #[serde(default)]
     pub twin: Box<twin::Facts>,
     /// Whether the user changed more of the spec than `paused` while it is paused.

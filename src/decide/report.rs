@@ -73,6 +73,7 @@ pub fn report(observation: &Observation, plan: &Plan) -> Report {
     let wanted_now = |name: &&ReplicaName| observation.group.replicas.contains_key(*name);
     let synchronized =
         if serving.is_some() { view.synchronized_secondaries().filter(wanted_now).count() as u32 } else { 0 };
+    let version = observation.facts(record.primary()).map(|facts| facts.server.version.clone());
     let update = update::progress(&view, plan);
     let mut conditions = conditions(&view, plan, routed, synchronized, wanted);
     conditions.push(updated(update.as_ref(), plan));
@@ -84,10 +85,7 @@ pub fn report(observation: &Observation, plan: &Plan) -> Report {
         sequence_number: serving.map(|own| own.number.to_string()),
         synced: format!("{synchronized}/{wanted}"),
         commit_quorum: serving.map_or(record.commit_quorum, |own| own.commit_quorum),
-        version: observation
-            .facts(record.primary())
-            .map(|facts| facts.server.version.clone())
-            .filter(|version| !version.is_empty()),
+        version: version.filter(|version| !version.is_empty()),
         warnings: super::warnings::warnings(&view),
         update,
     }
@@ -116,10 +114,8 @@ fn conditions(view: &View<'_>, plan: &Plan, routed: bool, synchronized: u32, wan
     let stalled = plan.reason.severity() == Severity::Stalled;
     // Something that the spec asks for is not in force if its step fails again and again.
     let failing = super::warnings::failing(&view.observation.failing).filter(|_| view.observation.record.is_some());
-    let fails = failing
-        .clone()
-        .filter(|_| matches!(plan.reason, Reason::Healthy | Reason::Following))
-        .map(|fails| (Reason::StepFails, fails));
+    let is_well = matches!(plan.reason, Reason::Healthy | Reason::Following);
+    let fails = failing.clone().filter(|_| is_well).map(|fails| (Reason::StepFails, fails));
     let not_routed = routing::not_routed(view).map(|why| (Reason::NotRouted, why));
     let (reason, why) = not_routed.or(fails).unwrap_or_else(|| (plan.reason, plan.message.clone()));
     let complete = reason.is_rest() || reason == Reason::Paused && !view.observation.postponed;

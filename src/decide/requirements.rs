@@ -18,17 +18,14 @@ const WITHOUT_GROUPS: [&str; 2] = ["Express", "Web"];
 
 /// The first requirement that an instance does not meet, and what a user can do about it.
 pub fn unmet(observation: &Observation) -> Option<(Reason, String)> {
-    let mut problems = observation.wanted().filter_map(|(name, replica)| {
+    let problem = observation.wanted().find_map(|(name, replica)| {
         let server = &replica.facts()?.server;
         alone(name, replica.mode, server)
             .or_else(|| beside_configuration_only(observation, name, server))
             .or_else(|| too_many_synchronous(observation.group.synchronous(), name, server))
     });
-    let problem = problems
-        .next()
-        .or_else(|| cut(observation))
-        .or_else(|| other_version(observation))
-        .or_else(|| basic(observation));
+    let problem =
+        problem.or_else(|| cut(observation)).or_else(|| other_version(observation)).or_else(|| basic(observation));
     let problem = problem.or_else(|| other_collation(observation, |facts| facts.group.is_none()));
     problem.map(|message| (Reason::Unsupported, message))
 }

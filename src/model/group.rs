@@ -39,7 +39,6 @@ pub struct Group {
     /// How pods get the settings of a changed spec.
     #[serde(default)]
     pub update: Update,
-    /// Backups and restores.
     #[serde(default)]
     pub protection: Protection,
     /// The group that leads or follows this one.

@@ -65,13 +65,10 @@ pub fn parse_upgrade(object: &RollingUpgrade) -> Result<DesiredUpgrade, FieldErr
 fn slot(validator: &mut Validator, field: &str, slot: &UpgradeSlot) -> Option<(GroupName, String)> {
     let endpoint = slot.endpoint.trim();
     names::object(validator, &format!("{field}.endpoint"), endpoint);
-    match GroupName::new(&slot.availability_group) {
-        Ok(name) => Some((name, endpoint.to_owned())),
-        Err(error) => {
-            validator.reject(format!("{field}.availabilityGroup"), error.to_string(), "name an AvailabilityGroup");
-            None
-        }
-    }
+    let field = format!("{field}.availabilityGroup");
+    let name = GroupName::new(&slot.availability_group);
+    let name = name.map_err(|error| validator.reject(field, error.to_string(), "name an AvailabilityGroup")).ok()?;
+    Some((name, endpoint.to_owned()))
 }
 
 fn differ(validator: &mut Validator, spec: &spec::RollingUpgradeSpec) {

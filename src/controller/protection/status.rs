@@ -96,6 +96,11 @@ fn last_drill(status: Before<'_>) -> Option<&DrillStatus> {
     status?.backup.as_ref()?.drill.as_ref()
 }
 
+/// A warning of the status, if it is about backups.
+fn own(warning: &Warning) -> Option<(Reason, String)> {
+    Some((warning.reason.parse().ok()?, warning.message.clone()))
+}
+
 /// `Recoverable` and `Proven`, as far as the spec asks for backups and drills.
 pub fn conditions(observation: &Observation, before: Before<'_>) -> Vec<Condition> {
     if observation.group.protection.backup.is_none() {
@@ -112,11 +117,8 @@ pub fn conditions(observation: &Observation, before: Before<'_>) -> Vec<Conditio
 }
 
 pub fn warnings(observation: &Observation, before: Before<'_>) -> Vec<Warning> {
-    let known = || {
-        let known =
-            before.filter(|_| observation.group.protection.backup.is_some()).into_iter().flat_map(|it| &it.warnings);
-        known.filter_map(|warning| Some((warning.reason.parse::<Reason>().ok()?, warning.message.clone()))).collect()
-    };
+    let kept = before.filter(|_| observation.group.protection.backup.is_some());
+    let known = || kept.into_iter().flat_map(|status| &status.warnings).filter_map(own).collect();
     let mut all = recoverable::reports(observation).map_or_else(known, |reports| recoverable::warnings(&reports));
     // A user who has named a moment is warned, so that they do not mistake other data for that of the moment.
     let has_moment = observation.group.protection.restore_from.as_ref().is_some_and(|from| from.moment.is_some());
@@ -236,7 +238,7 @@ pub fn events(before: Before<'_>, after: &AvailabilityGroupStatus) -> Vec<(Reaso
     }
     events.extend(restored.and_then(|restored| Some((Reason::NothingRestored, restored.message.clone()?))));
     let new = after.warnings.iter().filter(|warning| before.is_none_or(|before| !before.warnings.contains(warning)));
-    events.extend(new.filter_map(|warning| Some((warning.reason.parse::<Reason>().ok()?, warning.message.clone()))));
+    events.extend(new.filter_map(own));
     events.dedup();
     events
 }

@@ -48,9 +48,9 @@ pub fn adapt_spec(observation: &mut Observation) {
         let is_forced = |it: &Record| it.change.as_ref().is_some_and(|change| change.forced);
         if record(observation).is_some_and(|it| is_forced(it) && observation.since(it.since / 1_000) < eras::HAND_OVER)
         {
-            let names = observation.group.managed();
             let sources = &observation.group.protection.sources;
-            observation.known_databases.extend(names.filter(|name| !sources.contains_key(*name)).cloned());
+            let names = observation.group.managed().filter(|name| !sources.contains_key(*name));
+            observation.known_databases.extend(names.cloned());
         }
         let annotations = observation.group.twin.iter().flat_map(|twin| twin.leader_annotations.clone());
         return observation.group.pods.read_write.annotations.extend(annotations);

@@ -7,14 +7,17 @@ use crate::{
 };
 use serde::{Deserialize, Serialize};
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, strum::IntoStaticStr)]
 pub enum Step {
     /// Create the tables that the twin reads, and its login with this password hash.
+    #[strum(serialize = "AdmitTwin")]
     Admit(String),
     /// Drop that login and those tables.
+    #[strum(serialize = "ForgetTwin")]
     Forget,
     /// Store what the twin reads. Refused if a record with a higher serial is stored.
     #[serde(rename = "Tell")]
+    #[strum(serialize = "TellTwin")]
     StoreRow(Box<Row>),
     /// Create the application logins of the leader, and store this text, which identifies them.
     CarryLogins(String),
@@ -27,15 +30,19 @@ pub enum Step {
 /// Both members of a link with their `LISTENER_URL`, the leader first.
 pub type Members = [(GroupName, String); 2];
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, strum::IntoStaticStr)]
 pub enum Change {
     /// On the leader.
+    #[strum(serialize = "CreateLink")]
     Create { link: GroupName, members: Members },
     /// On the follower.
+    #[strum(serialize = "JoinLink")]
     Join { link: GroupName, members: Members },
     /// On either side, for its own definition of the link.
+    #[strum(serialize = "SetLinkAddresses")]
     SetAddresses { link: GroupName, members: Members },
     /// Whether every commit needs the other side.
+    #[strum(serialize = "RequireTwin")]
     Require { link: GroupName, required: bool },
     /// `FORCE_FAILOVER_ALLOW_DATA_LOSS`, the only way to change the leading side of a link.
     Promote(GroupName),
@@ -53,22 +60,9 @@ impl Step {
     /// The name of the step, for metrics and logs.
     pub fn name(&self) -> &'static str {
         match self {
-            Self::Admit(_) => "AdmitTwin",
-            Self::Forget => "ForgetTwin",
-            Self::StoreRow(_) => "TellTwin",
-            Self::CarryLogins(_) => "CarryLogins",
             Self::Shared(step) => step.name(),
-            Self::Change { change, .. } => match change {
-                Change::Create { .. } => "CreateLink",
-                Change::Join { .. } => "JoinLink",
-                Change::SetAddresses { .. } => "SetLinkAddresses",
-                Change::Require { .. } => "RequireTwin",
-                Change::Promote(_) => "Promote",
-                Change::StepDown(_) => "StepDown",
-                Change::DropLink(_) => "DropLink",
-                Change::JoinCopy { .. } => "JoinCopy",
-                Change::DropCopy(_) => "DropCopy",
-            },
+            Self::Change { change, .. } => change.into(),
+            _ => self.into(),
         }
     }
 

@@ -124,12 +124,11 @@ fn is_held_by_rehearsal(view: &View<'_>) -> bool {
 /// Gives the attempt up before the log that is held for the stage fills production's volume.
 pub fn held_back(view: &View<'_>) -> Option<Plan> {
     let (primary, facts) = view.production.primary()?;
-    let full = view.record.inputs.databases.iter().find_map(|name| {
+    let (database, used) = view.record.inputs.databases.iter().find_map(|name| {
         let used = facts.marks(name)?.log_used_percent?;
         let held = facts.databases.get(name)?.log_wait == "AVAILABILITY_REPLICA";
         (held && used >= LOG_LIMIT).then_some((name, used))
-    });
-    let (database, used) = full?;
+    })?;
     let message = format!(
         "the log of {database} on {primary} is {used} % full and held for the stage, more than {LOG_LIMIT} %: the link is dropped"
     );

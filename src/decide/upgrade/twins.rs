@@ -29,12 +29,12 @@ fn heard(observation: &Observation) -> Option<Result<&Following, String>> {
 
 /// The same, if it is about the present attempt.
 fn heard_of<'a>(view: &View<'a>) -> Option<Result<&'a Following, String>> {
-    let is_present = |there: &'a Following| {
-        (there.token == view.token())
-            .then_some(there)
-            .ok_or("the other region has not heard of this attempt yet".into())
-    };
-    Some(heard(view.observation)?.and_then(is_present))
+    match heard(view.observation)? {
+        Ok(there) if there.token != view.token() => {
+            Some(Err("the other region has not heard of this attempt yet".into()))
+        }
+        heard => Some(heard),
+    }
 }
 
 /// Why the other region is not ready for this script.
