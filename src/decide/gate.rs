@@ -8,7 +8,7 @@
 //! 3. Only a replica with the highest sequence number may be promoted.
 //! 4. SQL Server checks in that replica's own copy whether its databases were synchronized.
 
-use super::{election::Election, plan::Reason};
+use super::{Election, Reason};
 use crate::model::{DatabaseName, Mode, ReplicaName, SequenceNumber};
 use std::collections::BTreeMap;
 
@@ -60,18 +60,10 @@ pub struct Preferences<'a> {
 /// What the gate decides.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// Promote a replica.
-    Elect {
-        candidate: ReplicaName,
-        /// The highest sequence number, which the candidate has.
-        number: SequenceNumber,
-    },
-    /// Promote no replica.
-    Refuse {
-        reason: Reason,
-        /// What is missing, in one sentence.
-        message: String,
-    },
+    /// Promote a replica. It has the highest sequence number.
+    Elect { candidate: ReplicaName, number: SequenceNumber },
+    /// Promote no replica. The message says in one sentence what is missing.
+    Refuse { reason: Reason, message: String },
 }
 
 /// Decides which replica an election promotes.

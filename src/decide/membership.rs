@@ -2,10 +2,9 @@
 //! primary.
 
 use super::{
-    Election, commit_quorum, databases,
-    diagnose::View,
+    Election, Step, commit_quorum, databases,
+    diagnose::{View, list},
     observation::{GroupFacts, Member, Replica},
-    plan::Step,
     requirements, setup,
     timing::INCOMPLETE,
 };
@@ -104,8 +103,7 @@ pub fn difference(view: &View<'_>) -> Option<String> {
         Some(trouble) => format!("{name} is to join ({trouble})"),
     });
     let goes = own.members.keys().filter(|name| !wanted.contains_key(*name)).map(|name| format!("{name} is to leave"));
-    let all: Vec<_> = comes.chain(goes).collect();
-    (!all.is_empty()).then(|| format!("{}{}", all.join(", "), view.postponed()))
+    Some(list(comes.chain(goes))? + &view.postponed())
 }
 
 /// Changes the modes of replicas. An asynchronous replica that became primary by a forced failover becomes synchronous.
