@@ -188,13 +188,8 @@ pub fn own_job(run: &ScriptRun<'_>, template: &Map<String, Value>) -> Value {
         ("QUORATE_AUTHORITIES_FILE", format!("{AUTHORITIES}/ca.crt")),
     ];
     let env: Vec<_> = variables.iter().map(|(name, value)| json!({ "name": name, "value": value })).collect();
-    let mut spec = Value::Object(spec);
-    if let Some(template) = spec.get_mut("template").and_then(Value::as_object_mut)
-        && let Some(metadata) = template.entry("metadata").or_insert_with(|| json!({})).as_object_mut()
-        && let Some(labels) = metadata.entry("labels").or_insert_with(|| json!({})).as_object_mut()
-    {
-        labels.insert(UPGRADE.into(), json!(run.desired.name));
-    }
+    let label = json!({ "template": { "metadata": { "labels": { UPGRADE: run.desired.name } } } });
+    let mut spec = merged(spec.into(), label);
     complete(&mut spec, "/template/metadata", "annotations", &stays());
     if let Some(pod) = spec.pointer_mut("/template/spec").and_then(Value::as_object_mut) {
         pod.insert("restartPolicy".into(), json!("Never"));
