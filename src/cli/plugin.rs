@@ -159,7 +159,7 @@ impl Command {
             Self::Status { group, watch: true, cluster } => cluster.with(|session| status::watch(session, group)),
             Self::Status { group, cluster, .. } => cluster.with(|session| status::status(session, group)),
             Self::Why(it) => match it.cluster.with(|session| why::why(session, &it.group)) {
-                Ok((text, false)) => {
+                Ok((text, is_well)) if !is_well => {
                     print_answer(Ok(text));
                     return Exit::InTheWay;
                 }

@@ -62,7 +62,7 @@ pub fn run(arguments: Arguments) -> Exit {
         Ok(runtime) => runtime,
         Err(error) => return failed("no runtime", error),
     };
-    let exit = runtime.block_on(operate(arguments)).unwrap_or_else(|failed| failed);
+    let exit = runtime.block_on(operate(arguments)).unwrap_or_else(|exit| exit);
     // A name lookup that hangs must not delay the exit.
     runtime.shutdown_timeout(Duration::from_millis(200));
     exit

@@ -71,10 +71,13 @@ fn word(text: &str) -> Result<String, String> {
 
 /// Runs the script. Its progress goes to standard output, followed by the reason if it fails.
 pub fn run(arguments: &Arguments) -> Exit {
-    let run = |(script, order)| job::operated(async |stop| script::run(&Tcp, &script, &order, stop, &mut say).await);
-    let (exit, words) = match prepared(arguments).map(run) {
-        Ok(Ok(slowest)) => (Exit::Done, slowest),
-        Ok(Err(why)) => (Exit::Failed, why),
+    let (exit, words) = match prepared(arguments) {
+        Ok((script, order)) => {
+            match job::operated(async |stop| script::run(&Tcp, &script, &order, stop, &mut say).await) {
+                Ok(slowest) => (Exit::Done, slowest),
+                Err(why) => (Exit::Failed, why),
+            }
+        }
         Err(why) => (Exit::Usage, why),
     };
     if exit != Exit::Done {

@@ -178,7 +178,11 @@ async fn certificates(kube: &Kube, group: &Group, keys: &Keys) -> Result<(), Err
             .ok_or_else(|| Error::Refused(format!("Secret {} holds no CA", resources::authority_secret_name(group))))?,
         _ => {
             let (made, secret) = resources::authority(group, &keys.next().await?).map_err(refused)?;
-            if kept.is_some() { kube.apply(&secret).await } else { kube.create_if_absent(&secret).await }?;
+            if kept.is_some() {
+                kube.apply(&secret).await?;
+            } else {
+                kube.create_if_absent(&secret).await?;
+            }
             made
         }
     };

@@ -332,12 +332,12 @@ impl Instances {
         let asked = ProbeQuery { group: &self.group, replica, major };
         let answer = self.run(replica, &Batch { within, ..query(asked.batch()) }).await;
         let probe = match answer.and_then(|answer| asked.read(&answer)) {
-            _ if self.access.is_none() => Probe::silent("its secrets are not there yet"),
             Ok(facts) if !probe::is_from(&facts, replica) => {
                 let why = format!("{} answers in its place", facts.server.name);
                 Probe::Silent { why, server: Some(facts.server.name), in_upgrade: false }
             }
             Ok(facts) => Probe::Answered(Box::new(facts)),
+            Err(_) if self.access.is_none() => Probe::silent("its secrets are not there yet"),
             // The operator sets the instance up again, which also restores missing rights.
             Err(error) if error.is_login_refused() || error.is_right_missing() => Probe::LoginRefused,
             Err(error) => Probe::Silent { why: error.to_string(), server: None, in_upgrade: error.is_in_upgrade() },

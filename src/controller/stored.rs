@@ -10,15 +10,15 @@ use std::{collections::BTreeSet, time::Duration};
 
 /// The record in the status of the object. A record that cannot be read counts as lost.
 pub fn record_of(object: &AvailabilityGroup) -> Option<Election> {
-    let election = object.status.as_ref()?.election.as_ref()?;
-    let warn = |error: &_| tracing::warn!(%error, group = object.metadata.name, "status.election cannot be read");
-    Election::try_from(election.clone()).inspect_err(warn).ok()
+    Election::try_from(object.status.as_ref()?.election.clone()?).ok()
 }
 
 /// Why the record in the status cannot be read. `None`: it can, or there is none.
 pub fn record_error(object: &AvailabilityGroup) -> Option<String> {
     let election = object.status.as_ref()?.election.clone()?;
-    Election::try_from(election).err().map(|error| error.to_string())
+    let error = Election::try_from(election).err()?;
+    tracing::warn!(%error, group = object.metadata.name, "status.election cannot be read");
+    Some(error.to_string())
 }
 
 /// The upgrade in which a group takes part, according to its status.

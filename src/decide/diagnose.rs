@@ -116,6 +116,9 @@ impl<'a> View<'a> {
         if replica.is_in_upgrade() {
             return Some("SQL Server upgrades its system databases".into());
         }
+        if pod.trouble.is_empty() {
+            return None;
+        }
         // Kubernetes may return text of any length, and the text becomes part of the record.
         let mut trouble: String = pod.trouble.chars().take(300).collect();
         // Otherwise it may be re-created from the former settings.
@@ -126,7 +129,7 @@ impl<'a> View<'a> {
                 "; its pod was made from older settings: delete pod {name}, and it is re-created from the present ones"
             );
         }
-        (!pod.trouble.is_empty()).then_some(trouble)
+        Some(trouble)
     }
 
     /// The name of the upgrade that rehearses its script on this replica, if one does.

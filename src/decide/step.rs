@@ -13,9 +13,8 @@ use std::collections::BTreeSet;
 
 /// One change in SQL Server or in Kubernetes.
 ///
-/// A step for SQL Server runs on `replica`, unless it runs on the primary and has a field for that. The instance itself
-/// checks the conditions of the step. In particular, it refuses a step if it has stored a newer `epoch` than that of
-/// the step, which is the number of an election.
+/// A step for SQL Server runs on `primary` if it has that field, and otherwise on `replica`. The instance itself checks the
+/// conditions of the step. In particular, it refuses a step if it has stored a newer `epoch`, the number of an election.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, strum::IntoStaticStr)]
 pub enum Step {
     /// Write the record. The API server refuses it if the object has changed since this pass read it.
@@ -146,6 +145,7 @@ pub enum Step {
     /// for a stage that will never read it.
     DropLink {
         replica: ReplicaName,
+        /// The distributed availability group.
         link: GroupName,
         /// Whether the replica is the primary of its group.
         leads: bool,

@@ -28,7 +28,7 @@ fn group() -> Group {
     });
     let mut group: Group = serde_json::from_value(text).unwrap();
     group.pods.by_mode = BTreeMap::from([(Mode::Synchronous, settings)]);
-    group.pods.admin_generated = true;
+    group.pods.admin_secret = ("orders-admin".into(), "password".into());
     group.databases = vec![crate::model::Database {
         name: DatabaseName::new("orders").unwrap(),
         management: crate::model::Management::Managed,

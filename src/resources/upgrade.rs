@@ -188,8 +188,10 @@ pub fn own_job(run: &ScriptRun<'_>, template: &Map<String, Value>) -> Value {
         ("QUORATE_AUTHORITIES_FILE", format!("{AUTHORITIES}/ca.crt")),
     ];
     let env: Vec<_> = variables.iter().map(|(name, value)| json!({ "name": name, "value": value })).collect();
-    let label = json!({ "template": { "metadata": { "labels": { UPGRADE: run.desired.name } } } });
-    let mut spec = merged(spec.into(), label);
+    let mut spec = merged(json!({ "template": { "metadata": { "labels": {} } } }), spec.into());
+    if let Some(labels) = spec.pointer_mut("/template/metadata/labels").and_then(Value::as_object_mut) {
+        labels.insert(UPGRADE.into(), json!(run.desired.name));
+    }
     complete(&mut spec, "/template/metadata", "annotations", &stays());
     if let Some(pod) = spec.pointer_mut("/template/spec").and_then(Value::as_object_mut) {
         pod.insert("restartPolicy".into(), json!("Never"));

@@ -144,7 +144,7 @@ pub(super) fn pod_fields(settings: &PodSettings, fields: &[&str]) -> Value {
     fields.iter().filter_map(|field| Some((*field, settings.pod.get(*field)?.clone()))).collect()
 }
 
-/// The spec of a pod: its `own` fields, and those that every pod of a group has.
+/// The spec of a pod: its `own` fields, and those that every pod of a group has, which win.
 pub(super) fn pod_spec(group: &Group, settings: &PodSettings, own: Value) -> Value {
     let common = json!({
         "enableServiceLinks": false,

@@ -212,7 +212,7 @@ mod tests {
         assert!(Error::Lost(String::new()).is_doubtful());
         assert!(refused(41_149, 16).is_doubtful());
         assert!(refused(596, 21).is_doubtful());
-        assert!(!refused(41_142, 16).is_doubtful());
+        assert!(!refused(41_142, 16).is_doubtful(), "FAILOVER was refused");
         assert!(!Error::Retry(String::new()).is_doubtful());
     }
 

@@ -43,7 +43,7 @@ fn script_jobs(stage: &Group) -> [Value; 2] {
         lent: None,
     };
     let run = ScriptRun { desired: &desired, attempt: 1, stage, login: "script", order: &order };
-    let template = json!({ "ttlSecondsAfterFinished": 0, "template": {} });
+    let template = json!({ "ttlSecondsAfterFinished": 0, "template": { "metadata": null } });
     let own = resources::upgrade::own_job(&run, template.as_object().unwrap());
     [resources::upgrade::script_job(&run, "files"), own]
 }
@@ -53,6 +53,14 @@ fn script_jobs(stage: &Group) -> [Value; 2] {
 fn kubernetes_does_not_delete_the_job_of_a_script() {
     for job in script_jobs(&group("three-synchronous.yaml")) {
         assert!(job["spec"].get("ttlSecondsAfterFinished").is_none(), "{job}");
+    }
+}
+
+/// A NetworkPolicy lets the script in by this label.
+#[test]
+fn the_pod_of_a_script_has_the_label_of_its_upgrade_even_if_its_template_has_no_metadata() {
+    for job in script_jobs(&group("three-synchronous.yaml")) {
+        assert!(job["spec"]["template"]["metadata"]["labels"]["quorate.dev/upgrade"].is_string(), "{job}");
     }
 }
 

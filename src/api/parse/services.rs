@@ -11,10 +11,13 @@ use crate::{
 };
 use serde_json::json;
 
+/// The fields that go into the spec of a Service as they are.
+const PASSED_ON: [&str; 3] = ["externalTrafficPolicy", "loadBalancerClass", "loadBalancerSourceRanges"];
+
 pub(super) fn service(settings: Option<pods::ServiceSettings>) -> ServiceSettings {
     let settings = settings.unwrap_or_default();
     let mut more = json!(settings).as_object().cloned().unwrap_or_default();
-    more.retain(|field, _| !["type", "annotations", "port"].contains(&field.as_str()));
+    more.retain(|field, _| PASSED_ON.contains(&field.as_str()));
     ServiceSettings {
         kind: settings.type_.map(|kind| kind.to_string()),
         annotations: settings.annotations,

@@ -92,12 +92,12 @@ fn plan(observation: &Observation) -> Plan {
     }
     // Rolling back needs production alone, so a missing stage does not stop it.
     let goes_back = record.step == UpgradeStep::RollingBack || record.step.is_read_only() || observation.desired.abort;
-    let [deleted, absent] =
+    let [no_production, no_stage] =
         observation.desired.slots.clone().map(|(name, _)| Group::absent(name, observation.desired.namespace.clone()));
-    let stage = observation.stage.found.as_ref().or(goes_back.then_some(&absent));
+    let stage = observation.stage.found.as_ref().or(goes_back.then_some(&no_stage));
     // After the switch, users need production no more: its group may be deleted at any time.
     let is_needless = matches!(record.step, UpgradeStep::Soaking | UpgradeStep::Retiring);
-    let production = observation.production.found.as_ref().or(is_needless.then_some(&deleted));
+    let production = observation.production.found.as_ref().or(is_needless.then_some(&no_production));
     let (Some(production), Some(stage)) = (production, stage) else {
         return groups_missing(observation);
     };

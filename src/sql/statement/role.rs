@@ -111,7 +111,7 @@ pub(super) fn leave(epoch: u64, primary: &ReplicaName, context: &Context<'_>) ->
 }
 
 /// Checks epoch, role and sequence number, then sends FAILOVER. With `force`, it sends the form that discards what only
-/// other replicas have. The statement returns before the role changes.
+/// other replicas have. The statement returns before the role changes. [`crate::decide::Step::Failover`] explains the rest.
 pub(super) fn failover(
     replica: &ReplicaName,
     epoch: u64,
