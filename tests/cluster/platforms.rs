@@ -40,9 +40,14 @@ fn without_a_default_storage_class_the_status_says_what_to_do_and_naming_one_res
     let class = "/spec/volumeClaimTemplates/0/spec/storageClassName";
     wait_for(60, "the class in the set", &set, |set| (text(set, class) == "lab").then_some(()));
     wait_for(60, "pods that have an owner again", &set, |set| (set["status"]["replicas"] == 3).then_some(()));
-    // If the scheduler has looked at the claims just before they got their class, it tries the pod again after five
-    // minutes.
-    wait_for_condition(400, &GROUP, "Ready", "True");
+    // If the scheduler has looked at a claim just before it got its class, it tries the pod again only after five minutes,
+    // or when the claim changes once more.
+    for claim in ["data-orders-0", "data-orders-1", "data-orders-2"] {
+        let has_class = |claim: &serde_json::Value| (text(claim, "/spec/storageClassName") == "lab").then_some(());
+        wait_for(60, "the class in a claim", &["pvc", "-n", NAMESPACE, claim], has_class);
+        kubectl(&["annotate", "pvc", "-n", NAMESPACE, claim, "lab.local/changed=once-more"]);
+    }
+    wait_for_condition(120, &GROUP, "Ready", "True");
     assert_eq!(pods(), before);
     drop(way);
 }

@@ -209,6 +209,18 @@ fn a_production_that_is_deleted_after_the_switch_ends_the_upgrade_well() {
 }
 
 #[test]
+fn after_a_rollback_the_stage_is_not_taken_for_a_production_that_was_deleted() {
+    let mut world = World::new();
+    until(&mut world, "the stage has the link", 120, |world| world.has_link(1));
+    let linked = world.observe().stage.found;
+    fails_in_its_script(&mut world);
+    let mut observation = world.observe();
+    (observation.production.found, observation.stage.found) = (None, linked);
+    let plan = decide(&observation);
+    assert_eq!((plan.reason, plan.steps().count()), (Reason::RolledBack, 0), "{plan:?}");
+}
+
+#[test]
 fn a_corrected_script_is_another_attempt_on_a_stage_that_was_emptied() {
     let mut world = World::new();
     fails_in_its_script(&mut world);
