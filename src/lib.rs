@@ -23,11 +23,11 @@ pub mod api;
 pub mod backup;
 pub mod cli;
 pub mod controller;
-pub mod decide;
 pub mod k8s;
 pub mod leader;
-pub mod model;
 pub mod resources;
 pub mod sql;
 pub mod store;
 pub mod telemetry;
+
+pub use quorate_policy::{decide, model};

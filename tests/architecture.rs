@@ -62,6 +62,7 @@ fn every_module_uses_only_those_below_it() {
         ("telemetry", &["decide"]),
         ("controller", &["api", "decide", "k8s", "leader", "model", "resources", "sql", "telemetry"]),
         ("cli", &["api", "backup", "controller", "decide", "leader", "model", "resources", "sql", "telemetry"]),
+        ("policy", &[]),
         ("main", &[]),
         ("lib", &[]),
     ]);

@@ -3,7 +3,7 @@
 
 use super::world::{World, group, name};
 use proptest::{collection, prelude::*};
-use quorate::{
+use quorate_policy::{
     decide::{
         self, Election, Observation, Phase, Plan, Step,
         diagnose::View,
@@ -195,8 +195,11 @@ fn any_fence(tape: &mut Tape, observation: &mut Observation) {
         emptying: false,
     });
     observation.upgrade_gone = observation.upgrade.is_some() && tape.pick(&[false, true]);
-    observation.routed.writers =
-        if tape.pick(&[false, true]) { quorate::model::Writers::Readers } else { quorate::model::Writers::Primary };
+    observation.routed.writers = if tape.pick(&[false, true]) {
+        quorate_policy::model::Writers::Readers
+    } else {
+        quorate_policy::model::Writers::Primary
+    };
     for replica in observation.replicas.values_mut() {
         if let Probe::Answered(facts) = &mut replica.probe {
             let mark = tape.maybe(&["other".to_string(), String::new()]);

@@ -8,7 +8,7 @@ use super::{
     three::*,
     world::{Fate, World, group, name},
 };
-use quorate::{
+use quorate_policy::{
     decide::{Reason, Step},
     model::{Role, SequenceNumber},
 };

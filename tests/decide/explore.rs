@@ -4,7 +4,7 @@
 //! effect late or never, and a few faults and writes.
 
 use super::world::{Copy, Fate, World, group};
-use quorate::decide::{Election, Reason, Step};
+use quorate_policy::decide::{Election, Reason, Step};
 use standin::faults::FailoverEngine;
 use std::{
     collections::{HashSet, VecDeque, hash_map::DefaultHasher},

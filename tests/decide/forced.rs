@@ -1,7 +1,7 @@
 //! What happens to a `Failover` object when the group has no primary.
 
 use crate::{SOON, three, world};
-use quorate::{
+use quorate_policy::{
     decide::{Reason, Step, observation::Request},
     model::{FailoverMode, Mode, SequenceNumber},
 };
@@ -71,7 +71,7 @@ fn an_old_primary_that_was_left_behind_never_takes_the_group_back() {
     let old = world.instance("orders-0");
     old.up = true;
     let copy = old.copy.as_mut().unwrap();
-    (copy.role, copy.number) = (quorate::model::Role::Primary, SequenceNumber::new(9, 9));
+    (copy.role, copy.number) = (quorate_policy::model::Role::Primary, SequenceNumber::new(9, 9));
     for _ in 0..60 {
         world.pass();
     }

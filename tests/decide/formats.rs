@@ -1,7 +1,7 @@
 //! Instances and records of other formats.
 
 use super::world::{World, group, name};
-use quorate::{
+use quorate_policy::{
     decide::{
         self, Election, Observation, Reason, Step,
         observation::{Facts, Probe},

@@ -1,7 +1,7 @@
 //! Who may be promoted (`src/decide/gate.rs`). Where the rule is a table, the tests cover every case.
 
 use super::world::name;
-use quorate::{
+use quorate_policy::{
     decide::{
         Election, Reason,
         election::OldPrimary,

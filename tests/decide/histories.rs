@@ -2,7 +2,7 @@
 //! the group accepts writes again when the faults end.
 
 use super::world::{Fate, World, group};
-use quorate::model::ReplicaName;
+use quorate_policy::model::ReplicaName;
 use standin::faults::FailoverEngine;
 use std::time::Duration;
 
@@ -125,7 +125,7 @@ fn run(seed: u64, mut world: World) {
     // A replica that cannot return in any other way leaves the group and joins it again after five minutes.
     let bound = Duration::from_secs(600);
     let took = world.until(&format!("seed {seed}: healthy again"), bound, |w, plan| {
-        plan.reason == quorate::decide::Reason::Healthy && w.primaries().len() == 1
+        plan.reason == quorate_policy::decide::Reason::Healthy && w.primaries().len() == 1
     });
     let again = world.history.iter().any(|line| line.contains("Leave {"));
     assert!(again || took < Duration::from_secs(120), "seed {seed}: healthy after {took:?}");

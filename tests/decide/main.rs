@@ -20,7 +20,7 @@ mod upgrade;
 mod warnings;
 mod world;
 
-use quorate::{
+use quorate_policy::{
     decide::{Election, Reason, Step, election::Leadership, observation::Request},
     model::{FailoverMode, Role},
 };

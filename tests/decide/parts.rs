@@ -1,7 +1,7 @@
 //! How long each part of a change of the primary took, even if several operator processes took part in it.
 
 use super::world::{World, group, name};
-use quorate::{
+use quorate_policy::{
     decide::{
         self, Election, Part,
         election::{Cause, OldPrimary, Times},

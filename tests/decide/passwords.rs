@@ -1,12 +1,12 @@
 //! What the operator does after a user has changed passwords in Secrets.
 
 use super::world::{World, group, name};
-use quorate::decide::{
+use quorate_policy::decide::{
     self, Observation, Plan, Reason, Step,
     observation::{Probe, Refusal},
     report,
 };
-use quorate::model::condition::ConditionType;
+use quorate_policy::model::condition::ConditionType;
 use std::time::Duration;
 
 /// A healthy group while the Secrets are at version 2. `told` has the password version that each instance has stored.

@@ -4,7 +4,7 @@ use super::{
     SOON,
     world::{Fate, World, group, name},
 };
-use quorate::{decide::Step, model::ReplicaName};
+use quorate_policy::{decide::Step, model::ReplicaName};
 use standin::faults::FailoverEngine;
 use std::time::Duration;
 
@@ -86,7 +86,7 @@ pub fn goes_on_and_heals(world: &mut World) {
 
 /// A user requests A as primary.
 pub fn move_to_a(world: &mut World) {
-    use quorate::decide::observation::Request;
+    use quorate_policy::decide::observation::Request;
     if world.primaries() != [A] {
         world.request = Some(Request { name: "back".into(), target: Some(name(A)), ..Request::default() });
         world.until("answered", LATER, |w, _| !w.answers.is_empty());
@@ -100,6 +100,6 @@ pub fn move_to_a(world: &mut World) {
 /// only after five minutes.
 pub fn settles_down(world: &mut World) {
     world.until("healthy", Duration::from_secs(500), |_, plan| {
-        plan.reason == quorate::decide::Reason::Healthy && plan.waves.is_empty()
+        plan.reason == quorate_policy::decide::Reason::Healthy && plan.waves.is_empty()
     });
 }

@@ -3,8 +3,8 @@
 mod versions;
 
 use super::world::{World, group, name};
-use quorate::model::condition::ConditionType;
-use quorate::{
+use quorate_policy::model::condition::ConditionType;
+use quorate_policy::{
     decide::{
         self, Observation, Step,
         election::Cause,

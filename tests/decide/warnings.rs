@@ -1,8 +1,8 @@
 //! Warnings in the status of a group.
 
 use super::world::{World, group, name};
-use quorate::model::condition::ConditionType;
-use quorate::{
+use quorate_policy::model::condition::ConditionType;
+use quorate_policy::{
     decide::{
         self, Observation, Reason,
         observation::{Failing, LogBackup, Probe},

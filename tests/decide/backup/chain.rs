@@ -1,7 +1,7 @@
 //! Which backups lead to a moment.
 
 use super::receipts::*;
-use quorate::{
+use quorate_policy::{
     decide::backup::{
         archive::{Archive, drill_moment},
         chain::{Chain, Gap, Step},

@@ -1,7 +1,7 @@
 //! Which backup is taken now, and what is reported.
 
 use super::receipts::*;
-use quorate::{
+use quorate_policy::{
     decide::backup::{
         chain::Chain,
         due::{self, Database, Log, Pressure, Primary},

@@ -1,7 +1,7 @@
 //! Receipts for the tables, and their names.
 
 use jiff::Timestamp;
-use quorate::{
+use quorate_policy::{
     decide::backup::receipt::{Catalogue, Files, Object, Receipt, folder, is_folder_of},
     model::{DatabaseName, GroupName, Lsn, backup::Kind},
 };

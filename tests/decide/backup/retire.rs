@@ -2,7 +2,7 @@
 
 use super::receipts::*;
 use proptest::prelude::*;
-use quorate::decide::backup::{
+use quorate_policy::decide::backup::{
     chain::Chain,
     receipt::{Catalogue, Receipt},
     retire::retire,

@@ -2,7 +2,7 @@
 
 use super::{for_all, next, observation, with_new_image};
 use crate::world::{World, group, name};
-use quorate::{
+use quorate_policy::{
     decide::{
         self, Observation, Step,
         observation::{ImageCheck, Probe, Volume},

@@ -4,7 +4,7 @@ use super::{
     scripts_end,
     world::{TICK, World},
 };
-use quorate::{
+use quorate_policy::{
     decide::upgrade::{
         UpgradeStep,
         observation::{Job, Script},

@@ -1,7 +1,7 @@
 //! The effect of each SQL step of an upgrade on the instances of the model.
 
 use super::world::{PRODUCTION, SIDES, STAGE, World};
-use quorate::decide::upgrade::{
+use quorate_policy::decide::upgrade::{
     DropAs, Instance, Mark, SqlStep,
     facts::{Marks, trust_of},
 };

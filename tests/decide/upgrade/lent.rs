@@ -1,7 +1,7 @@
 //! The replica of the model's stage that is lent to a rehearsal.
 
 use super::world::{STAGE, World, database};
-use quorate::{
+use quorate_policy::{
     decide::upgrade::{
         SqlStep,
         facts::{DatabaseFacts, Inside, Marks},

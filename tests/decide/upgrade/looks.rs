@@ -1,7 +1,7 @@
 //! What the operator observes of the groups in an upgrade.
 
 use super::world::{PRODUCTION, SIDES, STAGE, World, database, replica};
-use quorate::{
+use quorate_policy::{
     decide::upgrade::{
         Facts, Observation, UpgradeStep,
         facts::{
@@ -175,7 +175,7 @@ impl World {
             members: (0..2).map(|other| (GroupName::new(SIDES[other]).unwrap(), member.clone())).collect(),
             databases: remote.into_iter().collect(),
         };
-        BTreeMap::from([(quorate::decide::upgrade::link_name("u"), facts)])
+        BTreeMap::from([(quorate_policy::decide::upgrade::link_name("u"), facts)])
     }
 }
 

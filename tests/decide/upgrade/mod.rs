@@ -9,7 +9,7 @@ mod rehearsal;
 mod twins;
 mod world;
 
-use quorate::{
+use quorate_policy::{
     decide::upgrade::{
         Reason, UpgradeStep, decide,
         facts::{LoginFacts, Session},
@@ -330,7 +330,7 @@ fn what_is_missing_before_it_begins_is_said_and_nothing_is_touched() {
     let mut observation = world.observe();
     observation.stage.found = None;
     observation.production.endpoint.selector = None;
-    let plan = quorate::decide::upgrade::decide(&observation);
+    let plan = quorate_policy::decide::upgrade::decide(&observation);
     assert_eq!(plan.reason, Reason::AwaitingGroups, "tools that apply everything at once go on waiting");
     for part in
         ["AvailabilityGroup orders-v2 does not exist in namespace shop", "Service shop-v1 does not exist", "apply it"]
@@ -338,8 +338,8 @@ fn what_is_missing_before_it_begins_is_said_and_nothing_is_touched() {
         assert!(plan.message.contains(part), "{}", plan.message);
     }
     let mut observation = world.observe();
-    observation.desired.verify[0].database = quorate::model::DatabaseName::new("order").unwrap();
-    let plan = quorate::decide::upgrade::decide(&observation);
+    observation.desired.verify[0].database = quorate_policy::model::DatabaseName::new("order").unwrap();
+    let plan = quorate_policy::decide::upgrade::decide(&observation);
     assert_eq!((plan.reason, plan.waves.len()), (Reason::PreflightFailed, 0));
     assert!(
         plan.message.contains("spec.verify[0].database: order is no database of orders; write one of orders"),
@@ -348,7 +348,7 @@ fn what_is_missing_before_it_begins_is_said_and_nothing_is_touched() {
     );
     let mut observation = world.observe();
     observation.production.found.as_mut().unwrap().upgrade = Some(another("other"));
-    let plan = quorate::decide::upgrade::decide(&observation);
+    let plan = quorate_policy::decide::upgrade::decide(&observation);
     assert_eq!((plan.reason, plan.waves.len()), (Reason::GroupBusy, 0));
 }
 

@@ -4,7 +4,7 @@ use super::{
     goes_back, goes_on, reaches, succeeds, until,
     world::{STAGE, World, database, replica},
 };
-use quorate::{
+use quorate_policy::{
     decide::upgrade::{
         Reason, UpgradeStep, decide,
         facts::DatabaseFacts,
@@ -32,7 +32,7 @@ fn rests_with(world: &mut World, reason: Reason) -> String {
     let plan = world.pass(None);
     assert_eq!((plan.reason, plan.waves.len(), world.lent.runner), (reason, 0, None), "{}", plan.message);
     world.check(
-        world.is_open(0) && world.record.as_ref().unwrap().cutover == quorate::decide::upgrade::Cutover::Pending,
+        world.is_open(0) && world.record.as_ref().unwrap().cutover == quorate_policy::decide::upgrade::Cutover::Pending,
         "production was touched",
     );
     plan.message

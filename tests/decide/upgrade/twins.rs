@@ -4,7 +4,7 @@ use super::{
     reaches, succeeds,
     world::{World, database},
 };
-use quorate::{
+use quorate_policy::{
     decide::upgrade::{
         Cutover, Failure, Mark, Observation, Plan, Reason, Record, Step, UpgradeStep, decide,
         facts::{Facts, Inside, Marks},

@@ -2,7 +2,7 @@
 
 use super::lent::Lent;
 use crate::world::has_empty_map;
-use quorate::{
+use quorate_policy::{
     decide::{
         observation::FenceFacts,
         upgrade::{

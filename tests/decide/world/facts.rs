@@ -8,7 +8,10 @@ impl World {
         let partners = instance.partners.iter().map(|(p, admitted)| {
             (
                 p.clone(),
-                Partner { certificate: Some(quorate::model::name::hash(&format!("cert-{p}"))), admitted: *admitted },
+                Partner {
+                    certificate: Some(quorate_policy::model::name::hash(&format!("cert-{p}"))),
+                    admitted: *admitted,
+                },
             )
         });
         let databases = instance.databases.iter().map(|d| {
@@ -30,7 +33,7 @@ impl World {
                 backup_for: None,
             },
             setup: Setup {
-                format: quorate::model::format::Format::CURRENT,
+                format: quorate_policy::model::format::Format::CURRENT,
                 lacks_logins: false,
                 certificate: instance.provisioned.then(|| format!("cert-{who}")),
                 partners: partners.collect(),

@@ -4,7 +4,7 @@
 //! passes. Faults are switches on instances and links. The protocol inside SQL Server is modelled only as far as a pass
 //! can observe it.
 
-use quorate::{
+use quorate_policy::{
     decide::{
         self, Election, Observation, Plan, Step,
         observation::{

@@ -1,7 +1,7 @@
 //! The part of the operator in this model: what a pass observes, and what happens to its effects.
 
 use super::*;
-use quorate::decide::{databases, diagnose::View, rejoin};
+use quorate_policy::decide::{databases, diagnose::View, rejoin};
 
 impl World {
     /// Starts a new operator process, which has no state from earlier passes.

@@ -16,8 +16,11 @@ pub(crate) const TARGET: &str = "x86_64-unknown-linux-gnu";
 pub(crate) const OPTIMIZED: &str = "--config=.cargo/optimized.toml";
 
 /// Options for tests that run only for seconds: Quorate and the stand-in are compiled as fast as possible.
-pub(crate) const UNOPTIMIZED: [&str; 2] =
-    ["--config=profile.dev.package.quorate.opt-level=0", "--config=profile.dev.package.quorate-standin.opt-level=0"];
+pub(crate) const UNOPTIMIZED: [&str; 3] = [
+    "--config=profile.dev.package.quorate-policy.opt-level=0",
+    "--config=profile.dev.package.quorate.opt-level=0",
+    "--config=profile.dev.package.quorate-standin.opt-level=0",
+];
 
 /// Removes the variables that `cargo run` has set for this program. Build scripts that read them would otherwise run
 /// again every time.

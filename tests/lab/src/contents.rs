@@ -67,7 +67,7 @@ pub(crate) fn list(version: &str) -> Result<String> {
         })
     };
     let packages = packages()?;
-    let others = packages.iter().filter(|package| package.name != "quorate");
+    let others = packages.iter().filter(|package| !package.name.starts_with("quorate"));
     let list = json!({
         "bomFormat": "CycloneDX",
         "specVersion": "1.6",

@@ -157,7 +157,7 @@ pub(crate) fn run(words: Option<&str>, progress: Progress) -> Result<()> {
     let (tree, copy) = (binaries::workspace()?, binaries::cache()?.join("mutants"));
     let _ = fs::remove_dir_all(&copy);
     fs::create_dir_all(&copy).at(&copy)?;
-    for part in ["Cargo.toml", "Cargo.lock", "rust-toolchain.toml", ".cargo", "src", "tests"] {
+    for part in ["Cargo.toml", "Cargo.lock", "rust-toolchain.toml", ".cargo", "benches", "src", "tests"] {
         let mut command = Command::new("cp");
         shell::output(
             command.arg("--recursive").arg("--no-target-directory").arg(tree.join(part)).arg(copy.join(part)),

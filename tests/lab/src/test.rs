@@ -193,7 +193,8 @@ impl Run<'_> {
         let log = self.logs.join("format.log");
         self.step("format", |run| shell::long_job(&mut format, &log, "format", run.progress))?;
         // The tests inside the libraries run for seconds, but their code takes minutes to optimize.
-        let units = ["test", "--locked", "--lib", "--package=quorate", "--package=quorate-standin"];
+        let units =
+            ["test", "--locked", "--lib", "--package=quorate", "--package=quorate-policy", "--package=quorate-standin"];
         let command = self.cargo(&[units.as_slice(), &UNOPTIMIZED].concat());
         self.step("unit tests", |run| run.tests(command, "unit-tests", None))?;
         // The benchmark is compiled, so that it keeps working, and does not run.
