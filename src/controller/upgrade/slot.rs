@@ -23,7 +23,7 @@ use crate::{
         },
     },
     model::{self, DatabaseName, GroupName, ReplicaName, condition::ConditionType, twin::State},
-    sql::{Error, upgrade::ProbeQuery},
+    sql::{Error, error::guard, upgrade::ProbeQuery},
 };
 use futures::future::join_all;
 use std::{
@@ -44,6 +44,8 @@ pub struct SlotObserver {
     pending_probes: BTreeMap<ReplicaName, Task<Result<Facts, Error>>>,
     /// Replicas that did not answer the last time, and why.
     silent: BTreeMap<ReplicaName, String>,
+    /// Replicas whose last answer was that they need a newer Quorate, with that answer.
+    too_new_instances: BTreeMap<ReplicaName, String>,
     /// The last spec that could be read.
     desired: Option<Arc<model::Group>>,
     /// Why the group may not be touched, if it needs a newer Quorate.
@@ -64,7 +66,6 @@ impl SlotObserver {
         self.too_new = too_new.map(|too_new| format!("the status of {name} {too_new}"));
         let guarded = shared.stores.group(&(namespace.into(), name.to_string()))?;
         let object = guarded.0.as_ref().ok().filter(|group| group.admits_upgrades_from(from))?;
-        self.too_new = self.too_new.take().or_else(|| too_new_instance(object));
         if self.too_new.is_some() {
             return None;
         }
@@ -80,6 +81,12 @@ impl SlotObserver {
         let instances = self.credentials.instances(shared, &desired, &snapshot);
         let instances = Instances { servers: shared.upgrade_servers.clone(), ..instances };
         let facts = self.probe(&instances, databases).await;
+        if let Some((replica, why)) =
+            self.too_new_instances.iter().find(|(name, _)| desired.replicas.contains_key(*name))
+        {
+            self.too_new = Some(format!("{replica}: {why}"));
+            return None;
+        }
         let (ready, message) = readiness(object);
         let group = Group {
             name: name.clone(),
@@ -122,8 +129,13 @@ impl SlotObserver {
             let why = match answer {
                 Some(Ok(Ok(found))) => {
                     self.silent.remove(&replica);
+                    self.too_new_instances.remove(&replica);
                     facts.insert(replica, found);
                     continue;
+                }
+                Some(Ok(Err(Error::Refused(refusal)))) if refusal.number == guard::NEWER_FORMAT => {
+                    self.too_new_instances.insert(replica.clone(), refusal.message.clone());
+                    refusal.message
                 }
                 Some(Ok(Err(error))) => error.to_string(),
                 Some(Err(_)) => "the probe ended without an answer".into(),
@@ -144,11 +156,6 @@ fn readiness(object: &AvailabilityGroup) -> (bool, String) {
     let ours = [decide::Reason::ReadOnly, decide::Reason::ReplicasDiffer, decide::Reason::PodsOutdated];
     let waits = ours.iter().any(|reason| reason.as_str() == ready.reason);
     (is_true(ready) || waits, format!("{}: {}", ready.reason, ready.message))
-}
-
-fn too_new_instance(object: &AvailabilityGroup) -> Option<String> {
-    let ready = find(&object.status.as_ref()?.conditions, ConditionType::Ready)?;
-    (ready.reason == decide::Reason::NewerFormat.as_str()).then(|| ready.message.clone())
 }
 
 fn twin(object: &AvailabilityGroup) -> Option<Twin> {

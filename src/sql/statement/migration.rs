@@ -41,7 +41,7 @@ pub(super) fn since(from: i32, context: &Context<'_>) -> Result<String, Unbuilda
 }
 
 /// Refuses an instance with which this program cannot work.
-pub(super) fn refuse_too_new() -> String {
+pub(in crate::sql) fn refuse_too_new() -> String {
     format!(
         "\
 DECLARE @newer nvarchar(200);

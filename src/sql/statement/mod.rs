@@ -36,7 +36,7 @@ mod database;
 pub(super) mod fence;
 mod group;
 mod link;
-mod migration;
+pub(super) mod migration;
 pub mod name;
 mod operator_logins;
 pub(super) mod role;

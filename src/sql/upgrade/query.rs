@@ -11,6 +11,7 @@ use crate::{
         Error,
         probe::fence_batch,
         statement::{
+            migration::refuse_too_new,
             name::LINK,
             upgrade::session::{SINCE, foreign},
         },
@@ -32,6 +33,7 @@ impl ProbeQuery<'_> {
     pub fn batch(&self) -> String {
         let group = self.group.literal();
         let mut parts = vec![
+            refuse_too_new(),
             SERVER.to_string(),
             CERTIFICATES.to_string(),
             trusted_batch(),

@@ -121,7 +121,9 @@ async fn an_upgrade_waits_while_one_of_its_groups_is_too_new() {
     user.stop().await;
     stage.upgrade(|spec| spec["approvals"] = json!({ "start": "Manual" }));
     assert!(stage.comes_to("ReadyForUpgrade").await);
-    mark(&stage, "orders-0", TOO_NEW).await;
+    // The status of a paused group does not name the secondary.
+    stage.change(|spec| spec["paused"] = true.into());
+    mark(&stage, "orders-1", TOO_NEW).await;
     let says = |stage: &Stage| {
         condition_of(&stage.rolling_upgrade(), "Stalled") == Some(("True".into(), "NewerFormat".into()))
     };
@@ -130,7 +132,8 @@ async fn an_upgrade_waits_while_one_of_its_groups_is_too_new() {
     stage.plane.api.change("user", "rollingupgrades", "shop", "shop-v2", |it| it["spec"]["abort"] = true.into());
     stage.pass(seconds(30)).await;
     stage.check(says(&stage) && effects(&stage, "orders-0: ") == before, "it has gone on");
-    mark(&stage, "orders-0", Format::CURRENT).await;
+    mark(&stage, "orders-1", Format::CURRENT).await;
+    stage.change(|spec| spec["paused"] = false.into());
     assert!(stage.comes_to("RolledBack").await);
 }
 
