@@ -92,7 +92,7 @@ fn engine(name: &str) -> Result<FailoverEngine, String> {
 }
 
 /// The switches that are on or off, by their variable.
-fn on_or_off(switches: &mut Switches) -> [(&'static str, &mut bool); 43] {
+fn on_or_off(switches: &mut Switches) -> [(&'static str, &mut bool); 48] {
     [
         ("STANDIN_FOLLOWS_LOWER_NUMBERS", &mut switches.follows_lower_numbers),
         ("STANDIN_RESTARTS_AS_PRIMARY", &mut switches.restarts_as_primary),
@@ -137,6 +137,11 @@ fn on_or_off(switches: &mut Switches) -> [(&'static str, &mut bool); 43] {
         ("STANDIN_FORCED_SIDE_SUSPENDS", &mut switches.forced_side_suspends),
         ("STANDIN_FORCED_SIDE_NEEDS_SESSION_KEY", &mut switches.forced_side_needs_session_key),
         ("STANDIN_FORWARDER_AHEAD_IS_STUCK", &mut switches.forwarder_ahead_is_stuck),
+        ("STANDIN_SICK_PRIMARY_GOES_OFFLINE", &mut switches.sick_primary_goes_offline),
+        ("STANDIN_ENDPOINT_STOPS_BESIDE_SICK_PRIMARY", &mut switches.endpoint_stops_beside_sick_primary),
+        ("STANDIN_DAMAGE_LEAVES_SECONDARIES_READY", &mut switches.damage_leaves_secondaries_ready),
+        ("STANDIN_DAMAGE_SHOWS_ON_SECONDARIES", &mut switches.damage_shows_on_secondaries),
+        ("STANDIN_SESSION_TIMEOUT_CHANGES_AT_ONCE", &mut switches.session_timeout_changes_at_once),
     ]
 }
 

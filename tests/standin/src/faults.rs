@@ -252,6 +252,22 @@ pub struct Switches {
     /// `sys.dm_hadr_database_replica_states` also has a row for the own side of a distributed group, as it has for an
     /// ordinary one. Upgrades of format 1 wait for it. Otherwise only the other side has one. Seen (N), KubeDB.
     pub links_show_their_own_side: bool,
+    /// OFFLINE works on a primary with a damaged database or a failed component. Otherwise it neither returns nor changes
+    /// the role until the instance is cured. Nobody is known to have tried it.
+    pub sick_primary_goes_offline: bool,
+    /// STATE = STOPPED works on a secondary that is connected to a sick or hung primary: the documentation gives the partner
+    /// no part in it. Otherwise it waits until that primary is cured or gone. Nobody is known to have tried it.
+    pub endpoint_stops_beside_sick_primary: bool,
+    /// Synchronized secondaries keep `is_failover_ready` when the primary's database is damaged. The automatic failover
+    /// that the documentation describes ("Availability group database level health detection failover option") needs
+    /// that. Otherwise they lose it. Nobody has reported it for a group of type EXTERNAL.
+    pub damage_leaves_secondaries_ready: bool,
+    /// While the primary's database is damaged, its copies on the secondaries show NOT SYNCHRONIZING. Otherwise they show
+    /// what they did before. The documentation does not say which is right.
+    pub damage_shows_on_secondaries: bool,
+    /// A changed SESSION_TIMEOUT holds for open connections: the documentation names no further step. Otherwise it holds
+    /// only for new ones. Nobody is known to have measured it.
+    pub session_timeout_changes_at_once: bool,
 }
 
 const DEFAULTS: Switches = Switches {
@@ -326,6 +342,11 @@ const DEFAULTS: Switches = Switches {
     links_show_their_own_side: false,
     asynchronous_side_fails_over: true,
     dropped_copies_join_links: false,
+    sick_primary_goes_offline: false,
+    endpoint_stops_beside_sick_primary: true,
+    damage_leaves_secondaries_ready: true,
+    damage_shows_on_secondaries: true,
+    session_timeout_changes_at_once: true,
 };
 
 impl Default for Switches {

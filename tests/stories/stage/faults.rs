@@ -2,6 +2,7 @@
 
 use super::Stage;
 use crate::world::{apiserver::link::Delivery, random::Random};
+use standin::instance::Instance;
 
 impl Stage {
     fn fault(&self, what: String) {
@@ -29,6 +30,34 @@ impl Stage {
     pub fn thaw(&self, pod: &str) {
         self.fault(format!("{pod} goes on"));
         self.net.thaw(pod);
+    }
+
+    fn running_instance(&self, pod: &str) -> Instance {
+        self.host.server(pod).unwrap_or_else(|| panic!("{pod} is not running")).instance.clone()
+    }
+
+    /// Makes one copy of a database SUSPECT or RECOVERY_PENDING, until it is cured or dropped.
+    pub fn damage(&self, pod: &str, database: &str, state: &str) {
+        self.fault(format!("{database} is {state} on {pod}"));
+        self.running_instance(pod).damage(database, state.parse().unwrap()).unwrap();
+    }
+
+    /// `sp_server_diagnostics` reports an error of a component, until the instance is cured or restarts.
+    pub fn component_fails(&self, pod: &str, component: &str) {
+        self.fault(format!("the component {component} of {pod} fails"));
+        self.running_instance(pod).component_fails(component).unwrap();
+    }
+
+    /// An instance answers no login and no batch, until it is cured or restarts. Its partners stay connected.
+    pub fn hang(&self, pod: &str) {
+        self.fault(format!("{pod} hangs"));
+        self.running_instance(pod).hang();
+    }
+
+    /// Ends the damage, the errors of components and the hang of a running instance.
+    pub fn cure(&self, pod: &str) {
+        self.fault(format!("{pod} is cured"));
+        self.running_instance(pod).cure().unwrap();
     }
 
     /// From now on, nothing arrives between these two hosts.

@@ -169,6 +169,9 @@ impl Config {
 /// `SUSPEND_FROM_PARTNER`: suspended by a forced failover on another replica.
 pub const FROM_PARTNER: u8 = 1;
 
+/// `SUSPEND_FROM_REDO`: the copy is damaged.
+pub const FROM_REDO: u8 = 2;
+
 /// The reason with which a replica suspends its copies because its primary has a newer version. Nobody has reported the
 /// real one.
 pub const FROM_APPLY: u8 = 4;

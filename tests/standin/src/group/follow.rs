@@ -9,7 +9,11 @@ use super::{
     serve::{AbortOnDrop, read},
     transport::{Frame, TlsStream, send_within},
 };
-use crate::{instance::Shared, store::database::Database, version};
+use crate::{
+    instance::{Shared, sickness::Sickness},
+    store::database::Database,
+    version,
+};
 use std::{collections::BTreeMap, io, sync::Arc, time::Duration};
 use tokio::{
     sync::mpsc,
@@ -61,6 +65,7 @@ impl<'a> Following<'a> {
         self.line = Some(line.clone());
         // This may be another primary, whose log is not the one that was backed up.
         self.group.state().untold.clear();
+        self.group.state().primary_sickness = Sickness::default();
         if !self.group.distributed {
             let mut state = self.group.state();
             let told = std::mem::take(&mut state.told);
@@ -90,8 +95,10 @@ impl<'a> Following<'a> {
         let again = self.group.state().again;
         let mut ping = interval(PING);
         let mut heard = Instant::now();
+        let first_limit = self.limit();
         loop {
-            let limit = self.limit();
+            let limit =
+                if self.shared.faults.get().session_timeout_changes_at_once { self.limit() } else { first_limit };
             tokio::select! {
                 biased;
                 frame = frames.recv() => {
@@ -189,6 +196,10 @@ impl<'a> Following<'a> {
                 image.bytes.extend(chunk);
                 self.land(image)
             }
+            Frame::Sick(sickness) => self.take(|state| {
+                state.primary_sickness = sickness;
+                Ok(vec![])
+            }),
             Frame::Ping => Ok(vec![]),
             other => Err(io::Error::other(format!("unexpected {other:?}"))),
         }
@@ -315,6 +326,7 @@ impl<'a> Following<'a> {
                     copy.suspended.extend(pending.then(|| (database.clone(), FROM_PARTNER)));
                 };
                 self.group.persist(state, adopt).map_err(io::Error::other)?;
+                self.group.suspend_damaged(state).map_err(io::Error::other)?;
                 self.shared.set_restoring(&database, None).map_err(io::Error::other)?;
             }
             let mine = there.as_ref().filter(|_| state.copy.local.contains(&database));

@@ -43,6 +43,8 @@ pub async fn execute(shared: &Arc<Shared>, database: &str, statement: HadrStatem
         HadrStatement::Suspend | HadrStatement::Resume if role == Role::Resolving => {
             Err(not_started(&name, &group.name))
         }
+        // The statement returns once it is accepted, and the copy fails again.
+        HadrStatement::Resume if shared.damage_of(&name).is_some() => Ok(vec![]),
         HadrStatement::Suspend if forwards => side(shared, &group, &name, true),
         HadrStatement::Resume if forwards => side(shared, &group, &name, false),
         HadrStatement::Suspend => suspend(&group, &name),

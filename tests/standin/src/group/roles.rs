@@ -11,7 +11,7 @@ use super::{
 use crate::{
     errors::{Message, SqlResult},
     faults::FailoverEngine,
-    instance::Shared,
+    instance::{Shared, sickness::Sickness},
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -113,6 +113,8 @@ pub struct State {
     pub partners: BTreeMap<String, Partner>,
     /// The primary that this secondary follows now.
     pub following: Option<String>,
+    /// What is wrong with that primary.
+    pub primary_sickness: Sickness,
     /// The primary that this secondary remembers, and the only one that it calls. `None`: it follows the first primary
     /// that connects.
     pub last_primary: Option<String>,
@@ -197,6 +199,7 @@ impl Group {
             hold: false,
             partners: BTreeMap::new(),
             following: None,
+            primary_sickness: Sickness::default(),
             last_primary: None,
             calls: None,
             clings: false,

@@ -7,7 +7,10 @@ use super::{
     roles::{Group, Role, State},
     transport::{self, Frame, TlsStream, send_within},
 };
-use crate::{backup::chain::Chain, instance::Shared};
+use crate::{
+    backup::chain::Chain,
+    instance::{Shared, sickness::Sickness},
+};
 use std::{collections::BTreeMap, io, sync::Arc, time::Duration};
 use tokio::{
     io::{ReadHalf, WriteHalf},
@@ -110,6 +113,7 @@ async fn hello(
 #[derive(Default)]
 pub(super) struct Sent {
     config: (i64, bool),
+    sickness: Sickness,
     pub(super) records: BTreeMap<String, u64>,
     pub(super) acknowledged: BTreeMap<String, u64>,
     backups: BTreeMap<String, (Chain, u64)>,
@@ -145,10 +149,12 @@ async fn serve(group: &Arc<Group>, partner: &str, id: u64, (stream, peer): (TlsS
     let mut changes = group.changes();
     let mut ping = interval(PING);
     let mut heard = Instant::now();
+    let first_limit = serving.limit();
     loop {
         serving.depart().await?;
         serving.ship().await?;
-        let limit = serving.limit();
+        let limit =
+            if serving.shared.faults.get().session_timeout_changes_at_once { serving.limit() } else { first_limit };
         tokio::select! {
             biased;
             frame = frames.recv() => {
@@ -222,9 +228,15 @@ impl Serving<'_> {
                 sent.config = config;
                 frames.push(Frame::Configure { config: Box::new(state.copy.config.clone()), committed: config.1 });
             }
+            let sickness = self.shared.sickness(state);
+            if sent.sickness != sickness {
+                sent.sickness = sickness.clone();
+                frames.push(Frame::Sick(sickness));
+            }
             for (name, position) in &mut sent.records {
                 let member = state.copy.config.databases.contains_key(name) && !state.copy.suspended.contains_key(name);
-                let Some(database) = self.shared.database(name).filter(|_| member) else { continue };
+                let sends = member && !sent.sickness.damaged.contains(name);
+                let Some(database) = self.shared.database(name).filter(|_| sends) else { continue };
                 let backups = (self.shared.chain(name), database.truncated());
                 // A secondary hears of a backup only after the log that the backup has.
                 if sent.backups.get(name) != Some(&backups)

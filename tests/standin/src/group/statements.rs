@@ -102,12 +102,15 @@ async fn alter(shared: &Arc<Shared>, group: &Arc<Group>, statement: GroupStateme
     );
     let switches = shared.faults.get();
     let takes = shared.between(switches.role_statements_take);
-    if !changes_role || takes.is_zero() {
+    let blocked = matches!(statement, GroupStatement::Offline) && group.blocks_offline();
+    if !changes_role || takes.is_zero() && !blocked {
         return alter_now(shared, group, statement, external).await;
     }
     let (instance, target) = (shared.clone(), group.clone());
     let work = async move {
         sleep(takes).await;
+        let mut changes = target.changes();
+        while blocked && target.blocks_offline() && changes.changed().await.is_ok() {}
         alter_now(&instance, &target, statement, external).await
     };
     if switches.leaving_cancels {

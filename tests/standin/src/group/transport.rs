@@ -3,6 +3,7 @@
 use super::{config::Config, identity::Endpoint};
 use crate::{
     backup::chain::Chain,
+    instance::sickness::Sickness,
     net::Stream,
     store::{log::Record, whole::Stretch},
 };
@@ -145,6 +146,8 @@ pub enum Frame {
         /// Position up to which the secondary has redone the log.
         redone: u64,
     },
+    /// What is wrong with the primary. It is sent when that changes.
+    Sick(Sickness),
     /// Shows that the sender is alive.
     Ping,
 }

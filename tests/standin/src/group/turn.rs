@@ -90,6 +90,7 @@ impl Group {
             }
             state.tasks.drain(..).for_each(|task| task.abort());
             state.role = role;
+            self.suspend_damaged(&mut state)?;
             state.reign += 1;
             state.since = Instant::now();
             state.pending_failover &= role == Role::Resolving;

@@ -68,6 +68,7 @@ impl Instance {
     pub fn begin_backup(&self, name: &str, order: Order) -> SqlResult<Backup> {
         let database = self.0.database(name).ok_or_else(|| unknown(name))?;
         let name = database.name();
+        database.usable()?;
         let group = match self.0.group_of(name) {
             Some(group) => Some((group.clone(), group::backups::admit(&self.0, &group, name, &order)?)),
             None => None,

@@ -5,6 +5,7 @@ mod checks;
 mod listen;
 pub mod restore;
 mod shared;
+pub mod sickness;
 pub mod snapshot;
 
 use crate::{
@@ -30,7 +31,11 @@ use std::{
         atomic::{AtomicBool, AtomicU64},
     },
 };
-use tokio::{sync::mpsc, task::AbortHandle, time::Instant};
+use tokio::{
+    sync::{mpsc, watch},
+    task::AbortHandle,
+    time::Instant,
+};
 use uuid::Uuid;
 
 pub use crate::store::{
@@ -95,12 +100,14 @@ pub struct DatabaseEntry {
     /// The `group_database_id` that the database had in the group that it left.
     #[serde(default)]
     pub left: Option<Uuid>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub damage: Option<sickness::Damage>,
 }
 
 impl DatabaseEntry {
     pub fn new(name: &str, id: i32, full: bool) -> Self {
         let paths = [format!("{DATA}{name}.mdf"), format!("{DATA}{name}_log.ldf")];
-        Self { id, full, chain: Chain::new(name), paths, redo: None, restoring: false, left: None }
+        Self { id, full, chain: Chain::new(name), paths, redo: None, restoring: false, left: None, damage: None }
     }
 }
 
@@ -122,6 +129,7 @@ pub struct Shared {
     tasks: Mutex<Vec<AbortHandle>>,
     random: AtomicU64,
     alive: AtomicBool,
+    process: watch::Sender<sickness::Process>,
     pub clock: Clock,
     /// The backups and restores that are running, by the name of the database in lower case.
     claims: Mutex<BTreeSet<(String, backup::Work)>>,
@@ -165,6 +173,7 @@ impl Instance {
             tasks: Mutex::default(),
             random,
             alive: AtomicBool::new(true),
+            process: watch::Sender::default(),
             claims: Mutex::default(),
         });
         shared.open_databases(&copies)?;
@@ -315,10 +324,11 @@ impl Instance {
         })
     }
 
-    /// Opens a database for a session. Errors: 911 if it is unknown, 927 while it is restoring, 976, 978, 983 or 988
-    /// depending on the role.
+    /// Opens a database for a session. Errors: 911 if it is unknown, 926 or 945 if it is damaged, 927 while it is
+    /// restoring, 976, 978, 983 or 988 depending on the role.
     pub fn open(&self, name: &str, read_only_intent: bool) -> SqlResult<Arc<Database>> {
         let database = self.0.database(name).ok_or_else(|| unknown(name))?;
+        database.usable()?;
         if self.0.entries().get(database.name()).is_some_and(|entry| entry.restoring) {
             return Err(being_restored(name));
         }

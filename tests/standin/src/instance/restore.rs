@@ -124,7 +124,8 @@ impl Restore {
         }
         let chain = Chain { guid: Uuid::new_v4(), base: None, backed_up: None, ..header.chain.clone() };
         let full = header.full_recovery;
-        let entry = |id| DatabaseEntry { id, full, chain, paths, restoring: true, left: None, redo: None };
+        let entry =
+            |id| DatabaseEntry { id, full, chain, paths, restoring: true, left: None, redo: None, damage: None };
         if has == 0 {
             return self.shared.create_as(&self.name, entry).map(drop).map_err(disk_error);
         }

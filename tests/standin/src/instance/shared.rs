@@ -72,6 +72,7 @@ impl Shared {
             let restoring = self.entries().get(&name).is_some_and(|entry| entry.restoring);
             let database = Database::open(&self.config.disk, &name, !grouped && !restoring, self.clock.clone())?;
             database.keep(self.chain(&name).kept);
+            database.refuse(self.damage_of(&name).map(|damage| damage.error(&name)));
             self.databases().insert(name, database);
         }
         Ok(())

@@ -1,6 +1,6 @@
 //! The state of an instance at one moment, as plain data for the catalog views and DMVs.
 
-use super::{DatabaseEntry, Shared};
+use super::{DatabaseEntry, Shared, sickness::Damage};
 use crate::group::{
     Group,
     config::ReplicaConfig,
@@ -25,7 +25,7 @@ pub struct Snapshot {
 #[derive(Clone, Debug)]
 pub struct DatabaseMoment {
     pub entry: DatabaseEntry,
-    /// 0: ONLINE, 1: RESTORING, 2: RECOVERING.
+    /// 0: ONLINE, 1: RESTORING, 2: RECOVERING, 3: RECOVERY_PENDING, 4: SUSPECT.
     pub state: u8,
     /// `replica_id` and `group_database_id`, if the database belongs to a group on this instance.
     pub group: Option<(Uuid, Uuid)>,
@@ -72,6 +72,8 @@ pub struct GroupDatabaseMoment {
     /// `group_database_id`
     pub id: Uuid,
     pub local: Option<CopyMoment>,
+    /// The damage of the local copy.
+    pub damage: Option<Damage>,
     /// Copies on other replicas, as a primary sees them.
     pub remote: BTreeMap<String, CopyMoment>,
     /// Replicas that are marked SYNCHRONIZED in this instance's copy of the configuration (`is_failover_ready`).
@@ -117,6 +119,7 @@ fn database_moment(name: &str, entry: &DatabaseEntry, groups: &BTreeMap<String, 
     });
     let recovers = group.is_some_and(|(_, _, recovers)| recovers);
     let state = if recovers { 2 } else { u8::from(entry.restoring) };
+    let state = entry.damage.map_or(state, |damage| damage as u8);
     DatabaseMoment { state, entry: entry.clone(), group: group.map(|(replica, id, _)| (replica, id)) }
 }
 
@@ -167,6 +170,7 @@ fn group_moment(shared: &Arc<Shared>, group: &Arc<Group>) -> GroupMoment {
                     GroupDatabaseMoment {
                         id: database.id,
                         local: local_copy(shared, group, &state, name),
+                        damage: shared.damage_of(name),
                         remote: remote_copies(shared, group, &state, name),
                         synchronized: database.synchronized.iter().cloned().collect(),
                         pending_suspend: database.pending_suspend.iter().cloned().collect(),
@@ -188,7 +192,12 @@ fn local_copy(shared: &Arc<Shared>, group: &Arc<Group>, state: &State, name: &st
         state.copy.config.databases.get(name).is_some_and(|database| database.synchronized.contains(&group.me));
     let synchronous = state.copy.config.replicas.get(&group.me).is_some_and(|replica| replica.availability_mode == 1);
     let state = match state.role {
-        _ if suspended.is_some() => 0,
+        _ if suspended.is_some() || shared.damage_of(name).is_some() => 0,
+        Role::Secondary
+            if state.primary_sickness.damaged.contains(name) && shared.faults.get().damage_shows_on_secondaries =>
+        {
+            0
+        }
         Role::Primary => {
             if synchronous {
                 2
@@ -229,6 +238,7 @@ fn remote_copies(shared: &Shared, group: &Arc<Group>, state: &State, name: &str)
             let suspended = partner.and_then(|partner| partner.suspended.get(name)).copied().or(own);
             let value = match (connected, hardened) {
                 _ if suspended.is_some() => 0,
+                _ if shared.damage_of(name).is_some() && shared.faults.get().damage_shows_on_secondaries => 0,
                 (true, Some(_)) if marked => 2,
                 (true, Some(_)) => 1,
                 _ => 0,

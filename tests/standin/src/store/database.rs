@@ -57,6 +57,8 @@ pub struct Database {
     /// Records after this position are never removed from the log.
     pub(super) kept: AtomicU64,
     pub(super) clock: Clock,
+    /// The error for any use of a damaged database.
+    refusal: Mutex<Option<Message>>,
 }
 
 /// A new image is written after this many bytes of log, or after as many as the last image has, whichever is more.
@@ -97,6 +99,7 @@ impl Database {
             generation: AtomicU64::new(0),
             kept: AtomicU64::new(u64::MAX),
             clock,
+            refusal: Mutex::default(),
         }))
     }
 
@@ -133,6 +136,15 @@ impl Database {
         *lock(&self.owner) = None;
         let end = files.log.end();
         self.commit_upto(&mut files, end)
+    }
+
+    /// Sets or removes the error that every use of the database gets.
+    pub fn refuse(&self, error: Option<Message>) {
+        *lock(&self.refusal) = error;
+    }
+
+    pub fn usable(&self) -> SqlResult<()> {
+        lock(&self.refusal).clone().map_or(Ok(()), Err)
     }
 
     pub fn is_owned(&self) -> bool {
@@ -203,6 +215,7 @@ impl Database {
             None => 0,
         };
         let turn = self.writer.clone().lock_owned().await;
+        self.usable()?;
         let reign = match &owner {
             Some(owner) => owner.admit(&self.name, true)?,
             None => 0,

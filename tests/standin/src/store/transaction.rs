@@ -37,6 +37,7 @@ impl Transaction {
     /// The files of the database, or an error if this transaction was thrown out. That is checked under the lock that
     /// throwing out a transaction takes, too.
     fn files(&self) -> SqlResult<MutexGuard<'_, Files>> {
+        self.database.usable()?;
         let files = lock(&self.database.files);
         let same = self.database.generation.load(Ordering::SeqCst) == self.generation;
         if same { Ok(files) } else { Err(lost(&self.database.name)) }

@@ -111,7 +111,9 @@ impl Session {
     ) -> BoxFuture<'a, Result<Flow, Raised>> {
         Box::pin(async move {
             for located in statements {
-                match self.guarded(located, out).await? {
+                let flow = self.guarded(located, out).await;
+                self.server.instance.responsive().await;
+                match flow? {
                     Flow::Next => {}
                     other => return Ok(other),
                 }

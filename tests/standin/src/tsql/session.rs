@@ -85,6 +85,7 @@ impl Session {
     /// Errors: 18456 (always with state 1, because only the errorlog has the reason), 18470, 18486 to 18488, 17892 if a
     /// logon trigger refuses the login, 4060, 4064, and errors of the database.
     pub async fn login(server: &Server, request: LoginRequest) -> Result<Self, Message> {
+        server.instance.responsive().await;
         let mut session = Self::authenticate(server, &request)?;
         session.fire_logon().await?;
         session.enter(&request).await?;
@@ -94,6 +95,7 @@ impl Session {
     /// Logs in over the dedicated administrator connection, for which logon triggers do not run. Only members of
     /// sysadmin can use it, one at a time (error 17810).
     pub async fn login_dedicated(server: &Server, request: LoginRequest) -> Result<Self, Message> {
+        server.instance.responsive().await;
         let mut session = Self::authenticate(server, &request)?;
         if !session.is_sysadmin() {
             return Err(login_failed(&request.user));
@@ -198,6 +200,7 @@ impl Session {
     }
 
     pub async fn batch(&mut self, sql: &str, parameters: Vec<Parameter>, out: Out<'_>) {
+        self.server.instance.responsive().await;
         if let Err(message) = self.alive() {
             return self.refuse(message, out);
         }
@@ -223,6 +226,7 @@ impl Session {
     /// Runs a procedure that the client calls by name. `sp_executesql` has its text and its declarations in the first
     /// arguments.
     pub async fn procedure(&mut self, name: &str, parameters: Vec<Parameter>, out: Out<'_>) {
+        self.server.instance.responsive().await;
         if let Err(message) = self.alive() {
             return self.refuse(message, out);
         }
@@ -361,15 +365,18 @@ impl SqlSession for Session {
 
     async fn begin(&mut self) -> Result<(), Message> {
         self.alive()?;
+        self.server.instance.responsive().await;
         self.transaction_statement(TransactionStatement::Begin).await
     }
 
     async fn commit(&mut self) -> Result<(), Message> {
         self.alive()?;
+        self.server.instance.responsive().await;
         self.transaction_statement(TransactionStatement::Commit).await
     }
 
     async fn rollback(&mut self) -> Result<(), Message> {
+        self.server.instance.responsive().await;
         self.transaction_statement(TransactionStatement::Rollback).await
     }
 

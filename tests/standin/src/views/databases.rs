@@ -7,6 +7,8 @@ use std::sync::LazyLock;
 /// The columns of `sys.databases` (SQL Server docs, the page of that name).
 const COLUMNS: &str = "name sysname, database_id int, source_database_id int, owner_sid varbinary(85), create_date datetime, compatibility_level tinyint, collation_name sysname, user_access tinyint, user_access_desc nvarchar(60), is_read_only bit, is_auto_close_on bit, is_auto_shrink_on bit, state tinyint, state_desc nvarchar(60), is_in_standby bit, is_cleanly_shutdown bit, is_supplemental_logging_enabled bit, snapshot_isolation_state tinyint, snapshot_isolation_state_desc nvarchar(60), is_read_committed_snapshot_on bit, recovery_model tinyint, recovery_model_desc nvarchar(60), page_verify_option tinyint, page_verify_option_desc nvarchar(60), is_auto_create_stats_on bit, is_auto_create_stats_incremental_on bit, is_auto_update_stats_on bit, is_auto_update_stats_async_on bit, is_ansi_null_default_on bit, is_ansi_nulls_on bit, is_ansi_padding_on bit, is_ansi_warnings_on bit, is_arithabort_on bit, is_concat_null_yields_null_on bit, is_numeric_roundabort_on bit, is_quoted_identifier_on bit, is_recursive_triggers_on bit, is_cursor_close_on_commit_on bit, is_local_cursor_default bit, is_fulltext_enabled bit, is_trustworthy_on bit, is_db_chaining_on bit, is_parameterization_forced bit, is_master_key_encrypted_by_server bit, is_query_store_on bit, is_published bit, is_subscribed bit, is_merge_published bit, is_distributor bit, is_sync_with_backup bit, service_broker_guid uniqueidentifier, is_broker_enabled bit, log_reuse_wait tinyint, log_reuse_wait_desc nvarchar(60), is_date_correlation_on bit, is_cdc_enabled bit, is_encrypted bit, is_honor_broker_priority_on bit, replica_id uniqueidentifier, group_database_id uniqueidentifier, resource_pool_id int, default_language_lcid smallint, default_language_name nvarchar(128), default_fulltext_language_lcid int, default_fulltext_language_name nvarchar(128), is_nested_triggers_on bit, is_transform_noise_words_on bit, two_digit_year_cutoff smallint, containment tinyint, containment_desc nvarchar(60), target_recovery_time_in_seconds int, delayed_durability int, delayed_durability_desc nvarchar(60), is_memory_optimized_elevate_to_snapshot_on bit, is_federation_member bit, is_remote_data_archive_enabled bit, is_mixed_page_allocation_on bit, is_temporal_history_retention_enabled bit, catalog_collation_type int >=15, catalog_collation_type_desc nvarchar(60) >=15, physical_database_name nvarchar(128) >=15, is_result_set_caching_on bit >=15, is_accelerated_database_recovery_on bit >=15, is_tempdb_spill_to_remote_store bit >=15, is_stale_page_detection_on bit >=15, is_memory_optimized_enabled bit >=15, is_data_retention_enabled bit >=16, is_ledger_on bit >=16, is_change_feed_enabled bit >=16";
 
+pub(super) const STATES: &[&str] = &["ONLINE", "RESTORING", "RECOVERING", "RECOVERY_PENDING", "SUSPECT"];
+
 pub(super) const VIEWS: &[View] = &[
     View { key: "sys.databases", columns: COLUMNS, permission: None, rows: databases },
     View {
@@ -66,9 +68,7 @@ fn value(state: &State, name: &str, database: &DatabaseMoment, column: &str) -> 
         "collation_name" => text(&state.server.instance.config().collation),
         "user_access_desc" => text("MULTI_USER"),
         "state" => int(database.state),
-        "state_desc" => {
-            text(["ONLINE", "RESTORING", "RECOVERING"].get(usize::from(database.state)).copied().unwrap_or("ONLINE"))
-        }
+        "state_desc" => text(STATES.get(usize::from(database.state)).copied().unwrap_or("ONLINE")),
         "snapshot_isolation_state_desc" => text("OFF"),
         "is_read_committed_snapshot_on" | "is_auto_create_stats_on" | "is_auto_update_stats_on" => Value::Bit(true),
         "recovery_model" => int(model.0),

@@ -120,8 +120,9 @@ fn database_state(
     let [sync, sync_desc] = described(copy.state, SYNCHRONIZATION);
     let [health, health_desc] = described(copy_health(group, replica, copy), HEALTH);
     let [reason, reason_desc] = optional(copy.suspended, SUSPENDED);
-    let database_state = local.then_some(if group.role == Role::Resolving { 2 } else { 0 });
-    let [online, online_desc] = optional(database_state, &["ONLINE", "RESTORING", "RECOVERING"]);
+    let undamaged = if group.role == Role::Resolving { 2 } else { 0 };
+    let database_state = local.then_some(database.damage.map_or(undamaged, |damage| damage as u8));
+    let [online, online_desc] = optional(database_state, super::databases::STATES);
     let now = Value::DateTime(state.server.now());
     let other = |value: Value| if primary { Value::Null } else { value };
     vec![

@@ -210,6 +210,7 @@ fn own_recovery(group: &GroupMoment) -> Option<u8> {
     let joined = group.databases.values().filter(|database| database.local.is_some()).count();
     match joined {
         0 => None,
+        _ if group.databases.values().any(|database| database.damage.is_some()) => Some(0),
         joined if joined < group.databases.len() || group.role == Role::Resolving => Some(0),
         _ => Some(1),
     }

@@ -84,6 +84,7 @@ impl Session {
             Message::new(300, 14, "VIEW SERVER STATE permission was denied on object 'server', database 'master'.")
         })?;
         tokio::time::sleep(DIAGNOSTICS).await;
+        self.server.instance.responsive().await;
         let kinds = [
             ("create_time", SqlType::DateTime),
             ("component_type", SqlType::NVarChar(128)),
@@ -95,7 +96,12 @@ impl Session {
         let columns = kinds.map(|(name, kind)| Column { name: name.into(), kind, nullable: true }).to_vec();
         let now = self.server.now();
         let row = |kind: &str, name: &str, state: i64| {
-            let desc = if state == 0 { "unknown" } else { "clean" };
+            let state = if kind == "instance" && self.server.instance.has_failed(name) { 3 } else { state };
+            let desc = match state {
+                0 => "unknown",
+                3 => "error",
+                _ => "clean",
+            };
             vec![
                 Value::DateTime(now),
                 Value::Text(kind.into()),

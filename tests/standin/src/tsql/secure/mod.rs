@@ -72,6 +72,9 @@ impl Session {
                 if !self.holds("ALTER", &On::Endpoint(name.to_lowercase())) {
                     return Err(cannot("alter", "endpoint", name));
                 }
+                if options.state.as_deref() == Some("STOPPED") {
+                    self.server.instance.endpoint_can_stop().await;
+                }
                 catalog.alter_endpoint(name, options)
             }
             SecurityStatement::DropEndpoint(name) => self.drop_endpoint(name),

@@ -13,6 +13,8 @@ impl State {
         let found = self.snapshot().databases.iter().find(|(other, _)| other.eq_ignore_ascii_case(name));
         let Some((_, database)) = found else { return Lite::Null };
         match property.map(plain_text).unwrap_or_default().to_lowercase().as_str() {
+            // This property has no value RECOVERY_PENDING.
+            "status" if database.entry.damage.is_some() => text("SUSPECT"),
             "status" => text(if database.state == 0 { "ONLINE" } else { "RESTORING" }),
             "recovery" => text(if database.entry.full { "FULL" } else { "SIMPLE" }),
             "updateability" => text(if self.is_secondary(name) { "READ_ONLY" } else { "READ_WRITE" }),

@@ -19,6 +19,7 @@ mod restores;
 mod server;
 mod sessions;
 mod setup;
+mod sickness;
 mod sides;
 mod tools;
 mod triggers;
