@@ -119,4 +119,7 @@ pub struct UpdateFacts {
     pub opens: Option<i64>,
     /// Whether this group has to wait because as many other groups as allowed restart their pods now.
     pub crowded: bool,
+    /// Why a pod could not start with the TLS or admin Secret that the spec names, and the remedy. `None`: both are usable.
+    #[serde(default)]
+    pub unusable_secrets: Option<String>,
 }
