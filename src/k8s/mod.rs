@@ -13,7 +13,7 @@ mod slots;
 pub mod upgrade;
 
 pub use error::Error;
-pub use read::Data;
+pub use read::{Data, text};
 
 use crate::leader::Permits;
 use futures::{StreamExt as _, stream::FuturesUnordered};
@@ -105,11 +105,11 @@ impl Kube {
         call: impl Future<Output = kube::Result<T>>,
     ) -> Result<T, Error> {
         let _slot = self.slot(namespace, what).await?;
-        let Some(permit) = self.permits.permit() else { return Err(Error::NotLeader) };
-        let limit = CALL.min(permit.until.saturating_duration_since(tokio::time::Instant::now()));
-        match timeout(limit, call).await {
-            Ok(answer) => answer.map_err(|error| Error::from_kube(what, error)),
-            Err(_) => Err(Error::Lost(format!("{what}: no answer within {} ms", limit.as_millis()))),
+        self.permits.permit().ok_or(Error::NotLeader)?;
+        tokio::select! {
+            biased;
+            answer = call => answer.map_err(|error| Error::from_kube(what, error)),
+            _ = timeout(CALL, self.permits.expired()) => Err(Error::Lost(format!("{what}: no answer in time"))),
         }
     }
 }

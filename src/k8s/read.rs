@@ -19,6 +19,11 @@ pub(super) fn data(secret: Secret) -> Data {
     secret.data.unwrap_or_default().into_iter().map(|(key, value)| (key, value.0)).collect()
 }
 
+/// A value of a Secret, if it is text.
+pub fn text(secret: &Data, key: &str) -> Option<String> {
+    String::from_utf8(secret.get(key)?.clone()).ok()
+}
+
 impl Kube {
     /// Whether the cluster chooses the user of each pod, and refuses pods that name another one. OpenShift does.
     ///
@@ -55,6 +60,11 @@ impl Kube {
 
     /// The same, with its UID and resourceVersion as one text, which differs after every change.
     pub async fn versioned_secret(&self, namespace: &str, name: &str) -> Result<Option<(Data, String)>, Error> {
+        // The name becomes part of a URL without escaping, and may come from an invalid spec.
+        let is_plain = |c: char| c.is_ascii_alphanumeric();
+        if !name.starts_with(is_plain) || !name.chars().all(|c| is_plain(c) || "-.".contains(c)) {
+            return Err(Error::Refused(format!("{name:?} is no name of a Secret")));
+        }
         let named = self.named::<Secret>(namespace, name);
         let Some(secret) = named.get().await? else { return Ok(None) };
         if secret.type_.as_deref() == Some(TOKEN) {

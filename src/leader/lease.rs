@@ -3,7 +3,7 @@
 
 use super::{
     permit::{Permit, Permits},
-    rules::{self, LEASE_DURATION, Move, Observed, RENEW_DEADLINE, RETRY_PERIOD},
+    rules::{self, LONG, Move, Observed, RETRY_PERIOD, SHORT, Validity},
 };
 use k8s_openapi::{
     api::coordination::v1::{Lease, LeaseSpec},
@@ -27,6 +27,11 @@ const RELEASE: Duration = Duration::from_millis(1_500);
 /// Pause before the operator repeats a call that failed or was overtaken by another write.
 const AGAIN: Duration = Duration::from_millis(200);
 
+/// A call that takes longer, or fails, shows a slow API server.
+const SLOW: Duration = Duration::from_millis(500);
+/// After such a call, a leader writes long Leases for this time.
+const CAREFUL: Duration = Duration::from_secs(30);
+
 /// Why the Lease loop ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum End {
@@ -44,7 +49,10 @@ pub struct Candidate {
     sender: watch::Sender<Option<Permit>>,
     lease: Option<Lease>,
     sighted: Option<(Observed, Instant)>,
-    leading: Option<Permit>,
+    /// While it leads: when it gives up unless it has renewed the Lease. Its permit may end earlier.
+    leading: Option<Instant>,
+    /// When the last slow call ended.
+    slow: Option<Instant>,
     /// The API server refused the last call for lack of a right.
     forbidden: bool,
     /// The refusal that was logged last: each one is logged once.
@@ -64,6 +72,7 @@ impl Candidate {
             lease: None,
             sighted: None,
             leading: None,
+            slow: None,
             forbidden: false,
             logged: String::new(),
             allowed: Box::new(|_| ()),
@@ -102,7 +111,7 @@ impl Candidate {
 
     /// Reads or renews the Lease once. Returns the pause before the next turn, or `None` when leadership is lost.
     async fn turn(&mut self) -> Option<Duration> {
-        if self.leading.is_some_and(|permit| !permit.valid()) {
+        if self.leading.is_some_and(|until| until <= Instant::now()) {
             return None;
         }
         if self.lease.is_none() && !self.read().await {
@@ -110,7 +119,13 @@ impl Candidate {
         }
         let observed = self.lease.as_ref().map(observe);
         let sighted = self.sight(observed.as_ref());
-        match rules::evaluate(observed.as_ref(), &self.me, self.leading.is_some(), sighted) {
+        match rules::evaluate(
+            observed.as_ref(),
+            &self.me,
+            self.leading.is_some(),
+            sighted,
+            self.was_fast_for(SHORT.lease),
+        ) {
             Move::Wait(_) | Move::Acquire if self.leading.is_some() => None,
             Move::Wait(pause) => {
                 self.lease = None;
@@ -123,14 +138,17 @@ impl Candidate {
 
     fn pause(&self) -> Duration {
         match self.leading {
-            Some(permit) => RETRY_PERIOD.min(permit.until.saturating_duration_since(Instant::now())),
+            Some(until) => RETRY_PERIOD.min(until.saturating_duration_since(Instant::now())),
             None => RETRY_PERIOD,
         }
     }
 
     /// Reads the Lease. A leader does so only after a conflict or a lost answer.
     async fn read(&mut self) -> bool {
-        match timeout(CALL, self.api.get_opt(&self.name)).await {
+        let asked = Instant::now();
+        let answer = timeout(CALL, self.api.get_opt(&self.name)).await;
+        self.note_speed(asked, matches!(answer, Ok(Ok(_))));
+        match answer {
             Ok(Ok(lease)) => {
                 (self.lease, self.forbidden) = (lease, false);
                 true
@@ -141,6 +159,16 @@ impl Candidate {
             }
             Err(_) => false,
         }
+    }
+
+    fn note_speed(&mut self, asked: Instant, is_answered: bool) {
+        if !is_answered || asked.elapsed() > SLOW {
+            self.slow = Some(Instant::now());
+        }
+    }
+
+    fn was_fast_for(&self, time: Duration) -> bool {
+        self.slow.is_none_or(|slow| slow.elapsed() >= time)
     }
 
     /// Logs a missing right as an error, because it does not appear by itself: the user has to grant it.
@@ -169,13 +197,18 @@ impl Candidate {
     /// expires before the Lease does. Returns the pause before the next turn.
     async fn write(&mut self, term: i32) -> Duration {
         let asked = Instant::now();
-        self.lease = self.put(&self.next(&self.me, term)).await;
+        let validity = if self.was_fast_for(CAREFUL) { SHORT } else { LONG };
+        let until = asked + validity.permit;
+        // A shorter Lease may take effect although its answer is lost.
+        self.sender.send_modify(|permit| permit.iter_mut().for_each(|permit| permit.until = permit.until.min(until)));
+        self.lease = self.put(&self.next(&self.me, term, validity)).await;
+        self.note_speed(asked, self.lease.is_some());
         if self.lease.is_none() {
             return if self.leading.is_some() { AGAIN.min(self.pause()) } else { RETRY_PERIOD };
         }
-        self.leading = Some(Permit { term, until: asked + RENEW_DEADLINE });
-        self.sender.send_replace(self.leading);
-        RETRY_PERIOD
+        self.leading = Some(asked + LONG.permit);
+        self.sender.send_replace(Some(Permit { term, until }));
+        RETRY_PERIOD.saturating_sub(asked.elapsed())
     }
 
     /// Returns the Lease as it was written. `None`: it has to be read again, because another process may have written in
@@ -188,7 +221,9 @@ impl Candidate {
                 None => self.api.create(&params, lease).await,
             }
         };
-        match timeout(CALL, call).await.ok()? {
+        // Within a short permit there has to be time for a second attempt.
+        let limit = if self.leading.is_some() && self.was_fast_for(CAREFUL) { RETRY_PERIOD } else { CALL };
+        match timeout(limit, call).await.ok()? {
             Ok(lease) => {
                 self.forbidden = false;
                 return Some(lease);
@@ -199,7 +234,7 @@ impl Candidate {
         None
     }
 
-    fn next(&self, holder: &str, term: i32) -> Lease {
+    fn next(&self, holder: &str, term: i32, validity: Validity) -> Lease {
         let now = MicroTime(Timestamp::now());
         let old = self.lease.as_ref().and_then(|lease| lease.spec.clone()).unwrap_or_default();
         let taken_over = old.lease_transitions != Some(term) || old.acquire_time.is_none();
@@ -209,7 +244,7 @@ impl Candidate {
         );
         let spec = LeaseSpec {
             holder_identity: Some(holder.into()),
-            lease_duration_seconds: Some(LEASE_DURATION.as_secs() as i32),
+            lease_duration_seconds: Some(validity.lease.as_secs() as i32),
             acquire_time: if taken_over { Some(now.clone()) } else { old.acquire_time.clone() },
             renew_time: Some(now),
             lease_transitions: Some(term),
@@ -231,7 +266,7 @@ impl Candidate {
                 else {
                     return;
                 };
-                if self.put(&self.next("", observed.term)).await.is_some() {
+                if self.put(&self.next("", observed.term, LONG)).await.is_some() {
                     return;
                 }
                 self.lease = None;
@@ -247,5 +282,10 @@ fn observe(lease: &Lease) -> Observed {
         holder: spec.holder_identity.unwrap_or_default(),
         renewed: spec.renew_time.map(|time| time.0.to_string()).unwrap_or_default(),
         term: spec.lease_transitions.unwrap_or(0),
+        duration: if spec.lease_duration_seconds == Some(SHORT.lease.as_secs() as i32) {
+            SHORT.lease
+        } else {
+            LONG.lease
+        },
     }
 }

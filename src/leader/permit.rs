@@ -28,6 +28,16 @@ impl Permits {
         self.0.borrow().filter(Permit::valid)
     }
 
+    /// Waits until a permit has expired without a renewal.
+    pub async fn expired(&self) {
+        let mut changes = self.0.clone();
+        while let Some(permit) = self.permit() {
+            if let Ok(Err(_)) = tokio::time::timeout_at(permit.until, changes.changed()).await {
+                return;
+            }
+        }
+    }
+
     /// Waits until this process leads. `None` means that it never will, because the Lease loop has ended.
     pub async fn leading(&mut self) -> Option<Permit> {
         self.0.wait_for(|permit| permit.is_some_and(|permit| permit.valid())).await.ok().and_then(|permit| *permit)

@@ -2,14 +2,24 @@
 
 use std::time::Duration;
 
-/// An operator may take a Lease over after it has observed the same renewal for this long.
-pub const LEASE_DURATION: Duration = Duration::from_secs(15);
-/// A leader may act for this long after it asked for its last renewal.
-pub const RENEW_DEADLINE: Duration = Duration::from_secs(10);
+/// How long one renewal holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Validity {
+    /// The leader may act for this long after it asked for the renewal.
+    pub permit: Duration,
+    /// Another operator may take over after it has observed the same renewal for this long: `leaseDurationSeconds`.
+    pub lease: Duration,
+}
+
+/// While the API server is fast. It is below the shortest session timeout, so that a leader which is lost together with a
+/// primary delays no election.
+pub const SHORT: Validity = Validity { permit: Duration::from_secs(3), lease: Duration::from_secs(4) };
+/// While the API server is slow. Formats 1 and 2 know only this one.
+pub const LONG: Validity = Validity { permit: Duration::from_secs(10), lease: Duration::from_secs(15) };
 /// Time between two renewals.
-pub const RETRY_PERIOD: Duration = Duration::from_secs(2);
+pub const RETRY_PERIOD: Duration = Duration::from_secs(1);
 /// How often a waiting operator reads the Lease. It takes a released Lease over within this time.
-pub const POLL_PERIOD: Duration = Duration::from_secs(1);
+pub const POLL_PERIOD: Duration = Duration::from_millis(500);
 
 /// The fields of a Lease that matter here.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -20,6 +30,8 @@ pub struct Observed {
     pub renewed: String,
     /// `leaseTransitions`.
     pub term: i32,
+    /// `leaseDurationSeconds`.
+    pub duration: Duration,
 }
 
 /// What an operator does next about the Lease.
@@ -34,17 +46,19 @@ pub enum Move {
 }
 
 /// Decides what to do next. `sighted` is how long this process has observed the same holder and the same
-/// renewal, by its own monotonic clock.
+/// renewal, by its own monotonic clock. A short Lease counts only if the API server `is_fast` for this process, too. Otherwise
+/// it may be the API server, and not the leader, that was away.
 ///
 /// `leading` says that this very process acquired the Lease. A Lease that an earlier process of the same name left
 /// behind has to expire like any other, because statements of that process may still be running.
-pub fn evaluate(lease: Option<&Observed>, me: &str, leading: bool, sighted: Duration) -> Move {
+pub fn evaluate(lease: Option<&Observed>, me: &str, leading: bool, sighted: Duration, is_fast: bool) -> Move {
+    let duration = lease.filter(|lease| is_fast && lease.holder != me).map_or(LONG.lease, |lease| lease.duration);
     match lease {
         None => Move::Acquire,
         Some(lease) if lease.holder.is_empty() => Move::Acquire,
         Some(lease) if lease.holder == me && leading => Move::Renew,
-        Some(_) if sighted >= LEASE_DURATION => Move::Acquire,
-        Some(_) => Move::Wait((LEASE_DURATION - sighted).min(POLL_PERIOD)),
+        Some(_) if sighted >= duration => Move::Acquire,
+        Some(_) => Move::Wait((duration - sighted).min(POLL_PERIOD)),
     }
 }
 
@@ -53,7 +67,7 @@ mod tests {
     use super::*;
 
     fn lease(holder: &str) -> Observed {
-        Observed { holder: holder.into(), renewed: "t".into(), term: 3 }
+        Observed { holder: holder.into(), renewed: "t".into(), term: 3, duration: LONG.lease }
     }
 
     #[test]
@@ -63,15 +77,15 @@ mod tests {
             (None, false, Duration::ZERO, Move::Acquire),
             (Some(lease("")), false, Duration::ZERO, Move::Acquire),
             (Some(lease("me")), true, Duration::ZERO, Move::Renew),
-            (Some(lease("me")), true, LEASE_DURATION, Move::Renew),
+            (Some(lease("me")), true, LONG.lease, Move::Renew),
             (Some(lease("me")), false, Duration::ZERO, Move::Wait(POLL_PERIOD)),
-            (Some(lease("other")), false, short, Move::Wait(Duration::from_secs(1))),
-            (Some(lease("other")), false, LEASE_DURATION, Move::Acquire),
+            (Some(lease("other")), false, short, Move::Wait(POLL_PERIOD)),
+            (Some(lease("other")), false, LONG.lease, Move::Acquire),
             (Some(lease("other")), true, Duration::ZERO, Move::Wait(POLL_PERIOD)),
         ];
         for (observed, leading, sighted, expected) in table {
             assert_eq!(
-                evaluate(observed.as_ref(), "me", leading, sighted),
+                evaluate(observed.as_ref(), "me", leading, sighted, true),
                 expected,
                 "{observed:?} {leading} {sighted:?}"
             );
@@ -80,6 +94,13 @@ mod tests {
 
     #[test]
     fn a_leader_stops_acting_well_before_anybody_may_take_over() {
-        assert!(RENEW_DEADLINE + 2 * RETRY_PERIOD < LEASE_DURATION);
+        assert!([SHORT, LONG].iter().all(|validity| validity.permit + RETRY_PERIOD <= validity.lease));
+    }
+
+    #[test]
+    fn a_short_lease_is_taken_early_only_while_the_api_server_is_fast() {
+        let short = Observed { duration: SHORT.lease, ..lease("other") };
+        assert_eq!(evaluate(Some(&short), "me", false, SHORT.lease, true), Move::Acquire);
+        assert_eq!(evaluate(Some(&short), "me", false, SHORT.lease, false), Move::Wait(POLL_PERIOD));
     }
 }

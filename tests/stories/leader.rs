@@ -123,9 +123,9 @@ async fn a_leader_cut_off_from_the_api_server_stops_acting_before_anybody_takes_
             assert!(!b.leads());
             sleep(Duration::from_millis(50)).await;
         }
-        assert!(cut.elapsed() <= rules::RENEW_DEADLINE, "acted for {:?}", cut.elapsed());
+        assert!(cut.elapsed() <= rules::SHORT.permit, "acted for {:?}", cut.elapsed());
         b.leading().await;
-        assert!(cut.elapsed() > rules::RENEW_DEADLINE);
+        assert!(cut.elapsed() > rules::SHORT.permit);
         assert_eq!(timeout(Duration::from_secs(20), &mut a.end).await.unwrap().unwrap(), End::Lost, "{reach:?}");
     }
 }
@@ -151,7 +151,7 @@ async fn a_restarted_leader_waits_for_its_own_old_name() {
     let began = Instant::now();
     let mut again = process(&plane, "a");
     again.leading().await;
-    assert!(began.elapsed() >= rules::LEASE_DURATION - Duration::from_secs(1), "its batches may still be under way");
+    assert!(began.elapsed() >= rules::LONG.lease - Duration::from_secs(1), "its batches may still be under way");
 }
 
 #[tokio::test(start_paused = true)]
@@ -190,4 +190,23 @@ async fn a_lost_answer_to_a_renewal_costs_nothing() {
         assert!(a.leads(), "its own write is recognised");
     }
     assert_eq!(a.permits.permit().unwrap().term, first.term);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_api_server_that_is_away_or_slow_for_both_changes_no_leader() {
+    let plane = ControlPlane::start(10);
+    let mut a = process(&plane, "a");
+    a.leading().await;
+    let b = process(&plane, "b");
+    let links = ["a", "b"].map(|id| plane.api.link(id));
+    for (reach, time) in [(Reach::Fine, 5), (Reach::Refused, 6), (Reach::Fine, 60)] {
+        links.iter().for_each(|link| link.set_reach(reach));
+        watch(&a, &b, Duration::from_secs(time)).await;
+    }
+    links.iter().for_each(|link| link.expect(u32::MAX, Act::Delay(Duration::from_secs(2)), |_| true));
+    watch(&a, &b, Duration::from_secs(10)).await;
+    for _ in 0..300 {
+        sleep(Duration::from_millis(200)).await;
+        assert!(a.leads() && !b.leads());
+    }
 }
