@@ -33,7 +33,8 @@ impl Schedule {
 }
 
 fn parse(text: &str) -> Result<Cron, String> {
-    let parser = CronParser::builder().seconds(Seconds::Disallowed).year(Year::Disallowed).build();
+    // A CronJob accepts `0/6`, too.
+    let parser = CronParser::builder().seconds(Seconds::Disallowed).year(Year::Disallowed).sloppy_ranges(true).build();
     parser.parse(text).map_err(|error| format!("{text:?} is no schedule: {error}"))
 }
 
