@@ -15,7 +15,7 @@ pub use validator::{FieldError, FieldErrors};
 use super::v1alpha1::{AvailabilityGroup, AvailabilityGroupSpec, pods::DeletionPolicy, status::Effective};
 use crate::model::{
     Database, Group, GroupName, Mode, ReplicaName, SecondaryConnections,
-    group::{Failover, Pods},
+    group::{Failover, HealthCheck, Pods},
     name::is_same,
     quorum,
 };
@@ -32,6 +32,14 @@ const MOST_DATA_REPLICAS: i64 = 9;
 ///
 /// Errors: all problems of the spec at once.
 pub fn parse(object: &AvailabilityGroup, prepare_image: &str) -> Result<Group, FieldErrors> {
+    match parse_leniently(object, prepare_image) {
+        (Some(group), errors) if errors.0.is_empty() => Ok(group),
+        (_, errors) => Err(errors),
+    }
+}
+
+/// Reads as much of a group as can be read. If there are errors, it is good for failovers only.
+pub(super) fn parse_leniently(object: &AvailabilityGroup, prepare_image: &str) -> (Option<Group>, FieldErrors) {
     let mut validator = Validator::default();
     let spec = &object.spec;
     let name = names::group(&mut validator, object.metadata.name.as_deref().unwrap_or_default());
@@ -63,12 +71,11 @@ pub fn parse(object: &AvailabilityGroup, prepare_image: &str) -> Result<Group, F
         certificate_rotation: names::certificate_rotation(&mut validator, spec.certificate_rotation.as_deref()),
         paused: spec.paused.unwrap_or_default(),
         pods: pods(&mut validator, spec, &name, prepare_image),
+        failover_only: !validator.0.is_empty(),
         name,
     });
-    match group {
-        Some(group) if validator.0.is_empty() => Ok(group),
-        _ => Err(FieldErrors(validator.0)),
-    }
+    // Without its twin, a group might take writes that belong to the other one.
+    (group.filter(|group| group.twin.is_some() == spec.twin.is_some()), FieldErrors(validator.0))
 }
 
 /// Every value of a group that was computed or taken from a default, as the status shows it.
@@ -88,6 +95,9 @@ pub fn effective(group: &Group) -> Effective {
         failover_mode: group.failover.mode.to_string(),
         suspect_after_seconds: seconds(group.failover.suspect_after),
         minimum_interval_seconds: seconds(group.failover.minimum_interval),
+        session_timeout_seconds: None,
+        health_check_level: Some(group.failover.health_check.level.to_string()),
+        health_check_timeout_seconds: Some(seconds(group.failover.health_check.timeout)),
         admin_secret: format!("{}/{}", pods.admin_secret.0, pods.admin_secret.1),
         tls_secret: pods.tls_secret.clone().unwrap_or_else(|| group.name.tls_secret()),
         memory_limit_mib: pods
@@ -206,7 +216,22 @@ fn failover(validator: &mut Validator, spec: &AvailabilityGroupSpec) -> Failover
     let suspect = validator.number("spec.failover.suspectAfterSeconds", policy.suspect_after_seconds, 1..=600, 3);
     let interval =
         validator.number("spec.failover.minimumIntervalSeconds", policy.minimum_interval_seconds, 0..=86_400, 60);
+    let session_timeout = policy
+        .session_timeout_seconds
+        .map(|seconds| validator.number("spec.failover.sessionTimeoutSeconds", Some(seconds), 5..=i32::MAX, 10));
+    let default = HealthCheck::default();
+    let timeout = validator.number(
+        "spec.failover.healthCheckTimeoutSeconds",
+        policy.health_check_timeout_seconds,
+        15..=3_600,
+        default.timeout.as_secs() as i32,
+    );
     Failover {
+        session_timeout,
+        health_check: HealthCheck {
+            level: policy.health_check_level.unwrap_or(default.level),
+            timeout: Duration::from_secs(timeout.into()),
+        },
         mode: policy.mode.unwrap_or_default(),
         suspect_after: Duration::from_secs(suspect.into()),
         minimum_interval: Duration::from_secs(interval.into()),

@@ -14,7 +14,8 @@ const DEFAULT_PORT: u16 = 1433;
 pub async fn connect(session: Session, name: &str) -> Result<String, String> {
     let namespace = &session.namespace;
     let object: AvailabilityGroup = session.find(name).await?;
-    let group = api::parse(&object, "").map_err(|errors| errors.to_string())?;
+    let api::InForce { group, error, .. } = api::in_force(&object, None, "");
+    let group = group.ok_or(error.unwrap_or_default())?;
     let (service, port) = (resources::read_write_service(&group), group.pods.read_write.port());
     let host = format!("{service}.{namespace}.svc");
     let database = object.spec.databases.first().map_or("DATABASE", |database| database.name.as_str());

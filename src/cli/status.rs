@@ -182,8 +182,10 @@ fn replicas(status: &AvailabilityGroupStatus, now: Timestamp) -> String {
     let width = status.replicas.iter().map(|replica| replica.name.len()).max().unwrap_or_default().max("REPLICA".len());
     let mut out = format!("{:<width$}  ROLE       MODE               FOLLOWS  SYNCED  VERSION\n", "REPLICA");
     // Only the primary knows who follows it.
-    let is_known =
-        condition(status, ConditionType::Ready).is_none_or(|ready| ready.reason != Reason::PrimaryUnreachable.as_str());
+    let is_known = [ConditionType::Ready, ConditionType::Available]
+        .into_iter()
+        .zip([Reason::PrimaryUnreachable, Reason::CannotConnect])
+        .all(|(kind, reason)| condition(status, kind).is_none_or(|it| it.reason != reason.as_str()));
     let word = |holds| match holds {
         _ if !is_known => "?",
         true => "yes",

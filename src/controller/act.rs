@@ -211,7 +211,7 @@ impl Actor<'_> {
             look: &password_on(replica.as_str(), &access.look),
             act: &password_on(replica.as_str(), &access.act),
             admin: admin.as_ref(),
-            sa: &access.sa,
+            sa: access.sa.as_ref(),
             logins: &access.logins,
             carried: self.state.twin.as_ref().map(|twin| twin.logins()).unwrap_or_default(),
             random: &|| self.shared.password(),

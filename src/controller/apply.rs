@@ -12,6 +12,9 @@ use std::{sync::Arc, time::Duration};
 /// A volume that has not grown after this time will hardly grow any more.
 const GROWS: Duration = Duration::from_secs(600);
 
+/// A part of an election that takes longer may be waiting for an object.
+const ELECTION: Duration = Duration::from_secs(15);
+
 /// What this process has applied.
 #[derive(Default)]
 pub struct Applied {
@@ -27,7 +30,11 @@ pub struct Applied {
 impl Applied {
     /// A changed spec is applied at once. What was refused is repeated after pauses that grow.
     pub fn is_due(&self, observation: &Observation) -> bool {
-        self.fingerprint != Some(objects::fingerprint(observation)) || self.is_retry_due()
+        // A webhook may take seconds to refuse an object once more, and clients wait for each pass of an election.
+        let is_electing =
+            observation.record.as_ref().is_some_and(|record| !record.is_settled() && !record.bootstrapping);
+        let may_retry = !is_electing || observation.election_age >= ELECTION;
+        self.fingerprint != Some(objects::fingerprint(observation)) || self.is_retry_due() && may_retry
     }
 
     pub fn is_retry_due(&self) -> bool {

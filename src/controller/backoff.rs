@@ -5,10 +5,12 @@ use tokio::time::Instant;
 
 /// Pause after the first failure. Each further failure doubles it.
 const FIRST: Duration = Duration::from_millis(100);
-/// No pause is longer than this.
+/// The longest pause after the API server has refused a list or a watch.
+const REFUSED: Duration = Duration::from_secs(10);
+/// No other pause is longer than this.
 const LONGEST: Duration = Duration::from_secs(1);
 
-/// Number of passes or watches that have failed in a row.
+/// Number of passes that have failed in a row.
 #[derive(Default)]
 pub struct Backoff(u32);
 
@@ -21,18 +23,13 @@ impl Backoff {
     }
 }
 
-impl Iterator for Backoff {
-    type Item = Duration;
-
-    fn next(&mut self) -> Option<Duration> {
-        Some(self.failed(Duration::ZERO))
-    }
-}
-
-impl kube::runtime::utils::Backoff for Backoff {
-    fn reset(&mut self) {
-        self.0 = 0;
-    }
+/// The pause after a list or a watch has failed, with the number of failures before it. An API server that answers with a
+/// refusal gets more time, and at least what it asks for.
+pub fn pause_of_watch(failures: u32, error: Option<&kube::Error>) -> Duration {
+    let pause = FIRST.saturating_mul(1 << failures.min(10));
+    let Some(kube::Error::Api(status)) = error else { return pause.min(LONGEST) };
+    let asked = status.details.as_ref().map_or(0, |details| details.retry_after_seconds);
+    pause.min(REFUSED).max(Duration::from_secs(asked.into()))
 }
 
 /// Failed attempts in a row. The longer something fails, the less often the operator tries it, because nothing
@@ -100,14 +97,20 @@ impl Outage {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kube::runtime::utils::Backoff as _;
+
+    #[test]
+    fn a_throttled_watch_waits_as_long_as_the_api_server_asks() {
+        let status = serde_json::json!({ "code": 429, "details": { "retryAfterSeconds": 8 } });
+        let throttled = kube::Error::Api(serde_json::from_value(status).unwrap());
+        assert_eq!([0, 50].map(|failures| pause_of_watch(failures, Some(&throttled)).as_secs()), [8, 10]);
+    }
 
     #[test]
     fn pauses_double_up_to_a_second_and_start_again_after_a_good_pass() {
         let mut backoff = Backoff::default();
         let pauses: Vec<_> = (0..7).map(|_| backoff.failed(Duration::ZERO).as_millis()).collect();
         assert_eq!(pauses, [100, 200, 400, 800, 1000, 1000, 1000]);
-        backoff.reset();
+        backoff = Backoff::default();
         assert_eq!(backoff.failed(Duration::ZERO).as_millis(), 100);
         assert_eq!(backoff.failed(Duration::from_secs(5)).as_secs(), 5);
     }

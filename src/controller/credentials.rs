@@ -1,10 +1,11 @@
 //! The passwords and certificates with which the operator logs in to the instances of a group.
 
 use super::{
+    access::{self, Read, SECRETS},
     failures::Failures,
     instances::{Access, Instances},
-    objects::{self, Read, SECRETS},
     pace::AGAIN,
+    pod::WatchedPod,
     shared::Shared,
     snapshot::Snapshot,
     trust::Trust,
@@ -20,6 +21,15 @@ use tokio::time::Instant;
 /// How often the operator reads the Secrets while something is wrong with them.
 const WRONG_SECRETS: Duration = Duration::from_secs(5);
 
+/// How soon the Secrets have to be read again.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Urgency {
+    /// Only after a change.
+    AtRest,
+    Usual,
+    LoginRefused,
+}
+
 #[derive(Default)]
 pub struct Credentials {
     /// What the Secrets hold.
@@ -28,6 +38,14 @@ pub struct Credentials {
     read: Option<(Instant, i64)>,
     /// What was wrong with them.
     error: Option<String>,
+    /// Why a pod could not start with them.
+    unusable: Option<String>,
+    /// The Secrets that the spec named for pods at that time.
+    checked: ((String, String), Option<String>),
+    /// The version of a good TLS Secret, and when it was first read, in seconds since 1970.
+    certificate: Option<(String, i64)>,
+    /// Whether the group has been at rest since they were read. What is published depends on its pods, too.
+    has_rested: bool,
     /// Their certificates still have to be published for clients and for other operators.
     unpublished: bool,
     /// The passwords that each instance accepted last, until it has received the present ones.
@@ -39,22 +57,33 @@ pub struct Credentials {
 impl Credentials {
     /// Reads the Secrets if that is due, which is sooner while an instance refuses a login. Returns whether a Secret that
     /// Quorate generates itself has to be re-created.
-    pub async fn refresh(&mut self, shared: &Shared, group: &Group, is_refused: bool) -> bool {
-        let age = self.read.filter(|(_, generation)| *generation == group.generation).map(|(at, _)| at.elapsed());
-        let every = if self.error.is_some() { WRONG_SECRETS } else { SECRETS };
-        if self.access.is_some() && age.is_some_and(|age| age <= if is_refused { AGAIN } else { every }) {
+    pub async fn refresh(&mut self, shared: &Shared, group: &Group, urgency: Urgency) -> bool {
+        let read = self.read.filter(|(_, generation)| *generation == group.generation).map(|(at, _)| at);
+        let is_wrong = self.error.is_some() || self.unusable.is_some();
+        let every = match urgency {
+            Urgency::LoginRefused => AGAIN,
+            _ if is_wrong => WRONG_SECRETS,
+            _ => SECRETS,
+        };
+        self.has_rested &= urgency == Urgency::AtRest && !is_wrong;
+        let is_unchanged = |at| self.has_rested && shared.stores.secrets.none_since(&group.namespace, at);
+        if self.access.is_some() && read.is_some_and(|at| at.elapsed() <= every || is_unchanged(at)) {
             return false;
         }
-        let answer =
-            objects::access(&shared.kube, group, &self.trust().cloned().unwrap_or_default(), shared.wall()).await;
-        self.read = Some((Instant::now(), group.generation));
-        let Read { access, wrong, gone } = answer.unwrap_or_else(|error| {
-            tracing::warn!(group = %group.name, namespace = group.namespace, %error, "secrets not read");
-            Read { access: None, wrong: vec![error.to_string()], gone: false }
-        });
+        let began = Instant::now();
+        let Read { access, wrong, unusable, gone, certificate } =
+            access::read(&shared.kube, group, self.access.as_deref(), shared.wall()).await;
+        // After a slow failure, the next passes go on without another one.
+        self.read = Some((if wrong.is_empty() { began } else { Instant::now() }, group.generation));
+        self.has_rested = true;
+        self.unusable = unusable;
+        self.checked = (group.pods.admin_secret.clone(), group.pods.tls_secret.clone());
+        if self.certificate.as_ref().map(|(version, _)| version) != certificate.as_ref() {
+            self.certificate = certificate.map(|version| (version, shared.wall().as_second()));
+        }
         self.error = (!wrong.is_empty()).then(|| wrong.join("; "));
         // It is not created at once if that was just tried.
-        let is_missing = gone && self.access.is_some() && age.is_some();
+        let is_missing = gone && self.access.is_some() && read.is_some();
         // If a Secret is gone, the operator goes on with the passwords that it read before.
         if let Some(access) = access {
             // If nothing has changed, the old value stays. Open connections refer to it, so a new one would be a second copy.
@@ -71,6 +100,20 @@ impl Credentials {
         self.read = None;
     }
 
+    /// Why no pod may be made with the Secrets that this spec names.
+    pub fn unusable_for_pods(&self, group: &Group) -> Option<String> {
+        let (admin, tls) = &self.checked;
+        if *admin != group.pods.admin_secret || *tls != group.pods.tls_secret {
+            return Some("the Secrets that the spec names have not been read yet".into());
+        }
+        self.unusable.as_ref().map(|why| format!("{why}; to go on: correct that Secret, or the spec"))
+    }
+
+    /// Whether the TLS Secret is good, and may have been another one when this pod was made.
+    pub fn has_newer_certificate(&self, pod: &WatchedPod) -> bool {
+        self.certificate.as_ref().zip(pod.started).is_some_and(|((_, read), (made, _))| made < *read)
+    }
+
     pub fn trust(&self) -> Option<&Trust> {
         self.access.as_ref().map(|access| &access.trust)
     }
@@ -82,7 +125,10 @@ impl Credentials {
             format_1: format_1.map(|(name, _)| name.clone()).collect(),
             group: group.clone(),
             older: Arc::new(self.trust().map(|trust| trust.older(&snapshot.pods)).unwrap_or_default()),
-            access: self.access.clone(),
+            access: self
+                .access
+                .clone()
+                .ok_or_else(|| self.unusable.clone().unwrap_or_else(|| "its Secrets are not there yet".into())),
             credentials: Arc::new(self.accepted.clone()),
             addresses: Arc::new(snapshot.addresses()),
             servers: shared.servers.clone(),
@@ -104,11 +150,12 @@ impl Credentials {
         failures.work("reading its Secrets", self.error.clone());
         if let Some(access) = self.access.as_ref().filter(|_| !group.paused && self.unpublished) {
             self.unpublished = false;
-            let error = objects::publish(kube, group, access, &snapshot.pods).await.err();
+            let error = access::publish(kube, group, access, &snapshot.pods).await.err();
+            self.has_rested &= error.is_none();
             failures.work("publishing who signed its servers' certificates", error.map(|error| error.to_string()));
         }
         if self.endpoints.is_none() {
-            let read = objects::endpoint_certificates(kube, group).await;
+            let read = access::endpoint_certificates(kube, group).await;
             failures.work("reading the certificates of its endpoints", read.as_ref().err().map(ToString::to_string));
             self.endpoints = read.ok();
         }

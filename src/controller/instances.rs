@@ -7,7 +7,7 @@ use crate::{
         Answer, Batch, Error, Login, Secret, Servers, Target,
         error::LOGON_TRIGGER,
         hex,
-        statement::{FAILOVER_PROGRAM, PROGRAM, name},
+        statement::{PROGRAM, name},
     },
     telemetry::Health,
 };
@@ -33,8 +33,8 @@ pub struct Access {
     pub act: Secret,
     /// The same for `quorate_admin`. `None`: the Secret has format 1, and the operator has not added it yet.
     pub admin: Option<Secret>,
-    /// Password of `sa`.
-    pub sa: Secret,
+    /// Password of `sa`. `None`: its Secret cannot be read.
+    pub sa: Option<Secret>,
     /// The certificates that the instances may present, and the authorities that signed them.
     pub trust: Trust,
     /// Passwords of application logins, as far as they could be read.
@@ -53,7 +53,9 @@ impl Access {
         let secret = match login {
             Login::Look => &self.look,
             Login::Act => &self.act,
-            Login::Admin => return self.admin.iter().map(derived).chain([(name::SA, self.sa.clone())]).collect(),
+            Login::Admin => {
+                return self.admin.iter().map(derived).chain(self.sa.clone().map(|sa| (name::SA, sa))).collect();
+            }
         };
         let shared = has_format_1.then(|| (login.name(), secret.clone()));
         shared.into_iter().chain([derived(secret)]).collect()
@@ -76,8 +78,8 @@ pub fn query(text: impl Into<String>) -> Batch {
 pub struct Instances {
     /// What the spec asks for.
     pub group: Arc<Group>,
-    /// Passwords and certificates. `None` means that the Secrets do not exist yet.
-    pub access: Option<Arc<Access>>,
+    /// Passwords and certificates, or why there are none.
+    pub access: Result<Arc<Access>, String>,
     /// The passwords that each instance accepted last, until it has received the present ones.
     pub credentials: Arc<BTreeMap<ReplicaName, Arc<Access>>>,
     /// Authorities for replicas that may still present an older certificate.
@@ -93,7 +95,7 @@ pub struct Instances {
 
 impl Instances {
     pub fn access(&self) -> Result<&Arc<Access>, Error> {
-        self.access.as_ref().ok_or_else(|| Error::Retry("the secrets of the group are not there yet".into()))
+        self.access.as_ref().map_err(|why| Error::Retry(why.clone()))
     }
 
     /// Runs one batch. It first uses the passwords that the instance accepted last, and the present ones if the
@@ -115,6 +117,12 @@ impl Instances {
             }
         }
         answer
+    }
+
+    /// Whether the pod of a replica accepts a connection.
+    pub async fn accepts(&self, replica: &ReplicaName) -> bool {
+        let Some(address) = self.addresses.get(replica) else { return false };
+        self.servers.accepts(address, SQL_PORT).await
     }
 
     /// Runs a query over a connection of its own, so that no probe has to wait for it.
@@ -166,10 +174,8 @@ impl Instances {
             database: database.map(|name| name.as_str().into()),
             program,
             // FAILOVER needs a new connection: an old one may turn out to be dead, and then it is unknown whether the
-            // statement arrived. An idle session of `sa` would count as that of a person.
-            kept: database.is_none_or(|name| name.as_str() == "master")
-                && program != FAILOVER_PROGRAM
-                && login != name::SA,
+            // statement arrived. A health check includes the login. An idle session of `sa` would count as that of a person.
+            kept: database.is_none_or(|name| name.as_str() == "master") && program == PROGRAM && login != name::SA,
         }
     }
 }

@@ -1,11 +1,13 @@
 //! The reconcile loops around `decide`: observe, decide, execute, report. Each group has its own loop, which watches and
 //! timers wake up. A loop waits for others only for its calls to the API server (`k8s/slots.rs`). Start reading at `reconcile.rs`.
 
+mod access;
 mod act;
 mod apply;
 mod background;
 mod backoff;
 mod credentials;
+mod diagnostics;
 mod events;
 mod execute;
 mod failures;
@@ -27,14 +29,17 @@ mod publish;
 mod queries;
 mod reconcile;
 mod rest;
+mod secret_changes;
 mod shared;
 mod snapshot;
 mod spec;
+mod stale_pods;
 mod state;
 mod status;
 mod store;
 mod stored;
 mod timers;
+mod tls;
 mod trouble;
 mod trust;
 mod turns;

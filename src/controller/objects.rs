@@ -1,26 +1,18 @@
-//! The Kubernetes objects of a group, and the Secrets that the operator needs to log in to its instances.
+//! Applies the Kubernetes objects of a group.
 
 use super::{
-    instances::{Access, password_on},
-    pod::WatchedPod,
-    trust::{Held, Trust},
+    tls::{CA, KEY},
     update,
 };
 use crate::{
-    decide::{Observation, protection::recoverable::paused, replace::keeps_former},
-    k8s::{Data, Error, Kube, manager},
-    model::{Group, LoginName, ReplicaName, backup::LOGIN, name::hash},
+    decide::{Observation, protection::recoverable::paused, replace::keeps_former, report::served},
+    k8s::{Data, Error, Kube, manager, text},
+    model::{Group, ReplicaName, name::hash},
     resources::{self, Authority},
-    sql::Secret,
 };
-use jiff::Timestamp;
 use rcgen::KeyPair;
 use serde_json::Value;
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use tokio::{sync::Semaphore, time::timeout};
 
 /// Random bytes for passwords.
@@ -31,9 +23,6 @@ pub type NewKey = dyn Fn() -> Result<KeyPair, rcgen::Error> + Send + Sync;
 
 /// How long a new group waits for its turn to get a key. After that it tries again in a later pass.
 const TURN: Duration = Duration::from_secs(30);
-
-/// How often the operator reads Secrets. A group at rest has a pass about every 30 s, and each of them has to find that due.
-pub const SECRETS: Duration = Duration::from_secs(28);
 
 /// Generates the RSA keys of new groups.
 pub struct Keys {
@@ -69,16 +58,7 @@ pub struct Volumes {
     pub growing: Option<String>,
 }
 
-/// Entry with the CA's certificate, in the objects of the CA and in a TLS Secret.
-const CA: &str = "ca.crt";
-/// Entry with the server's certificate in a TLS Secret, followed by the certificates between it and its authority.
-const CHAIN: &str = "tls.crt";
-/// Entry with the server's private key.
-const KEY: &str = "tls.key";
-/// How a certificate begins in a PEM file.
-pub const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
-
-/// Applies all objects of a group: first the Secrets, then everything that uses them.
+/// Applies all objects of a group. Once the group has served, one that is refused holds up only those that need it.
 ///
 /// Replicas keep their pods until they have left the group. `operator` is the namespace in which Quorate
 /// runs. The result names volumes that cannot grow and a backup pod that is refused, because they must hold up nothing else.
@@ -89,6 +69,48 @@ pub async fn apply(
     random: &Random,
     keys: &Keys,
 ) -> Result<Volumes, Error> {
+    let group = &observation.group;
+    let operator_secret = resources::operator_secret(group, [random(), random(), random()]);
+    if group.failover_only {
+        for needed in resources::services(group).iter().chain([&operator_secret]) {
+            kube.create_if_absent(needed).await?;
+        }
+        return Err(Error::Refused("the spec is invalid".into()));
+    }
+    let mut first_refusal = None;
+    let mut go_on = |outcome: Result<(), Error>| match outcome {
+        Err(error @ (Error::Refused(_) | Error::NameTaken(_))) if served(observation) => {
+            first_refusal.get_or_insert(error);
+            Ok(())
+        }
+        other => other,
+    };
+    go_on(kube.create_if_absent(&operator_secret).await)?;
+    for service in resources::services(group) {
+        go_on(kube.apply(&service).await)?;
+    }
+    go_on(kube.apply(&resources::disruption_budget(group)).await)?;
+    go_on(pods(kube, observation, random, keys).await)?;
+    go_on(match resources::network_policy(group, operator) {
+        Some(policy) => kube.apply(&policy).await,
+        None => kube.remove(&resources::unwanted_network_policy(group)).await,
+    })?;
+    let (mut volumes, mut refused) = (Volumes::default(), Vec::new());
+    for claim in resources::claims(group) {
+        match kube.grow(&group.namespace, &claim).await {
+            // The others are usually refused for the same reason.
+            Err(Error::Refused(why)) if refused.is_empty() => refused.push(why),
+            Err(Error::Refused(_)) => refused.push(format!("{} as well", claim.name)),
+            other => volumes.growing = other?.or(volumes.growing),
+        }
+    }
+    refused.extend(backup_pod(kube, observation, random).await.err().map(|error| error.to_string()));
+    volumes.refused = (!refused.is_empty()).then(|| refused.join("; "));
+    first_refusal.map_or(Ok(volumes), Err)
+}
+
+/// The Secrets of the pods, and then the StatefulSets.
+async fn pods(kube: &Kube, observation: &Observation, random: &Random, keys: &Keys) -> Result<(), Error> {
     let (group, members) = (&observation.group, &observation.replicas.keys().cloned().collect());
     if group.pods.admin_generated {
         kube.create_if_absent(&resources::admin_secret(group, &random())).await?;
@@ -96,14 +118,9 @@ pub async fn apply(
         // The pods get this Secret. Reading it first refuses one that no spec may name.
         kube.secret(&group.namespace, &group.pods.admin_secret.0).await?;
     }
-    kube.create_if_absent(&resources::operator_secret(group, [random(), random(), random()])).await?;
     if group.pods.tls_secret.is_none() {
         certificates(kube, group, keys).await?;
     }
-    for service in resources::services(group) {
-        kube.apply(&service).await?;
-    }
-    kube.apply(&resources::disruption_budget(group)).await?;
     let all = with_members(group, members);
     for claim in resources::claims(&all) {
         kube.claim_is_ours(&group.namespace, &claim.name, (resources::GROUP, group.name.as_str())).await?;
@@ -121,22 +138,7 @@ pub async fn apply(
     for set in resources::retired_sets(group, members) {
         kube.remove(&set).await?;
     }
-    match resources::network_policy(group, operator) {
-        Some(policy) => kube.apply(&policy).await?,
-        None => kube.remove(&resources::unwanted_network_policy(group)).await?,
-    };
-    let (mut volumes, mut refused) = (Volumes::default(), Vec::new());
-    for claim in resources::claims(group) {
-        match kube.grow(&group.namespace, &claim).await {
-            // The others are usually refused for the same reason.
-            Err(Error::Refused(why)) if refused.is_empty() => refused.push(why),
-            Err(Error::Refused(_)) => refused.push(format!("{} as well", claim.name)),
-            other => volumes.growing = other?.or(volumes.growing),
-        }
-    }
-    refused.extend(backup_pod(kube, observation, random).await.err().map(|error| error.to_string()));
-    volumes.refused = (!refused.is_empty()).then(|| refused.join("; "));
-    Ok(volumes)
+    Ok(())
 }
 
 async fn backup_pod(kube: &Kube, observation: &Observation, random: &Random) -> Result<(), Error> {
@@ -202,156 +204,6 @@ fn read_authority(secret: &Data) -> Option<Authority> {
     Some(Authority { certificate: text(secret, CA)?, key: text(secret, "ca.key")? })
 }
 
-/// A value of a Secret, if it is text.
-pub fn text(secret: &Data, key: &str) -> Option<String> {
-    String::from_utf8(secret.get(key)?.clone()).ok()
-}
-
-/// The authorities that the operator trusts to have signed a server's certificate: the one in its Secret, and the
-/// intermediate ones. SQL Server on Linux sends only the first certificate of its file (microsoft/mssql-docker issues
-/// 673 and 966), so its clients must have the others already.
-fn authorities(server: &Data) -> Option<Vec<u8>> {
-    let Some(authority) = server.get(CA).filter(|pem| !pem.is_empty()) else {
-        // A certificate that comes without an authority is its own authority.
-        return server.get(CHAIN).cloned();
-    };
-    let chain = text(server, CHAIN).unwrap_or_default();
-    let between = chain.match_indices(BEGIN).nth(1).and_then(|(second, _)| chain.get(second..));
-    Some([authority.as_slice(), b"\n", between.unwrap_or_default().as_bytes()].concat())
-}
-
-/// Reads a Secret, and a text that identifies its version. If something is wrong with it, the
-/// inner error says so in a sentence.
-pub async fn named(
-    kube: &Kube,
-    group: &Group,
-    name: &str,
-    keys: &[&str],
-) -> Result<Result<(Data, String), String>, Error> {
-    let (secret, at) = match kube.versioned_secret(&group.namespace, name).await {
-        Ok(Some(found)) => found,
-        Ok(None) => return Ok(Err(format!("Secret {name} does not exist"))),
-        Err(Error::Refused(why)) => return Ok(Err(why)),
-        Err(error) => return Err(error),
-    };
-    match keys.iter().find(|key| text(&secret, key).is_none()) {
-        Some(key) => Ok(Err(format!("Secret {name} has no key {key}"))),
-        None => Ok(Ok((secret, at))),
-    }
-}
-
-type Pods = BTreeMap<ReplicaName, Arc<WatchedPod>>;
-
-/// What the operator has read from the Secrets of a group.
-pub struct Read {
-    /// Passwords and certificates. `None` means that something does not exist yet.
-    pub access: Option<Access>,
-    /// What is wrong with the Secrets and will not be corrected by itself, in sentences.
-    pub wrong: Vec<String>,
-    /// A Secret that Quorate generates itself is missing or unusable.
-    pub gone: bool,
-}
-
-/// Reads the Secrets of a group. `known` is what this process already knows about earlier certificates.
-pub async fn access(kube: &Kube, group: &Group, known: &Trust, wall: Timestamp) -> Result<Read, Error> {
-    let (sa_name, sa_key) = &group.pods.admin_secret;
-    let mut wrong = Vec::new();
-    let ours = named(kube, group, &resources::operator_secret_name(group.name.as_str()), &[]).await?;
-    let sa = named(kube, group, sa_name, &[sa_key]).await?;
-    let server = named(kube, group, &resources::server_secret_name(group), &[CHAIN, KEY]).await?;
-    let (own_admin, own_server) = (group.pods.admin_generated, group.pods.tls_secret.is_none());
-    wrong.extend(sa.as_ref().err().filter(|_| !own_admin).cloned());
-    wrong.extend(server.as_ref().err().filter(|_| !own_server).cloned());
-    let mut gone = ours.is_err() || own_admin && sa.is_err() || own_server && server.is_err();
-    let mut logins: BTreeMap<LoginName, Secret> = BTreeMap::new();
-    let mut versions = String::new();
-    for login in &group.logins {
-        let (name, key) = &login.password_secret;
-        match named(kube, group, name, &[key]).await? {
-            Ok((secret, at)) => {
-                logins.extend(text(&secret, key).map(|password| (login.name.clone(), Secret::new(password))));
-                versions.push_str(&format!("; {} {at}", login.name));
-            }
-            Err(_) if login.name.as_str() == LOGIN => gone = true,
-            Err(why) => wrong.push(format!("{why}, which login {} needs", login.name)),
-        }
-    }
-    let (Ok((ours, ours_at)), Ok((sa, sa_at)), Ok((server, _))) = (ours, sa, server) else {
-        return Ok(Read { access: None, wrong, gone });
-    };
-    let Some(authorities) = authorities(&server) else { return Ok(Read { access: None, wrong, gone }) };
-    let certificate = text(&server, CHAIN).unwrap_or_default();
-    let mut trust = if known.is_empty() { remembered(kube, group).await? } else { known.clone() };
-    let has_format_1 = own_server && !server.contains_key(resources::NAMES) && resources::more_hosts(group).is_empty();
-    let id = hash(certificate.split(BEGIN).nth(1).unwrap_or_default().trim());
-    trust.read(Held {
-        certificate: if has_format_1 && trust.is_provisional() { String::new() } else { id },
-        authorities: String::from_utf8_lossy(&authorities).into_owned(),
-        ends: if own_server { 0 } else { end_of(&certificate) },
-        since: wall.as_second(),
-    });
-    let version = format!("sa {sa_at}; operator {ours_at}{versions}");
-    let password = |secret: &Data, key: &str| text(secret, key).map(Secret::new);
-    let access = (|| {
-        Some(Access {
-            authorities: authorities.into(),
-            trust,
-            look: password(&ours, "look")?,
-            act: password(&ours, "act")?,
-            admin: password(&ours, "admin"),
-            sa: password(&sa, sa_key)?,
-            logins,
-            version,
-        })
-    })();
-    Ok(Read { access, wrong, gone })
-}
-
-/// When the first certificate of a PEM file expires, in seconds since 1970. 0 means that this is unknown.
-fn end_of(pem: &str) -> i64 {
-    let parsed = x509_parser::pem::parse_x509_pem(pem.as_bytes()).ok();
-    let end = parsed.and_then(|(_, pem)| Some(pem.parse_x509().ok()?.validity().not_after.timestamp()));
-    end.unwrap_or_default()
-}
-
-/// The earlier certificates of the servers, as another operator has stored them.
-async fn remembered(kube: &Kube, group: &Group) -> Result<Trust, Error> {
-    match kube.own_secret(&resources::tls_history(group, "")).await {
-        Ok(kept) => {
-            let read = |kept: Data| serde_json::from_str::<Trust>(&text(&kept, resources::HISTORY)?).ok();
-            Ok(kept.and_then(read).unwrap_or_default())
-        }
-        // The Secret belongs to another owner. [`publish`] reports that.
-        Err(Error::NameTaken(_)) => Ok(Trust::default()),
-        // The Secret may exist. An operator that went on without it would overwrite it.
-        Err(error) => Err(error),
-    }
-}
-
-/// Publishes for clients which authorities signed the certificates that the pods serve. Also stores the earlier
-/// certificates of the servers for other operators.
-pub async fn publish(kube: &Kube, group: &Group, access: &Access, pods: &Pods) -> Result<(), Error> {
-    let trust = &access.trust;
-    let history = serde_json::to_string(trust).unwrap_or_default();
-    kube.apply(&resources::tls_history(group, &history)).await?;
-    if group.pods.tls_secret.is_none() {
-        kube.apply(&resources::published_authority(group, &trust.authorities(pods))).await?;
-    }
-    if let Some(secret) = access.admin.as_ref().filter(|_| group.protection.is_asked_for()) {
-        let admin = |replica: &ReplicaName| password_on(replica.as_str(), secret).reveal().to_string();
-        kube.apply(&resources::backup::access(group, &trust.authorities(pods), admin)).await?;
-    }
-    Ok(())
-}
-
-/// Public certificates of the instances, as stored in Kubernetes. Fails if the API server does not answer.
-pub async fn endpoint_certificates(kube: &Kube, group: &Group) -> Result<BTreeMap<ReplicaName, String>, Error> {
-    let secret = resources::own_secret(group, &resources::certificates_name(group));
-    let kept = kube.own_secret(&secret).await?.unwrap_or_default();
-    let certificate = |(name, hex)| Some((ReplicaName::new(name).ok()?, String::from_utf8(hex).ok()?));
-    Ok(kept.into_iter().filter_map(certificate).collect())
-}
-
 /// A text that changes whenever the objects of a group have to change.
 pub fn fingerprint(observation: &Observation) -> String {
     let (group, former) = (&observation.group, keeps_former(observation));
@@ -366,6 +218,3 @@ pub fn fingerprint(observation: &Observation) -> String {
         Value::from(members)
     )
 }
-
-#[cfg(test)]
-mod tests;

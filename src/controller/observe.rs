@@ -2,6 +2,7 @@
 
 use super::{
     act,
+    credentials::Urgency,
     failures::Failures,
     instances::Instances,
     nodes,
@@ -19,7 +20,7 @@ use crate::{
     api::{AvailabilityGroup, Failover, v1alpha1::FailoverRequestMode},
     decide::{
         Observation, Reason,
-        observation::{Pod as PodFacts, Probe, Replica, Request, UpdateFacts},
+        observation::{Pod as PodFacts, Probe, Replica, Request, Unasked, UpdateFacts},
         protection::complete_login,
         twin::adapt_spec,
     },
@@ -36,8 +37,6 @@ use tokio::time::Instant;
 pub struct Observed {
     pub observation: Observation,
     pub object: AvailabilityGroup,
-    /// Why its spec is invalid. The last valid one is in force then.
-    pub spec_error: Option<String>,
     pub instances: Instances,
     pub snapshot: Snapshot,
     /// The object as the API server has it now, if that was read beside the probes.
@@ -48,14 +47,22 @@ pub struct Observed {
 pub async fn observe(shared: &Shared, key: &Key, state: &mut State) -> Result<Observed, Undecided> {
     let object = object(shared, key, state).await?;
     act::collect(state).await;
-    let (group, spec_error) = spec(shared, &object, state).await.ok_or(Undecided::Retry(AGAIN))?;
+    let group = spec(shared, &object, state).await.ok_or(Undecided::Retry(AGAIN))?;
     let snapshot = Snapshot::new(&shared.stores, &group);
-    if state.credentials.refresh(shared, &group, state.probes.is_login_refused()).await {
+    let urgency = match state.rest {
+        _ if state.probes.is_login_refused() => Urgency::LoginRefused,
+        Some(_) => Urgency::AtRest,
+        None => Urgency::Usual,
+    };
+    if state.credentials.refresh(shared, &group, urgency).await {
         state.applied.expire();
     }
     let instances = state.credentials.instances(shared, &group, &snapshot);
     state.credentials.maintain(&shared.kube, &group, &snapshot, &mut state.failures).await;
     state.missing_pods.ask(&shared.kube, &group, &snapshot).await;
+    if state.pace.reason().is_some_and(|reason| !reason.is_rest()) {
+        state.stale_pods.check(shared, &group).await;
+    }
     state.update.images().ask(&shared.kube, &group).await;
     if let Err(error) = state.upgrade.ask(&shared.kube, stored::upgrade_of(&object)).await {
         state.errors.failed(shared, &object, UNREAD, &error);
@@ -66,7 +73,7 @@ pub async fn observe(shared: &Shared, key: &Key, state: &mut State) -> Result<Ob
     let error = state.protection.observe(&shared.kube, &instances, &mut observation).await;
     state.failures.work("reading its Jobs", error);
     observation.update.crowded = !shared.places.has(key, update::wants_place(&observation, state.pace.reason()));
-    Ok(Observed { observation, object, spec_error, instances, snapshot, live })
+    Ok(Observed { observation, object, instances, snapshot, live })
 }
 
 /// The object as the watch has delivered it, if this process may work on it.
@@ -89,22 +96,22 @@ async fn object(shared: &Shared, key: &Key, state: &mut State) -> Result<Availab
     Ok(object)
 }
 
-/// The last valid spec, and why the present one is not valid. `None`: there never was a valid one.
-async fn spec(shared: &Shared, object: &AvailabilityGroup, state: &mut State) -> Option<(Arc<Group>, Option<String>)> {
-    let error = read_spec(shared, object, state);
+/// The settings in force. `None`: the spec is invalid, and there are none.
+async fn spec(shared: &Shared, object: &AvailabilityGroup, state: &mut State) -> Option<Arc<Group>> {
+    read_spec(shared, object, state);
     let Some(group) = state.spec.group() else {
-        publish::refused(shared, object, Reason::InvalidSpec, &error?, &mut state.errors).await;
+        publish::refused(shared, object, Reason::InvalidSpec, state.spec.error()?, &mut state.errors).await;
         return None;
     };
     state.update.recall(&shared.kube, group, &mut state.failures).await;
-    state.protection.secrets.read(&shared.kube, group).await;
+    state.protection.secrets.read(shared, group).await;
     state.spec.set_authorities(state.protection.secrets.authorities(state.update.settled_pods()));
-    Some((state.spec.group()?.clone(), error))
+    state.spec.group().cloned()
 }
 
-fn read_spec(shared: &Shared, object: &AvailabilityGroup, state: &mut State) -> Option<String> {
+fn read_spec(shared: &Shared, object: &AvailabilityGroup, state: &mut State) {
     let authorities = || state.protection.secrets.authorities(state.update.settled_pods());
-    state.spec.read(shared, object, authorities).err().map(|errors| errors.to_string())
+    state.spec.read(shared, object, authorities);
 }
 
 /// Probes the instances, and builds the observation.
@@ -149,10 +156,12 @@ async fn observation(
     Box::pin(twin::observe(&mut state.twin, pass, &mut observation, &mut state.failures)).await;
     observation.disbelieve();
     state.failures.work("reading status.election", stored::record_error(object));
+    state.diagnostics.add_to(&mut observation, &mut state.failures);
     observation.failing = state.failures.all();
     state.timers.time_replicas(&mut observation, Instant::now());
     state.in_flight.add_answers(&mut observation, Instant::now());
     complete(&mut observation, state);
+    state.diagnostics.follow(&observation, instances);
     observation
 }
 
@@ -171,8 +180,10 @@ fn add_object(observation: &mut Observation, object: &AvailabilityGroup, state: 
     let upgrade = observation.upgrade.as_ref();
     observation.upgrade_gone = state.upgrade.is_gone(upgrade) || upgrade.is_some_and(is_barred);
     observation.known_databases = stored::known_databases(object);
+    observation.session_timeout_set = stored::session_timeout_set(object);
     observation.since_unplanned = stored::since_unplanned(object, wall);
     observation.update = UpdateFacts { crowded: observation.update.crowded, ..state.update.facts(object, group, wall) };
+    observation.update.unusable_secrets = state.credentials.unusable_for_pods(group);
     observation.postponed = state.applied.is_postponed(object, group);
 }
 
@@ -181,7 +192,7 @@ fn complete(observation: &mut Observation, state: &mut State) {
     adapt_spec(observation);
     complete_login(observation);
     observation.respell();
-    state.timers.time_election(observation, Instant::now());
+    state.timers.time_election(observation, &state.probes, Instant::now());
     state.in_flight.add_failover(observation, Instant::now());
 }
 
@@ -226,6 +237,8 @@ fn pod_facts(name: &ReplicaName, pod: &WatchedPod, stores: &Stores, state: &Stat
     let (own, trust) = (&pod.facts, state.credentials.trust());
     let node = own.node.as_ref().and_then(|node| stores.nodes.get("", node));
     let node = node.as_deref();
+    let is_untrusted =
+        matches!(state.probes.last(name), Some(Probe::Silent { unasked: Some(Unasked::Certificate), .. }));
     PodFacts {
         terminated: node.is_some_and(nodes::is_heard_of) && (own.terminated || restarted),
         deleting: own.deleting || node.is_some_and(nodes::shuts_down),
@@ -233,7 +246,8 @@ fn pod_facts(name: &ReplicaName, pod: &WatchedPod, stores: &Stores, state: &Stat
         cordoned: node.is_some_and(nodes::is_cordoned),
         waits_for_node: own.node.is_none() && stores.nodes.any(|node| !nodes::takes_pods(node)),
         node_silent_since: node.and_then(nodes::silent_since),
-        old_certificate: trust.is_some_and(|trust| trust.is_outdated(pod, wall.as_second())),
+        old_certificate: is_untrusted && state.credentials.has_newer_certificate(pod)
+            || trust.is_some_and(|trust| trust.is_outdated(pod, wall.as_second())),
         certificate_ends: trust.and_then(|trust| trust.ends(pod)),
         ..own.clone()
     }

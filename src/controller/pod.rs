@@ -15,6 +15,8 @@ pub struct WatchedPod {
     pub address: Option<String>,
     /// Whether Kubernetes takes it to be ready, and nobody is deleting it.
     pub ready: bool,
+    /// The Secret with the certificate of SQL Server.
+    pub tls_secret: Option<String>,
     /// Its label for the role.
     pub role: Option<String>,
     /// Whether it has the label that Service `-ro` selects.
@@ -62,6 +64,7 @@ impl WatchedPod {
             group: group_of(&pod.metadata),
             address: pod.status.as_ref().and_then(|it| it.pod_ip.clone()).filter(|address| !address.is_empty()),
             ready: !facts.deleting && holds("Ready") == Some(true),
+            tls_secret: tls_secret(&pod),
             role: pod.labels().get(resources::ROLE).cloned(),
             readable: pod.labels().get(resources::READABLE).is_some_and(|value| value == "true"),
             container: status.and_then(|status| status.container_id.clone()),
@@ -75,6 +78,11 @@ impl WatchedPod {
 pub fn container(pod: &Pod) -> Option<&ContainerStatus> {
     let statuses = pod.status.as_ref()?.container_statuses.as_ref()?;
     statuses.iter().find(|status| status.name == resources::CONTAINER)
+}
+
+fn tls_secret(pod: &Pod) -> Option<String> {
+    let volume = pod.spec.as_ref()?.volumes.as_ref()?.iter().find(|volume| volume.name == "tls")?;
+    volume.secret.as_ref()?.secret_name.clone()
 }
 
 fn has_never_run(status: &ContainerStatus) -> bool {

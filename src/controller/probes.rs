@@ -10,7 +10,7 @@ use super::{
 use crate::{
     decide::{
         Election,
-        observation::{Facts, Probe},
+        observation::{Facts, Probe, Unasked},
         timing::LATE,
     },
     model::{DatabaseName, Group, Mode, ReplicaName, Role, version},
@@ -103,6 +103,8 @@ pub struct Probes {
     majors: BTreeMap<ReplicaName, u32>,
     /// ID of the container from which each replica answered last.
     containers: BTreeMap<ReplicaName, String>,
+    /// When the first probe began that a silent replica has left without any reply. `None`: it was the first of this process.
+    unanswered: BTreeMap<ReplicaName, Option<Instant>>,
     steady: bool,
 }
 
@@ -174,6 +176,7 @@ impl Probes {
                     if let Some(first) = first.filter(|first| first.at.elapsed() < LATE) {
                         self.store(replica.clone(), first, false);
                     } else if !counts_still && !was_silent {
+                        self.unanswered.insert(replica.clone(), known.map(|_| running.began));
                         self.store(replica.clone(), silent("no answer in time".into()), false);
                     }
                     self.pending.insert(replica, running);
@@ -187,6 +190,9 @@ impl Probes {
         let is_complete = is_full && matches!(probed.probe, Probe::Answered(_));
         // The short probe does not read the format, and must not bring earlier facts back.
         let is_too_new = matches!(probed.probe, Probe::Silent { too_new: Some(_), .. });
+        if !matches!(probed.probe, Probe::Silent { .. }) {
+            self.unanswered.remove(&replica);
+        }
         let before = self.last.insert(replica.clone(), probed);
         if is_complete || is_too_new {
             self.earlier.remove(&replica);
@@ -243,6 +249,11 @@ impl Probes {
     /// What a replica answered to the last full probe that it has answered.
     pub fn facts(&self, replica: &ReplicaName) -> Option<&Facts> {
         self.earlier.get(replica).map(Box::as_ref).or_else(|| self.last(replica)?.facts())
+    }
+
+    /// How long a replica has left probes without any reply. One that never replied may have done so for any time.
+    pub fn unanswered_for(&self, replica: &ReplicaName) -> Duration {
+        self.unanswered.get(replica).map_or(Duration::ZERO, |since| since.map_or(Duration::MAX, |at| at.elapsed()))
     }
 
     pub fn is_login_refused(&self) -> bool {
@@ -336,20 +347,27 @@ impl Instances {
         let probe = match answer.and_then(|answer| asked.read(&answer)) {
             Ok(facts) if !probe::is_from(&facts, replica) => {
                 let why = format!("{} answers in its place", facts.server.name);
-                Probe::Silent { why, server: Some(facts.server.name), in_upgrade: false, too_new: None }
+                Probe::Silent { why, server: Some(facts.server.name), in_upgrade: false, too_new: None, unasked: None }
             }
             Ok(facts) => match facts.setup.format.check() {
                 Ok(()) => Probe::Answered(Box::new(facts)),
                 Err(too_new) => {
                     let why = format!("it {too_new}");
-                    Probe::Silent { why, server: None, in_upgrade: false, too_new: Some(too_new) }
+                    Probe::Silent { why, server: None, in_upgrade: false, too_new: Some(too_new), unasked: None }
                 }
             },
-            Err(_) if self.access.is_none() => Probe::silent("its secrets are not there yet"),
             // The operator sets the instance up again, which also restores missing rights.
             Err(error) if error.is_login_refused() || error.is_right_missing() => Probe::LoginRefused,
             Err(error) => {
-                Probe::Silent { why: error.to_string(), server: None, in_upgrade: error.is_in_upgrade(), too_new: None }
+                let unasked = self.access.is_err().then_some(Unasked::Secrets);
+                let unasked = unasked.or(error.is_untrusted().then_some(Unasked::Certificate));
+                Probe::Silent {
+                    why: error.to_string(),
+                    server: None,
+                    in_upgrade: error.is_in_upgrade(),
+                    too_new: None,
+                    unasked,
+                }
             }
         };
         self.health.metrics.probe(&probe, began.elapsed());

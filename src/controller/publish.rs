@@ -27,11 +27,10 @@ use std::time::Duration;
 /// written only after this time.
 const STATUS_PAUSE: Duration = Duration::from_secs(1);
 
-/// Writes the status, and sends an event for each change in it. `spec_error` says why the spec is invalid.
+/// Writes the status, and sends an event for each change in it.
 pub async fn report(
     shared: &Shared,
     observation: &Observation,
-    spec_error: Option<&str>,
     executed: &Executed,
     writes: &Writes,
     state: &mut State,
@@ -41,7 +40,7 @@ pub async fn report(
     let before = state.last_status.get().or(writes.object.status.as_ref());
     let last = changed_primary(shared, observation, routed.as_ref(), &writes.object, before);
     let changed = last.as_ref().map(|last| last.kind.clone());
-    let status = status::status(&writes.object, observation, &report, spec_error, last, before, shared.wall());
+    let status = status::status(&writes.object, observation, &report, &state.spec, last, before, shared.wall());
     let samples = figures::samples(&status, Some(observation), shared.wall());
     shared.health.metrics.group(&observation.group.namespace, observation.group.name.as_str(), samples);
     let is_new = state.pace.reason() != Some(plan.reason);

@@ -29,7 +29,7 @@ async fn pass(shared: &Shared, key: &Key, wakeup: &Wakeup, state: &mut State) ->
             decide(&observed.observation)
         }
     };
-    let Observed { mut observation, object, spec_error, instances, snapshot, .. } = observed;
+    let Observed { mut observation, object, instances, snapshot, .. } = observed;
     shared.health.show(key, &observation);
 
     let mut writes = Writes::new(shared, object, snapshot);
@@ -45,9 +45,11 @@ async fn pass(shared: &Shared, key: &Key, wakeup: &Wakeup, state: &mut State) ->
         observation.failing = failing;
     }
 
-    report(shared, &observation, spec_error.as_deref(), &executed, &writes, state).await;
+    report(shared, &observation, &executed, &writes, state).await;
 
-    state.update.remember(&observation, state.spec.group());
+    if !observation.group.failover_only {
+        state.update.remember(&observation, state.spec.group());
+    }
     state.rest =
         Rest::after(&observation, &executed.plan, &executed.done, instances, state.last_status.may_fail_over());
     let pause = state.pace.after(&executed.plan, &executed.done);

@@ -2,7 +2,7 @@
 
 use super::shared::Shared;
 use crate::{
-    api::{self, AvailabilityGroup, FieldErrors},
+    api::{self, AvailabilityGroup, InForce},
     model::{Group, Mode},
     resources,
 };
@@ -12,20 +12,33 @@ use std::{
 };
 
 /// The group that a spec asks for on this cluster.
-pub fn desired(shared: &Shared, object: &AvailabilityGroup) -> Result<Group, FieldErrors> {
-    let mut group = api::parse(object, &shared.prepare_image)?;
-    group.pods.cluster_chooses_user = shared.cluster_chooses_user;
-    Ok(group)
+pub fn desired(shared: &Shared, object: &AvailabilityGroup, last_valid: Option<&str>) -> InForce {
+    let mut desired = api::in_force(object, last_valid, &shared.prepare_image);
+    if let Some(group) = &mut desired.group {
+        group.pods.cluster_chooses_user = shared.cluster_chooses_user;
+    }
+    desired
 }
 
-/// The last spec that was valid. It stays in force while a later one is not.
+/// The settings in force.
 #[derive(Default)]
 pub struct Spec {
     group: Option<Arc<Group>>,
     revisions: BTreeMap<Mode, String>,
+    last_valid: Option<String>,
+    error: Option<String>,
 }
 
 impl Spec {
+    /// Why the spec of the object is invalid.
+    pub fn error(&self) -> Option<&str> {
+        self.error.as_deref()
+    }
+
+    pub fn last_valid(&self) -> Option<&String> {
+        self.last_valid.as_ref()
+    }
+
     pub fn group(&self) -> Option<&Arc<Group>> {
         self.group.as_ref()
     }
@@ -35,17 +48,21 @@ impl Spec {
         &self.revisions
     }
 
-    /// Takes the spec of the object, with the CAs of its stores. Fails if it is invalid.
+    /// Takes the spec of the object, with the CAs of its stores.
     pub fn read(
         &mut self,
         shared: &Shared,
         object: &AvailabilityGroup,
         authorities: impl FnOnce() -> BTreeSet<String>,
-    ) -> Result<(), FieldErrors> {
+    ) {
         if self.group.as_ref().is_none_or(|group| Some(group.generation) != object.metadata.generation) {
-            self.store(desired(shared, object)?, authorities());
+            let InForce { group, spec, error } = desired(shared, object, self.last_valid.as_deref());
+            self.last_valid = spec;
+            self.error = error;
+            if let Some(group) = group {
+                self.store(group, authorities());
+            }
         }
-        Ok(())
     }
 
     /// Takes the CAs that the Secrets of the stores have now. They are settings of pods like those in the spec.

@@ -2,9 +2,10 @@
 //! the instances to find out what earlier statements did.
 
 use super::{
-    apply::Applied, credentials::Credentials, failures::Failures, in_flight::InFlight, missing::Missing, pace::Pace,
-    probes::Probes, protection::Protection, queries::Queries, rest::Rest, shared::ErrorEvents, spec::Spec,
-    status::LastStatus, timers::Timers, twin::Twin, update::Update, upgrade_check::UpgradeCheck, writes::Repeats,
+    apply::Applied, credentials::Credentials, diagnostics::Diagnostics, failures::Failures, in_flight::InFlight,
+    missing::Missing, pace::Pace, probes::Probes, protection::Protection, queries::Queries, rest::Rest,
+    shared::ErrorEvents, spec::Spec, stale_pods::StalePods, status::LastStatus, timers::Timers, twin::Twin,
+    update::Update, upgrade_check::UpgradeCheck, writes::Repeats,
 };
 use crate::{decide::Reason, model::ReplicaName};
 
@@ -17,9 +18,11 @@ pub struct State {
     pub spec: Spec,
     pub credentials: Credentials,
     pub probes: Probes,
+    pub diagnostics: Diagnostics,
     pub queries: Queries,
     pub timers: Timers,
     pub missing_pods: Missing,
+    pub stale_pods: StalePods,
     pub upgrade: UpgradeCheck,
     pub update: Update,
     pub protection: Protection,
@@ -42,6 +45,7 @@ impl State {
     pub fn has_work(&self) -> bool {
         self.probes.is_pending()
             || self.applied.is_retry_due()
+            || self.diagnostics.is_due()
             || self.queries.is_due()
             || self.protection.is_due()
             || self.twin.as_ref().is_some_and(|twin| twin.is_due())

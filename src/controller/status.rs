@@ -1,13 +1,13 @@
 //! Translates the report of a pass into the status that users see.
 
-use super::{protection::status as protection, twin::status as twin, update::revision_of};
+use super::{protection::status as protection, spec::Spec, twin::status as twin, update::revision_of};
 use crate::model::{condition::ConditionType, format::Format, status::time};
 use crate::{
     api::{
         self, AvailabilityGroup,
         condition::{condition, find, is_true, renew, stalled},
         v1alpha1::status::{
-            AvailabilityGroupStatus, DatabaseStatus, FailedPod, FailoverStep, LastFailover, Update, Warning,
+            AvailabilityGroupStatus, DatabaseStatus, Effective, FailedPod, FailoverStep, LastFailover, Update, Warning,
         },
     },
     decide::{
@@ -15,6 +15,7 @@ use crate::{
         diagnose::list,
         observation::Probe,
         report::{Report, served},
+        session_timeout,
     },
 };
 use k8s_openapi::{
@@ -56,14 +57,14 @@ pub fn status(
     object: &AvailabilityGroup,
     observation: &Observation,
     report: &Report,
-    spec_error: Option<&str>,
+    spec: &Spec,
     last: Option<LastFailover>,
     before: Before<'_>,
     wall: Timestamp,
 ) -> AvailabilityGroupStatus {
     // If the objects of a new spec are not applied yet, a group that serves still runs with
     // those of the previous generation.
-    let unapplied = !observation.is_applied() && served(observation);
+    let unapplied = !observation.is_applied() && served(observation) && spec.error().is_none();
     let generation = match before.and_then(|status| status.observed_generation) {
         Some(applied) if unapplied || observation.postponed => applied,
         _ => object.metadata.generation.unwrap_or_default(),
@@ -74,8 +75,10 @@ pub fn status(
         wanted => format!("{} -> {wanted}", report.commit_quorum),
     };
     let of_twin = decide::twin::report(observation);
-    let mut conditions = [conditions(report, spec_error), protection::conditions(observation, before)].concat();
+    let mut conditions = [conditions(report, spec.error()), protection::conditions(observation, before)].concat();
     conditions.extend(of_twin.as_ref().map(twin::follows));
+    let invalid = spec.error().map(|error| Warning { reason: Reason::InvalidSpec.to_string(), message: error.into() });
+    let kept = before.filter(|_| observation.group.failover_only);
     let old = before.map(|status| status.conditions.as_slice()).unwrap_or_default();
     AvailabilityGroupStatus {
         observed_generation: Some(generation),
@@ -95,11 +98,21 @@ pub fn status(
         upgrade: None,
         twin: of_twin.map(|report| twin::status(observation, &report, before)),
         last_failover: last.or_else(|| before.and_then(|status| status.last_failover.clone())),
-        effective: Some(api::effective(&observation.group)),
-        warnings: [warnings(observation, report, before), protection::warnings(observation, before)].concat(),
-        backup: protection::backup(observation, before),
-        restored: protection::restored(observation, before),
-        update: update(observation, report, before, wall),
+        effective: Some(Effective {
+            session_timeout_seconds: session_timeout::in_force(observation).as_secs().try_into().ok(),
+            ..api::effective(&observation.group)
+        }),
+        session_timeout_set: session_timeout::remembered(observation).and_then(|seconds| seconds.try_into().ok()),
+        last_valid_spec: spec.last_valid().cloned(),
+        warnings: [
+            invalid.into_iter().collect(),
+            warnings(observation, report, before),
+            protection::warnings(observation, before),
+        ]
+        .concat(),
+        backup: kept.map_or_else(|| protection::backup(observation, before), |kept| kept.backup.clone()),
+        restored: kept.map_or_else(|| protection::restored(observation, before), |kept| kept.restored.clone()),
+        update: kept.map_or_else(|| update(observation, report, before, wall), |kept| kept.update.clone()),
     }
 }
 
@@ -215,6 +228,7 @@ pub fn last_failover(observation: &Observation, record: &Election, parts: &[(Par
     let numbers: Vec<_> = observation.members().map(|(name, _, group)| format!("{name} at {}", group.number)).collect();
     let silent = observation.replicas.iter().filter(|(_, replica)| matches!(replica.probe, Probe::Silent { .. }));
     let missing = list(silent.map(|(name, _)| name)).map_or_else(String::new, |names| format!("; missing: {names}"));
+    let symptom = record.cause.unhealthy.as_ref().map_or_else(String::new, |symptom| format!("; {symptom}"));
     LastFailover {
         epoch: i64::try_from(record.epoch).ok(),
         from: record.cause.from.as_ref().map(ToString::to_string),
@@ -222,7 +236,7 @@ pub fn last_failover(observation: &Observation, record: &Election, parts: &[(Par
         kind: kind.into(),
         evidence: Some(match &record.cause.forced {
             Some(forced) => format!("epoch {}: {}", record.epoch, forced.evidence),
-            None => format!("epoch {}: {}{missing}", record.epoch, numbers.join(", ")),
+            None => format!("epoch {}: {}{missing}{symptom}", record.epoch, numbers.join(", ")),
         }),
         steps: parts
             .iter()

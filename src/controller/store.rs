@@ -61,6 +61,11 @@ impl<V> Store<V> {
         self.objects.read().get(&(namespace.into(), name.into())).map(|(_, object)| object.clone())
     }
 
+    /// The resource version of an object.
+    pub fn version(&self, namespace: &str, name: &str) -> Option<String> {
+        self.objects.read().get(&(namespace.into(), name.into()))?.0.clone()
+    }
+
     /// The wanted objects of all namespaces.
     pub fn all(&self, wanted: impl Fn(&V) -> bool) -> Vec<Arc<V>> {
         self.objects.read().values().map(|(_, object)| object).filter(|object| wanted(object)).cloned().collect()

@@ -51,3 +51,7 @@ pub fn since_unplanned(object: &AvailabilityGroup, wall: Timestamp) -> Option<Du
     // A clock that was set back must not hold up a failover. The last one then counts as long ago.
     Some(u64::try_from(seconds).map_or(Duration::MAX, Duration::from_secs))
 }
+
+pub fn session_timeout_set(object: &AvailabilityGroup) -> Option<u32> {
+    object.status.as_ref()?.session_timeout_set?.try_into().ok()
+}

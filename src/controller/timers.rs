@@ -1,13 +1,15 @@
 //! How long things have been as they are. The policy has no clock, so these times are a part of the observation.
 
+use super::probes::Probes;
 use crate::{
     decide::{
         Observation, Phase, databases,
         diagnose::{self, View},
+        health,
         observation::{Probe, Replica},
-        outdated, rejoin,
+        outdated, rejoin, session_timeout,
     },
-    model::{ReplicaName, SequenceNumber},
+    model::{ReplicaName, Role, SequenceNumber},
 };
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::Instant;
@@ -18,6 +20,8 @@ pub struct Timers {
     replicas: BTreeMap<ReplicaName, ReplicaTimers>,
     suspected: Option<Instant>,
     in_order: Option<Instant>,
+    /// The sum of the LSNs at which the logs of the secondaries end, and since when it is the same.
+    log: Option<(u128, Instant)>,
     /// The epoch and the state of the election, and since when they are the same.
     election: Option<((u64, &'static str), Instant)>,
     /// An election, the moment when its candidate was first observed as primary, and the candidate's sequence number then.
@@ -32,6 +36,8 @@ struct ReplicaTimers {
     /// How long it had been rejoining in the last pass.
     rejoined_for: Duration,
     incomplete: Option<Instant>,
+    unhealthy: Option<Instant>,
+    healthy: Option<Instant>,
 }
 
 impl Timers {
@@ -47,10 +53,27 @@ impl Timers {
             let before = std::mem::replace(&mut timers.rejoined_for, replica.rejoining_for);
             replica.recovery_step = rejoin::due(replica.rejoining_for, before);
         }
+        self.time_health(observation, now);
+    }
+
+    fn time_health(&mut self, observation: &mut Observation, now: Instant) {
+        let secondaries = observation.members().filter(|(_, _, group)| group.role == Role::Secondary);
+        let copies = secondaries.flat_map(|(_, _, group)| group.databases.values());
+        let log = copies.filter_map(|copy| copy.end_of_log.as_ref()?.parse().ok()).fold(0, u128::wrapping_add);
+        let changed = self.log.filter(|(before, _)| *before == log).map_or(now, |(_, at)| at);
+        self.log = Some((log, changed));
+        observation.log_unchanged_for = now - changed;
+        for (name, timers) in &mut self.replicas {
+            let is_unhealthy = health::symptom(observation, name).is_some();
+            let is_healthy = health::is_healthy(observation, name);
+            let Some(replica) = observation.replicas.get_mut(name) else { continue };
+            replica.health.unhealthy_for = since(&mut timers.unhealthy, is_unhealthy, now);
+            replica.health.healthy_for = since(&mut timers.healthy, is_healthy, now);
+        }
     }
 
     /// Sets the times that depend on the election.
-    pub fn time_election(&mut self, observation: &mut Observation, now: Instant) {
+    pub fn time_election(&mut self, observation: &mut Observation, probes: &Probes, now: Instant) {
         let state = observation.record.as_ref().map(|record| (record.epoch, record.state()));
         if self.election.map(|(state, _)| state) != state {
             self.election = state.map(|state| (state, now));
@@ -63,6 +86,13 @@ impl Timers {
         observation.promoted_for = self.promoted.map_or(Duration::ZERO, |(_, from, _)| now - from);
         observation.promoted_at = self.promoted.map(|(_, _, number)| number);
         observation.suspected_for = since(&mut self.suspected, diagnose::primary_is_lost(observation), now);
+        if let Some(record) = observation.record.as_ref().filter(|_| self.suspected.is_some()) {
+            // The voters have waited for a silent primary for the session timeout before they gave it up.
+            let primary = &record.last().primary;
+            let silent_for = observation.replicas.get(primary).map_or(Duration::ZERO, |own| own.silent_for);
+            let before = probes.unanswered_for(primary).max(silent_for).saturating_sub(observation.suspected_for);
+            observation.suspected_for += before.min(session_timeout::in_force(observation));
+        }
         observation.update.in_order_for = since(&mut self.in_order, outdated::is_in_order(observation), now);
     }
 }

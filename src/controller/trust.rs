@@ -31,6 +31,8 @@ pub struct Held {
     pub ends: i64,
     /// Since when the Secret has held it, in seconds since 1970.
     pub since: i64,
+    /// The name of the Secret. `None`: format 2 has written this.
+    pub secret: Option<String>,
 }
 
 /// All certificates that the Secret has held, the present one last. The first one also stands for
@@ -45,6 +47,11 @@ impl Trust {
         self.0.is_empty()
     }
 
+    /// The authorities of the last good certificate.
+    pub fn present(&self) -> Option<Arc<[u8]>> {
+        self.0.last().map(|now| now.authorities.as_bytes().into())
+    }
+
     /// Whether no other certificate is known than that of format 1.
     pub fn is_provisional(&self) -> bool {
         self.0.iter().all(|held| held.certificate.is_empty())
@@ -53,7 +60,9 @@ impl Trust {
     /// Adds what the Secret holds now, if that has changed.
     pub fn read(&mut self, now: Held) {
         let same = |last: &Held| last.certificate == now.certificate && last.authorities == now.authorities;
-        if !self.0.last().is_some_and(same) {
+        if let Some(last) = self.0.last_mut().filter(|last| same(last)) {
+            last.secret = now.secret;
+        } else {
             self.0.pop_if(|last| last.certificate.is_empty() && last.authorities == now.authorities);
             self.0.push(now);
         }
@@ -65,9 +74,13 @@ impl Trust {
     fn served_by(&self, pod: &WatchedPod) -> Vec<&Held> {
         let Some((made, started)) = pod.started else { return Vec::new() };
         let replaced = self.0.iter().zip(self.0.iter().skip(1)).enumerate();
+        // A pod with former settings has another Secret, whenever it was made.
+        let has_own_secret = |held: &Held| pod.tls_secret.is_some() && held.secret == pod.tls_secret;
+        let of_own_secret = self.0.iter().rposition(has_own_secret);
         replaced
             .filter(|(number, (held, next))| {
-                made < next.since && started < next.since + CARRIED && (*number == 0 || started >= held.since)
+                of_own_secret == Some(*number)
+                    || made < next.since && started < next.since + CARRIED && (*number == 0 || started >= held.since)
             })
             .map(|(_, (held, _))| held)
             .collect()
@@ -126,7 +139,7 @@ mod tests {
     /// A certificate with its authority, written as `"b of y"`.
     fn held(words: &str, since: i64) -> Held {
         let (certificate, authority) = words.split_once(" of ").unwrap();
-        Held { certificate: certificate.into(), authorities: authority.into(), ends: 0, since }
+        Held { certificate: certificate.into(), authorities: authority.into(), ends: 0, since, secret: None }
     }
 
     /// A pod that was created in second `made`, and whose server started in second `started`.
@@ -198,6 +211,17 @@ mod tests {
         assert!(!outdated("b of x", 60 * day) && !outdated("b of x", 75 * day));
         assert!(outdated("b of x", 77 * day), "it ends soon");
         assert!(outdated("b of y", 60 * day), "clients may trust the new authority alone");
+    }
+
+    #[test]
+    fn a_pod_that_is_made_with_the_former_secret_is_trusted() {
+        let mut trust = Trust::default();
+        trust.read(Held { secret: Some("old".into()), ..held("a of x", 0) });
+        trust.read(Held { secret: Some("new".into()), ..held("b of y", 1_000) });
+        for (secret, earlier) in [("old", 1), ("new", 0)] {
+            let pod = WatchedPod { tls_secret: Some(secret.into()), ..pod(2_000, 2_000) };
+            assert_eq!(trust.served_by(&pod).len(), earlier);
+        }
     }
 
     #[test]

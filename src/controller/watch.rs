@@ -1,9 +1,10 @@
 //! Watches that fill the stores and wake up the loops. They decide nothing: a pass reads what it needs.
 
 use super::{
-    backoff::Backoff,
+    backoff::pause_of_watch,
     nodes,
     pod::WatchedPod,
+    secret_changes::SecretChanges,
     store::{Change, Store, Writer},
     unwatched::{Unwatched, api},
     wakeups::{Key, Wakeups},
@@ -13,7 +14,7 @@ use crate::{
     api::{AvailabilityGroup, Backup, Failover, Kind, RollingUpgrade},
     resources,
 };
-use futures::{StreamExt, future::BoxFuture};
+use futures::{StreamExt, future::BoxFuture, stream::BoxStream};
 use k8s_openapi::api::{
     apps::v1::{Deployment, StatefulSet},
     core::v1::Node,
@@ -23,13 +24,13 @@ use k8s_openapi::api::{
 use kube::{
     Api, Client, Resource,
     core::{ApiResource, DeserializeGuard, PartialObjectMeta as Meta},
-    runtime::{WatchStreamExt, watcher},
+    runtime::watcher,
 };
 use serde::de::DeserializeOwned;
-use std::{fmt::Debug, sync::Arc, time::Duration};
+use std::{fmt::Debug, pin::pin, sync::Arc, time::Duration};
 use tokio::{
     sync::Notify,
-    time::{Instant, sleep, timeout},
+    time::{Instant, sleep, sleep_until, timeout},
 };
 
 /// Every watch begins again after this many seconds. The operator notices a dead one five seconds later.
@@ -37,10 +38,14 @@ const WATCH_SECONDS: u32 = 25;
 
 /// Objects in one page of a list. Each object may have 1.5 MB, and a usual one takes 30 to 100 KB while it is read.
 const PAGE: u32 = 25;
+/// A list begins again if a page takes longer.
+const PAGE_LIMIT: Duration = Duration::from_secs(30);
 
-/// How long the operator relies on events alone. After this time every watch begins with a list again, so that an event
-/// which was lost in a proxy or by a bug of a cache causes no longer delay.
+/// How long the operator relies on events alone for its own kinds. After this time the watch begins with a list again, so
+/// that an event which was lost in a proxy or by a bug of a cache causes no longer delay.
 const LIST_AGAIN: Duration = Duration::from_secs(120);
+/// The same for other kinds. For a list, the API server reads all their objects, whoever they belong to.
+const LIST_SELDOM: Duration = Duration::from_secs(60 * 60);
 /// Loops that miss events get another list only this long after the last one began. The time doubles while they keep asking:
 /// events are also late when the API server is overloaded, and each list makes that worse.
 const LIST_SOONEST: Duration = Duration::from_secs(5);
@@ -63,6 +68,7 @@ pub struct Stores {
     pub failovers: Store<DeserializeGuard<Failover>>,
     pub backups: Store<DeserializeGuard<Backup>>,
     pub nodes: Store<Node>,
+    pub secrets: SecretChanges,
     /// Staged upgrades, without their content. A pass reads the upgrade on which it works, so that what one tenant
     /// writes there cannot hide the upgrades of others.
     pub upgrades: Store<Meta<RollingUpgrade>>,
@@ -100,8 +106,10 @@ pub fn start(
         None => watches.follow("Node".into(), Api::all(client.clone()), &any, nodes::stripped, on_node(wakeups, &pods)),
         Some(_) => Writer::new(nodes::stripped).store(),
     };
-    let Watches { again, unwatched, work, .. } = watches;
-    let stores = Stores { again, unwatched, groups, pods, services, failovers, backups, nodes, upgrades };
+    let Watches { again, unwatched, mut work, .. } = watches;
+    let secrets = SecretChanges::default();
+    work.push(Box::pin(secrets.clone().run(client.clone(), namespace.map(Into::into))));
+    let stores = Stores { again, unwatched, groups, pods, services, failovers, backups, nodes, secrets, upgrades };
     (stores, Box::pin(async move { drop(futures::future::join_all(work).await) }))
 }
 
@@ -171,45 +179,86 @@ impl<'a> Watches<'a> {
         mut on_change: impl FnMut(Change<'_, V>) + Send + 'static,
     ) -> Store<V> {
         let mut writer = Writer::new(keep);
-        let (store, config) = (writer.store(), config.clone().timeout(WATCH_SECONDS).page_size(PAGE));
-        let (again, unwatched, begun, of) =
-            (self.again.clone(), self.unwatched.clone(), self.unwatched.clone(), kind.clone());
-        let (mut last, mut soonest) = (None::<Instant>, LIST_SOONEST);
-        let watches = futures::stream::repeat_with(move || {
-            begun.begins(&of);
-            let was_asked = last.replace(Instant::now()).is_some_and(|last| last.elapsed() < LIST_AGAIN);
-            soonest = if was_asked { LIST_LATEST.min(soonest * 2) } else { LIST_SOONEST };
-            let again = again.clone();
-            let lists = async move { tokio::join!(timeout(LIST_AGAIN, again.notified()), sleep(soonest)) };
-            watcher(api.clone(), config.clone()).take_until(lists)
-        });
-        let mut events = watches.flatten().backoff(Backoff::default()).boxed();
+        let store = writer.store();
+        let config = config.clone().timeout(WATCH_SECONDS).page_size(PAGE);
+        let again = self.again.clone();
+        let unwatched = self.unwatched.clone();
+        let every = match kind.as_str() {
+            // `stale_pods.rs` asks for a list when one is needed.
+            "Pod" => Duration::MAX,
+            _ if api.resource_url().starts_with("/apis/quorate.dev/") => LIST_AGAIN,
+            _ => LIST_SELDOM,
+        };
         let work = async move {
-            let mut failed = None;
-            while let Some(event) = events.next().await {
-                match event {
-                    Ok(event) => {
-                        if matches!(event, watcher::Event::InitDone) {
-                            failed = None;
-                            unwatched.listed(&kind);
-                        }
-                        writer.take(event, &mut on_change);
-                    }
-                    // The same error is logged once until the watch succeeds again, because a
-                    // missing right fails at each attempt.
-                    Err(error) => {
-                        let why = Some(error.to_string());
-                        if failed != why {
-                            tracing::warn!(kind, %error, "not watched: changes are seen late or not at all");
-                        }
-                        failed = why;
-                        unwatched.failed(&kind, &error);
-                    }
-                }
+            let mut soonest = LIST_SOONEST;
+            loop {
+                let began = Instant::now();
+                let asked = timeout(every, again.notified());
+                let until = async {
+                    let _ = asked.await;
+                    sleep_until(began + soonest).await;
+                };
+                let events = watcher(api.clone(), config.clone()).boxed();
+                list_and_watch(&kind, events, until, &unwatched, |event| writer.take(event, &mut on_change)).await;
+                soonest = if began.elapsed() < LIST_AGAIN { LIST_LATEST.min(soonest * 2) } else { LIST_SOONEST };
             }
         };
         self.work.push(Box::pin(work));
         store
+    }
+}
+
+/// Passes events on until another list is due. A list that makes progress is never cut off.
+async fn list_and_watch<K>(
+    kind: &str,
+    mut events: BoxStream<'_, watcher::Result<watcher::Event<K>>>,
+    until: impl Future<Output = ()>,
+    unwatched: &Unwatched,
+    mut take: impl FnMut(watcher::Event<K>),
+) {
+    unwatched.begins(kind);
+    let mut until = pin!(until);
+    let mut is_listing = true;
+    let mut failures = 0;
+    let mut logged = String::new();
+    loop {
+        let event = tokio::select! {
+            biased;
+            () = &mut until, if !is_listing => return,
+            () = sleep(PAGE_LIMIT), if is_listing => return,
+            // A watch that has begun again shows that only by the lack of errors.
+            () = sleep(PAGE_LIMIT), if failures > 0 => {
+                failures = 0;
+                unwatched.listed(kind);
+                continue;
+            }
+            event = events.next() => event,
+        };
+        let error = match event {
+            Some(Ok(event)) => {
+                is_listing = matches!(event, watcher::Event::Init | watcher::Event::InitApply(_));
+                if !is_listing {
+                    failures = 0;
+                    logged.clear();
+                    unwatched.listed(kind);
+                }
+                take(event);
+                continue;
+            }
+            Some(Err(error)) => error,
+            None => return,
+        };
+        // A missing right fails at each attempt, and is logged once.
+        if std::mem::replace(&mut logged, error.to_string()) != logged {
+            tracing::warn!(kind, %error, "not watched: changes are seen late or not at all");
+        }
+        unwatched.failed(kind, &error);
+        let refusal = match &error {
+            watcher::Error::InitialListFailed(error) | watcher::Error::WatchStartFailed(error) => Some(error),
+            _ => None,
+        };
+        sleep(pause_of_watch(failures, refusal)).await;
+        failures += 1;
     }
 }
 

@@ -1,6 +1,6 @@
 //! The steps of a plan that write to Kubernetes.
 
-use super::{objects, shared::Shared, snapshot::Snapshot, watch::Stores};
+use super::{access, shared::Shared, snapshot::Snapshot, watch::Stores};
 use crate::model::condition::ConditionType;
 use crate::{
     api::{
@@ -91,7 +91,7 @@ impl Writes {
         match step {
             Step::KeepCertificate { replica, certificate } => {
                 // The others are read first, because the certificate of a silent instance could not be read from it again.
-                let mut kept = objects::endpoint_certificates(&self.kube, group).await?;
+                let mut kept = access::endpoint_certificates(&self.kube, group).await?;
                 kept.insert(replica.clone(), certificate.clone());
                 self.kube.apply(&resources::kept_certificates(group, &kept)).await
             }

@@ -7,9 +7,10 @@ use super::{
     election::{Election, OldPrimary, Phase},
     forced,
     gate::{self, Evidence, Preferences, Verdict},
+    health,
     opening::{blocked, elect_again},
-    timing::{ASKED_FOR, COUNTING, PATIENCE, POLL, REFUSED, ROLE_CHANGE},
-    voters::{Counted, counted, elect, to_count},
+    timing::{ASKED_FOR, COUNTING, PATIENCE, POLL, REFUSED, ROLE_CHANGE, STEPS_DOWN},
+    voters::{Counted, counted, elect, follows_unhealthy, to_count},
 };
 use crate::model::{FailoverMode, ReplicaName};
 use std::time::Duration;
@@ -31,8 +32,15 @@ pub fn open(view: &View<'_>, old_primary: OldPrimary) -> Plan {
     if old_primary != OldPrimary::CutOff && !hands_over && !view.is_at_rest(last) {
         return elect_again(view, &format!("{} answers no more, and nothing proves that it has ended", last.primary));
     }
+    let others_suffice = view.answering().count() as u32 > view.need();
+    let is_overdue = view.record.cause.unhealthy.is_some() && view.observation.election_age >= STEPS_DOWN;
+    if hands_over && is_overdue && others_suffice {
+        return elect_again(view, &format!("{} does not go OFFLINE", last.primary));
+    }
     let counted = counted(view, old_primary);
-    let served = view.answering().find(|(name, _, group)| group.connected && !counted.contains_key(*name));
+    let served = view
+        .answering()
+        .find(|(name, _, group)| group.connected && !follows_unhealthy(view, group) && !counted.contains_key(*name));
     if let Some((name, _, group)) = served.filter(|_| old_primary == OldPrimary::CutOff) {
         let whom = group.primary.as_ref().map_or("a primary", ReplicaName::as_str);
         let message =
@@ -81,6 +89,11 @@ fn target_is_awaited(view: &View<'_>, counted: &Counted) -> bool {
 fn close(view: &View<'_>, old_primary: OldPrimary) -> Option<Plan> {
     let record = view.record;
     let Phase::Open { last, unsettled: None, .. } = &record.phase else { return None };
+    // That an unhealthy primary runs was known when the election was opened.
+    let is_unhealthy = record.cause.unhealthy.is_some() && !health::is_healthy(view.observation, &last.primary);
+    if is_unhealthy && view.observation.election_age < ROLE_CHANGE {
+        return None;
+    }
     let witness = view.connected_to_primary().first().copied();
     let why = match (view.primary_serves(), witness) {
         (true, _) if old_primary == OldPrimary::HandsOver && view.observation.election_age < ROLE_CHANGE => {
@@ -119,7 +132,7 @@ fn preferences<'a>(view: &View<'a>) -> Preferences<'a> {
     let manual = view.observation.group.failover.mode == FailoverMode::Manual && !cause.planned;
     Preferences {
         prefer: cause.target.as_ref(),
-        avoid: cause.from.as_ref().filter(|_| cause.planned),
+        avoid: cause.from.as_ref().filter(|_| cause.planned).or(cause.unhealthy_primary()),
         only: manual.then_some(record.primary()),
     }
 }

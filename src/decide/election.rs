@@ -106,6 +106,15 @@ pub struct Cause {
     /// When the update began whose switchover the election repeats, because the first one has brought the role back. In
     /// seconds since 1970.
     pub again: Option<i64>,
+    /// What was wrong with `from`, if it failed a health check.
+    pub unhealthy: Option<String>,
+}
+
+impl Cause {
+    /// The old primary, if it failed a health check.
+    pub fn unhealthy_primary(&self) -> Option<&ReplicaName> {
+        self.from.as_ref().filter(|_| self.unhealthy.is_some())
+    }
 }
 
 impl Election {

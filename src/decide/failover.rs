@@ -1,13 +1,14 @@
 //! Decides for a group with a settled election: whether its primary is lost, and whether an election may begin.
 
 use super::{
-    Plan, Reason,
+    Plan, Reason, connection,
     diagnose::{View, utc},
     election::{Cause, Election, Leadership, OldPrimary, Phase},
     housekeeping,
     opening::{blocked, open_election, waiting_for_answers},
-    serving,
-    timing::{LISTENING, LISTENS, POLL, WATCH},
+    serving, session_timeout,
+    timing::{LISTENING, POLL, WATCH},
+    unhealthy,
 };
 use crate::model::{FailoverMode, ReplicaName, Role};
 use std::{collections::BTreeSet, time::Duration};
@@ -41,7 +42,7 @@ pub fn settled(view: &View<'_>, leadership: &Leadership) -> Plan {
             Some(why) => {
                 policy(view).unwrap_or_else(|| open_election(view, OldPrimary::HandsOver, Cause::default(), &why))
             }
-            None => serving::maintain(view),
+            None => unhealthy::replace(view).unwrap_or_else(|| serving::maintain(view)),
         },
         Some(own) if own.pending_failover => {
             let message = format!("{} is becoming primary, though nobody elected it here", leadership.primary);
@@ -118,9 +119,15 @@ fn silent(view: &View<'_>, leadership: &Leadership) -> Plan {
     let at_rest = view.is_at_rest(leadership);
     // Voters may still report a connection to a partner whose process has already ended.
     if let Some(witness) = view.connected_to_primary().first().filter(|_| !at_rest) {
-        let again = if replica.is_some_and(|replica| replica.silent_for < LISTENS) { LISTENING } else { WATCH };
+        if let Some((reason, message)) = unhealthy::problem(view) {
+            return unhealthy::replace(view)
+                .unwrap_or_else(|| housekeeping::add_steps(view, Plan::new(reason, message)));
+        }
+        let listens = session_timeout::in_force(view.observation) * 2;
+        let again = if replica.is_some_and(|replica| replica.silent_for < listens) { LISTENING } else { WATCH };
         let message = format!(
-            "{primary} does not answer Quorate{since}, but {witness} is connected to it: the group works, and Quorate changes nothing; check the network between the operator and {primary}"
+            "{primary} does not answer Quorate{since}, but {witness} is connected to it, so it stays primary; {}",
+            connection::remedy(view)
         );
         return housekeeping::add_steps(view, Plan::new(Reason::PrimaryUnreachable, message).recheck(again));
     }

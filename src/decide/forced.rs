@@ -40,7 +40,9 @@ pub fn override_plan(view: &View<'_>, plan: Plan) -> Plan {
         let policy = matches!(plan.reason, Reason::ManualFailoverOnly | Reason::AntiFlap);
         return if policy { begin(view, request) } else { plan };
     }
-    if plan.reason != Reason::PrimaryUnreachable && plan.reason.severity() != Severity::Blocked {
+    let waits = [Reason::PrimaryUnreachable, Reason::CannotConnect].contains(&plan.reason)
+        || plan.reason == Reason::PrimaryUnhealthy && !plan.steps().any(|step| matches!(step, Step::Record(_)));
+    if !waits && plan.reason.severity() != Severity::Blocked {
         return plan;
     }
     match illegal(view, request) {

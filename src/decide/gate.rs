@@ -17,7 +17,8 @@ use std::collections::BTreeMap;
 pub struct Answer {
     pub mode: Mode,
     pub number: SequenceNumber,
-    /// Whether the replica's own copy marks every database as ready for failover, and its pod is not being deleted.
+    /// Whether the replica's own copy marks every database as ready for failover, it fails no health check, and its pod is
+    /// not being deleted.
     pub ready: bool,
     /// Version of the instance. An older replica gets no log from a newer primary, and a newer major version converts the
     /// databases for good (SQL Server docs, "Upgrade availability group replicas").

@@ -3,6 +3,7 @@
 pub mod backup;
 mod bootstrap;
 mod commit_quorum;
+mod connection;
 mod counting;
 pub mod databases;
 pub mod deprecated;
@@ -12,6 +13,7 @@ mod failover;
 mod fence;
 mod forced;
 pub mod gate;
+pub mod health;
 mod housekeeping;
 mod image;
 mod logins;
@@ -31,6 +33,7 @@ mod requirements;
 mod routing;
 pub mod saved;
 mod serving;
+pub mod session_timeout;
 mod settle;
 mod setup;
 mod spread;
@@ -38,6 +41,7 @@ mod step;
 mod switchover;
 pub mod timing;
 pub mod twin;
+mod unhealthy;
 pub mod update;
 pub mod upgrade;
 mod voters;
@@ -56,7 +60,9 @@ pub fn decide(observation: &Observation) -> Plan {
         return plan;
     }
     let plan = migration::explain(observation, plan(observation));
-    switchover::report_waiting(observation, plan).wave(replace::replace_broken(observation))
+    let restarts = Some(replace::replace_broken(observation)).filter(|steps| !steps.is_empty());
+    let restarts = restarts.unwrap_or_else(|| connection::restart_untrusted(observation));
+    switchover::report_waiting(observation, plan).wave(restarts)
 }
 
 fn plan(observation: &Observation) -> Plan {

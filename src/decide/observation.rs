@@ -13,7 +13,7 @@ pub use facts::{
 };
 pub use pod::{FailedPod, ImageCheck, Pod, UpdateFacts, Volume};
 pub use protection::{BackupRequest, JobFacts, JobState, LastDrill, ProtectionFacts, Reported, RestoreFailure};
-pub use replica::{Probe, Refusal, Replica};
+pub use replica::{Diagnosis, Health, Probe, Refusal, Replica, Unasked};
 
 use super::{Election, twin};
 use crate::model::{
@@ -54,8 +54,14 @@ pub struct Observation {
     pub has_more_zones: bool,
     /// Where the Services lead, and which labels the pods have.
     pub routed: Routed,
-    /// How long `diagnose::primary_is_lost` has been true without interruption. Zero after a restart of the operator.
+    /// How long `diagnose::primary_is_lost` has been true without interruption, plus the part of the session timeout for
+    /// which the primary was silent before.
     pub suspected_for: Duration,
+    /// How long no secondary has received log. Zero after a restart of the operator.
+    #[serde(default)]
+    pub log_unchanged_for: Duration,
+    /// The session timeout that the spec has asked for last (`status.sessionTimeoutSet`).
+    pub session_timeout_set: Option<u32>,
     /// How long this operator has observed the record in its present epoch and state. Zero after a restart of the
     /// operator.
     pub election_age: Duration,
@@ -242,6 +248,8 @@ impl Observation {
             has_more_zones: false,
             routed: Routed::default(),
             suspected_for: Duration::ZERO,
+            log_unchanged_for: Duration::ZERO,
+            session_timeout_set: None,
             election_age: Duration::ZERO,
             promoted_for: Duration::ZERO,
             promoted_at: None,

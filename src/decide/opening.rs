@@ -1,7 +1,7 @@
 //! Opens an election, or says why the operator must not open one.
 
 use super::{
-    Plan, Reason,
+    Plan, Reason, connection,
     diagnose::View,
     election::{Cause, Election, OldPrimary},
     housekeeping,
@@ -16,6 +16,9 @@ pub fn waiting_for_answers(view: &View<'_>) -> Option<Plan> {
 
 /// The plan for a group in which no replica may be promoted. Its message says what is missing and what a user can do.
 pub fn blocked(view: &View<'_>, reason: Reason, numbers: String) -> Plan {
+    if let Some(message) = connection::of_voters(view).filter(|_| reason == Reason::TooFewAnswers) {
+        return housekeeping::add_steps(view, Plan::new(Reason::CannotConnect, message));
+    }
     let remedy = match reason {
         Reason::TooFewAnswers => "start a missing replica",
         Reason::AntiFlap => "wait, or apply a Failover object of mode Planned",
@@ -28,7 +31,11 @@ pub fn blocked(view: &View<'_>, reason: Reason, numbers: String) -> Plan {
 /// Writes the next election into the record.
 pub fn open_election(view: &View<'_>, old_primary: OldPrimary, cause: Cause, why: &str) -> Plan {
     let epoch = view.next_epoch();
-    let reason = if cause.planned { Reason::Counting } else { Reason::PrimarySuspected };
+    let reason = match cause {
+        Cause { planned: true, .. } => Reason::Counting,
+        Cause { unhealthy: Some(_), .. } => Reason::PrimaryUnhealthy,
+        _ => Reason::PrimarySuspected,
+    };
     let replica = view.observation.replicas.get(view.record.primary());
     let silent = replica.map_or(0, |replica| replica.silent_for.as_millis() as i64);
     let record = Election {

@@ -39,6 +39,14 @@ reasons! {
         "A replica does not answer.",
         "Goes on with the others; the replica follows again when it is back.",
         "Find out why its pod does not run; see the replica's message in the status.";
+    CannotConnect: Warning,
+        "Quorate cannot ask instances that may well be running: passwords, certificates or the network are in the way.",
+        "Asks again every second. It cannot count these instances in a failover.",
+        "Correct what the message names. Clients may not be affected.";
+    ReplicaUnhealthy: Warning,
+        "A secondary fails a health check: it has a damaged database or a system error, or it hangs.",
+        "Prefers other replicas in a failover, and keeps its data.",
+        "As the message says.";
     Rejoining: Note,
         "A replica answers and does not follow the primary yet.",
         "Makes it follow the primary. If that fails, restarts its mirroring endpoint, and after five minutes may make it leave the group and join again.",
@@ -93,12 +101,16 @@ reasons! {
         "Save what only the suspended copy has, then `ALTER DATABASE .. SET HADR RESUME` on the replica that is named.";
     PrimarySuspected: Warning,
         "The primary does not answer and no voter is connected to it.",
-        "Opens an election when that has lasted `suspectAfterSeconds`.",
+        "Opens an election when the primary has been silent for `suspectAfterSeconds`.",
         "Nothing.";
     PrimaryUnreachable: Note,
         "The primary does not answer the operator, but a voter is connected to it.",
-        "Nothing: the group works, the path from the operator to it does not.",
+        "Leaves it primary, unless it fails a health check.",
         "Look at the network between the operator and the pod that is named.";
+    PrimaryUnhealthy: Warning,
+        "The primary reports a system error, or accepts connections and answers none.",
+        "Replaces it without loss, as `spec.failover` allows, if a secondary is healthy and synchronized.",
+        "Read its error log. If it stays primary, the message says why.";
     TooFewAnswers: Blocked,
         "There is no primary, and fewer voters answer than a promotion needs.",
         "Looks again every second.",
@@ -200,8 +212,8 @@ reasons! {
         "See `Available`.",
         "Bring a secondary back.";
     InvalidSpec: Stalled,
-        "The spec cannot be read.",
-        "Goes on with the last spec that could, until the operator restarts. After that it does nothing for the group.",
+        "A field of the spec is invalid.",
+        "Keeps the last valid settings for that part of the spec. Failover and the other parts go on.",
         "Correct the field that is named.";
     OperatorFault: Stalled,
         "A fault of Quorate itself has ended its work on this object.",
@@ -245,7 +257,7 @@ reasons! {
         "Correct what the error names. To try again at once, delete Job `<name>-restore`.";
     NotOnline: Warning,
         "A database of the group is not online on the primary: it recovers, or cannot be opened.",
-        "Waits; the other databases are served.",
+        "Waits while it recovers. If it is damaged, as for `PrimaryUnhealthy`.",
         "If it lasts, read the error log of the primary. Where another replica has a good copy, move the primary there with a `Failover` of mode Planned.";
     NameTaken: Stalled,
         "An object of a name that the group needs belongs to somebody else.",
@@ -360,7 +372,7 @@ reasons! {
         "Takes the role from the user.",
         "To give it back, list it in `spec.logins[].databases[].roles`.";
     InstanceRestarted: Note,
-        "SQL Server does not promote a secondary that an earlier election took OFFLINE.",
+        "An instance needs a restart: SQL Server does not promote it after OFFLINE, it was replaced as unhealthy, or its certificate is rejected.",
         "Deletes the pod, so that the instance restarts; its volume stays.",
         "Nothing.";
     RejoiningFromScratch: Note,

@@ -6,7 +6,7 @@
 use super::{
     Election, Reason, Step, databases,
     diagnose::{View, follows},
-    fence,
+    fence, health,
     observation::{Facts, GroupFacts, Replica},
     setup,
     timing::YOUNG,
@@ -59,7 +59,7 @@ fn is_resting(rejoining: Duration) -> bool {
 }
 
 /// Steps that bring every answering member to the recorded primary. If `serves` is false, the databases of the primary
-/// are not online yet. Then the other replicas only leave their old primary.
+/// are not online yet. Then replicas without a role wait.
 pub fn steps(view: &View<'_>, serves: bool) -> Vec<Step> {
     let (epoch, primary) = (view.record.epoch, view.record.primary());
     let members = view.observation.members().filter(|(_, facts, _)| facts.stored.epoch <= epoch);
@@ -96,8 +96,10 @@ fn step(
     if let Some(admission) = admission(view, name, facts) {
         return vec![admission];
     }
-    let there = follows(group, primary) && !is_stuck(group);
-    if there || !serves || setup::is_stranger(view.observation, name, primary) {
+    let there = follows(group, primary) && !is_stuck(view, group);
+    // Microsoft's agent for Pacemaker does not wait for the databases of a new primary, either.
+    let may_follow = serves || group.role == Role::Secondary && view.primary_serves();
+    if there || !may_follow || setup::is_stranger(view.observation, name, primary) {
         return vec![];
     }
     // Every recovery step would interrupt a running copy.
@@ -111,7 +113,7 @@ fn step(
         return vec![];
     }
     let is_needless = match group.role {
-        Role::Secondary if group.connected && is_stuck(group) => {
+        Role::Secondary if group.connected && is_stuck(view, group) => {
             let since = replica.rejoining_for.as_secs();
             since < STUCK || since % STUCK >= DUE_FOR
         }
@@ -162,10 +164,12 @@ fn may_go_back(view: &View<'_>, name: &ReplicaName, facts: &Facts, group: &Group
     }
 }
 
-/// Whether a connected secondary has a database that does not synchronize although it is not suspended.
-pub fn is_stuck(group: &GroupFacts) -> bool {
+/// Whether a connected secondary has a database that does not synchronize although it is not suspended. Beside an
+/// unhealthy primary that is not its fault, and recovery steps would spoil the copies that a failover needs.
+fn is_stuck(view: &View<'_>, group: &GroupFacts) -> bool {
     let waits = |state: Option<&str>| state == Some("NOT SYNCHRONIZING");
     group.databases.values().any(|database| waits(database.local.as_deref()) && !database.suspended)
+        && health::symptom(view.observation, view.record.primary()).is_none()
 }
 
 /// Whether a replica without a role may connect to the primary. A restarted former primary has to wait until the new
@@ -256,5 +260,5 @@ pub fn is_on_its_way(view: &View<'_>, name: &ReplicaName, group: &GroupFacts) ->
     if name == view.record.primary() {
         return group.role != Role::Primary;
     }
-    !follows(group, view.record.primary()) || view.mode_of(name) != Mode::ConfigurationOnly && is_stuck(group)
+    !follows(group, view.record.primary()) || view.mode_of(name) != Mode::ConfigurationOnly && is_stuck(view, group)
 }

@@ -4,12 +4,12 @@
 mod lines;
 
 use super::{
-    Election, Observation, Plan, Reason, Step, commit_quorum, databases,
+    Election, Observation, Plan, Reason, Step, commit_quorum, connection, databases,
     diagnose::View,
     logins, migration,
     protection::restore,
     reason::Severity,
-    routing, spread, twin,
+    routing, spread, twin, unhealthy,
     update::{self, Progress},
 };
 use crate::model::{
@@ -79,16 +79,33 @@ pub fn report(observation: &Observation, plan: &Plan) -> Report {
     conditions.push(updated(update.as_ref(), plan));
     Report {
         conditions,
-        primary: (serving.is_some() || plan.reason == Reason::PrimaryUnreachable).then(|| record.primary().clone()),
+        primary: (serving.is_some() || may_serve(&view, plan)).then(|| record.primary().clone()),
         replicas: observation.replicas.keys().map(|name| lines::replica(&view, name)).collect(),
         databases: lines::databases(&view),
         sequence_number: serving.map(|own| own.number.to_string()),
         synced: format!("{synchronized}/{wanted}"),
         commit_quorum: serving.map_or(record.commit_quorum, |own| own.commit_quorum),
         version: version.filter(|version| !version.is_empty()),
-        warnings: super::warnings::warnings(&view),
+        warnings: super::warnings::warnings(&view)
+            .into_iter()
+            .chain(unhealthy::problem(&view))
+            .chain(lasting(observation, plan))
+            .collect(),
         update,
     }
+}
+
+/// Whether the primary does not answer the operator, and may serve its clients all the same.
+fn may_serve(view: &View<'_>, plan: &Plan) -> bool {
+    plan.reason == Reason::PrimaryUnreachable
+        || plan.reason == Reason::CannotConnect && connection::primary_may_serve(view)
+}
+
+/// A warning about replicas that are unhealthy, or that the operator has not been able to ask for a while.
+fn lasting(observation: &Observation, plan: &Plan) -> Option<(Reason, String)> {
+    let lasts = observation.replicas.values().any(|replica| observation.silence(replica).as_secs() >= 30);
+    let is_due = plan.reason == Reason::ReplicaUnhealthy || plan.reason == Reason::CannotConnect && lasts;
+    is_due.then(|| (plan.reason, plan.message.clone()))
 }
 
 /// A group is Ready while its update waits for a person or a window. This condition shows when the update is over.
@@ -128,7 +145,8 @@ fn conditions(view: &View<'_>, plan: &Plan, routed: bool, synchronized: u32, wan
     let ready = Condition { kind: ConditionType::Ready, status: (all && complete).into(), reason, message };
     let because = |kind| Condition { kind, status: Some(true), reason, message: why.clone() };
     let mut details = [available, in_sync, ready_to_fail_over, quorum];
-    if migration::leave_untouched(view.observation).is_some() {
+    let is_blind = plan.reason == Reason::CannotConnect && may_serve(view, plan);
+    if is_blind || migration::leave_untouched(view.observation).is_some() {
         details = details.map(|detail| Condition { status: None, ..because(detail.kind) });
     }
     let mut conditions = vec![ready];
@@ -145,8 +163,11 @@ fn conditions(view: &View<'_>, plan: &Plan, routed: bool, synchronized: u32, wan
 fn available(view: &View<'_>, plan: &Plan, routed: bool) -> Condition {
     let condition =
         |status, reason, message: String| Condition { kind: ConditionType::Available, status, reason, message };
-    if plan.reason == Reason::PrimaryUnreachable {
-        return condition(None, Reason::PrimaryUnreachable, plan.message.clone());
+    if let Some((reason, message)) = unhealthy::problem(view) {
+        return condition(Some(false), reason, message);
+    }
+    if may_serve(view, plan) {
+        return condition(None, plan.reason, plan.message.clone());
     }
     let Some(own) = view.serving().filter(|_| routed) else {
         let (reason, message) = routing::not_routed(view)
@@ -219,6 +240,8 @@ fn synchronization(view: &View<'_>, plan: &Plan, synchronized: u32, wanted: u32)
         reason @ (Reason::Seeding
         | Reason::Lent
         | Reason::ReplicaDown
+        | Reason::CannotConnect
+        | Reason::ReplicaUnhealthy
         | Reason::Suspended
         | Reason::DatabaseMissing) => reason,
         _ => Reason::NotSynchronizing,

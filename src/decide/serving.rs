@@ -1,22 +1,29 @@
 //! Decides for a group whose primary serves. It keeps the group in the state that the spec asks for.
 
 use super::{
-    Election, Plan, Reason, Step, commit_quorum, databases,
+    Election, Plan, Reason, Step, commit_quorum, connection, databases,
     diagnose::{View, utc},
     fence, housekeeping, logins, membership,
     observation::Replica,
     protection::{self, restore},
-    rejoin, requirements, routing, setup, switchover,
+    rejoin, requirements, routing, session_timeout, setup, switchover,
     timing::{POLL, WATCH},
-    twin, update,
+    twin, unhealthy, update,
 };
 use crate::model::{ReplicaName, Role, quorum};
 use std::ops::ControlFlow;
 
 /// The reasons of single replicas. The group reports the worst one, with the messages of all. Those that only take time
 /// come last, so that they hide no fault.
-const WORST_FIRST: [Reason; 5] =
-    [Reason::ReplicaDown, Reason::Rejoining, Reason::NotSynchronizing, Reason::Seeding, Reason::Lent];
+const WORST_FIRST: [Reason; 7] = [
+    Reason::ReplicaDown,
+    Reason::CannotConnect,
+    Reason::ReplicaUnhealthy,
+    Reason::Rejoining,
+    Reason::NotSynchronizing,
+    Reason::Seeding,
+    Reason::Lent,
+];
 
 /// Stores the settled election on the primary and on its followers, unless they already have it.
 pub fn store_settled(view: &View<'_>, record: &Election) -> Vec<Step> {
@@ -47,15 +54,23 @@ pub fn maintain(view: &View<'_>) -> Plan {
     leadership.process = process.or(leadership.process.take());
     let mut steps = Vec::from_iter(answer);
     steps.extend(membership::joins(view, &mut record));
-    steps.extend(membership::steps(view, &mut record));
-    steps.extend(commit_quorum::set(view, &mut record));
+    unhealthy::forget(view, &mut record);
+    steps.extend(unhealthy::restart_former(view));
+    let has_spec = !view.observation.group.failover_only;
+    if has_spec {
+        steps.extend(membership::steps(view, &mut record));
+        steps.extend(commit_quorum::set(view, &mut record));
+        steps.extend(session_timeout::steps(view));
+    }
     steps.extend(rejoin::steps(view, databases::may_be_followed(view)));
     steps.extend(setup::steps(view.observation));
     steps.extend(setup::passwords(view.observation));
     steps.extend(store_settled(view, &record));
-    steps.extend(setup::rotate(view));
-    steps.extend(databases::steps(view));
-    steps.extend(logins::steps(view));
+    if has_spec {
+        steps.extend(setup::rotate(view));
+        steps.extend(databases::steps(view));
+        steps.extend(logins::steps(view));
+    }
     steps.extend(databases::resume(view));
     steps.extend(housekeeping::labels(view));
     steps.extend(housekeeping::gates(view));
@@ -79,6 +94,9 @@ pub fn maintain(view: &View<'_>) -> Plan {
     // These steps are repeated from time to time. They do not count as work that speeds up the passes.
     let plan = plan.wave(membership::seeding_again(view)).wave(databases::checkpoints(view));
     let plan = plan.wave(late).wave(left_sessions(view));
+    if !has_spec {
+        return plan;
+    }
     let plan = if twin::is_urgent(view.observation) { plan } else { update::advance(view, plan) };
     twin::add_readiness(view, protection::add_jobs(view, plan))
 }
@@ -98,7 +116,7 @@ fn left_sessions(view: &View<'_>) -> Vec<Step> {
 
 /// The most severe fact about a group whose primary serves.
 fn condition(view: &View<'_>) -> (Reason, String) {
-    if let Some(problem) = databases::problem(view) {
+    if let Some(problem) = unhealthy::problem(view).or_else(|| databases::problem(view)) {
         return problem;
     }
     if let Some(refused) = setup::refused(view.observation).or_else(|| requirements::unmet(view.observation)) {
@@ -128,7 +146,11 @@ fn condition(view: &View<'_>) -> (Reason, String) {
 
 /// Why a secondary is not in order.
 fn problem_of(view: &View<'_>, name: &ReplicaName, replica: &Replica) -> Option<(Reason, String)> {
-    if replica.facts().is_none() {
+    if let Some(message) = unhealthy::of_secondary(view, name) {
+        Some((Reason::ReplicaUnhealthy, message))
+    } else if let Some(message) = connection::of_secondary(view, name, replica) {
+        Some((Reason::CannotConnect, message))
+    } else if replica.facts().is_none() {
         let since = replica.silent_since.map(utc).map_or_else(String::new, |since| format!(" since {since}"));
         let trouble = view.trouble_of(name).map_or_else(String::new, |trouble| format!(": {trouble}"));
         Some((Reason::ReplicaDown, format!("{name} does not answer{since}{trouble}")))

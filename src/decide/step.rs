@@ -51,6 +51,8 @@ pub enum Step {
     SetMode { primary: ReplicaName, replica: ReplicaName, mode: Mode, epoch: u64 },
     /// `MODIFY REPLICA .. WITH (SECONDARY_ROLE (ALLOW_CONNECTIONS = ..))`, on the primary.
     SetConnections { primary: ReplicaName, replica: ReplicaName, allowed: SecondaryConnections, epoch: u64 },
+    /// `MODIFY REPLICA .. WITH (SESSION_TIMEOUT = ..)`, on the primary.
+    SetSessionTimeout { primary: ReplicaName, replica: ReplicaName, seconds: u32, epoch: u64 },
     /// `MODIFY REPLICA .. WITH (SEEDING_MODE = AUTOMATIC | MANUAL)`, on the primary.
     SetSeeding { primary: ReplicaName, replica: ReplicaName, automatic: bool, epoch: u64 },
     /// Store `epoch` on the instance and change nothing else.
@@ -222,6 +224,7 @@ impl Step {
             | Self::RemoveReplica { primary, .. }
             | Self::SetMode { primary, .. }
             | Self::SetConnections { primary, .. }
+            | Self::SetSessionTimeout { primary, .. }
             | Self::SetSeeding { primary, .. } => Some(primary),
             Self::SetPasswords { replica, .. }
             | Self::Migrate { replica, .. }

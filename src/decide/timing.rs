@@ -11,8 +11,8 @@ pub const WATCH: Duration = Duration::from_secs(1);
 /// How often it probes the voters after the primary became silent. The primary is suspected once the voters report that
 /// they have lost it, too.
 pub const LISTENING: Duration = Duration::from_millis(250);
-/// How long [`LISTENING`] applies: twice the default session timeout of SQL Server, which is 10 s.
-pub const LISTENS: Duration = Duration::from_secs(20);
+/// How long an unhealthy primary may take to go OFFLINE. Then the voters are cut off from it.
+pub const STEPS_DOWN: Duration = Duration::from_secs(10);
 /// How long an election waits for voters that answer and are not counted yet, or that do not follow the new primary
 /// yet.
 pub const PATIENCE: Duration = Duration::from_millis(1_500);

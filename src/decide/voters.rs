@@ -9,9 +9,10 @@
 
 use super::{
     Plan, Reason, Step,
-    diagnose::View,
+    diagnose::{View, follows},
     election::{Election, OldPrimary},
     gate::Answer,
+    health,
     housekeeping::RESOLVING,
     observation::{Facts, GroupFacts},
     timing::{POLL, STILL_CONNECTED, WATCH},
@@ -43,7 +44,9 @@ fn answer(view: &View<'_>, name: &ReplicaName, facts: &Facts, group: &GroupFacts
     Answer {
         mode: view.mode_of(name),
         number: group.number,
-        ready: group.databases.values().all(|database| database.failover_ready) && !view.is_leaving(name),
+        ready: group.databases.values().all(|database| database.failover_ready)
+            && !view.is_leaving(name)
+            && health::symptom(view.observation, name).is_none(),
         version: parts(&facts.server.version).unwrap_or_default(),
         cordoned: view.is_cordoned(name),
         taken_offline: group.role == Role::Resolving && facts.stored.taken_offline,
@@ -56,7 +59,10 @@ fn answer(view: &View<'_>, name: &ReplicaName, facts: &Facts, group: &GroupFacts
 /// anything. Until then it could commit something that their answers would have to contain.
 pub fn to_count(view: &View<'_>, old_primary: OldPrimary, counted: &Counted) -> Vec<Step> {
     let epoch = view.record.epoch;
-    let waiting: Vec<_> = view.answering().filter(|(name, _, _)| !counted.contains_key(*name)).collect();
+    let mut waiting: Vec<_> = view.answering().filter(|(name, _, _)| !counted.contains_key(*name)).collect();
+    // An unhealthy primary that does not go OFFLINE is treated like one that does not answer.
+    let cut_off = view.record.cause.unhealthy_primary().filter(|_| old_primary == OldPrimary::CutOff);
+    waiting.retain(|(name, _, group)| Some(*name) != cut_off || group.role != Role::Primary);
     let primaries = waiting.iter().filter(|(_, _, group)| group.role == Role::Primary);
     let offline: Vec<_> = primaries.map(|(name, _, _)| Step::Offline { replica: (*name).clone(), epoch }).collect();
     if !offline.is_empty() {
@@ -75,11 +81,19 @@ pub fn to_count(view: &View<'_>, old_primary: OldPrimary, counted: &Counted) -> 
             OldPrimary::CutOff if facts.setup.endpoint_started == Some(false) && facts.stored.epoch == epoch => {
                 still_connected(view, replica, group)
             }
+            OldPrimary::CutOff if follows_unhealthy(view, group) => {
+                Step::StopEndpoint { replica, epoch, although_connected: true }
+            }
             OldPrimary::CutOff => Step::StopEndpoint { replica, epoch, although_connected: false },
             OldPrimary::AtRest | OldPrimary::HandsOver => Step::StoreEpoch { replica, epoch },
         }
     })
     .collect()
+}
+
+/// Whether a voter is connected to the unhealthy primary that this election replaces.
+pub fn follows_unhealthy(view: &View<'_>, group: &GroupFacts) -> bool {
+    view.record.cause.unhealthy_primary().is_some_and(|primary| follows(group, primary))
 }
 
 /// The step for a voter that is still connected although its endpoint was stopped.

@@ -55,6 +55,8 @@ pub struct WrittenElection {
     /// When the update began whose switchover the election repeats, because the first one has brought the role back. In
     /// seconds since 1970.
     pub again: Option<i64>,
+    /// What was wrong with the old primary, if it failed a health check. While this is set, health checks move the role no more.
+    pub unhealthy: Option<String>,
     /// Members that did not follow a forced failover yet, with the epoch of that failover.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub left_behind: BTreeMap<String, i64>,

@@ -48,6 +48,9 @@ pub struct Group {
     pub certificate_rotation: Option<String>,
     /// The operator does nothing for this group while this is true, failover included.
     pub paused: bool,
+    /// The spec is invalid, and no earlier one is known. The operator keeps a primary, and changes nothing else.
+    #[serde(default)]
+    pub failover_only: bool,
     /// What the operator builds the pods from.
     pub pods: Pods,
 }
@@ -178,6 +181,41 @@ pub struct Failover {
     pub suspect_after: Duration,
     /// The shortest time between two unplanned failovers. The default is 60 s.
     pub minimum_interval: Duration,
+    /// `SESSION_TIMEOUT` of the replicas, in seconds. `None`: the spec does not set it.
+    pub session_timeout: Option<u32>,
+    #[serde(default)]
+    pub health_check: HealthCheck,
+}
+
+/// SQL Server's own default, in seconds.
+pub const DEFAULT_SESSION_TIMEOUT: u32 = 10;
+
+/// When a primary that runs is replaced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HealthCheck {
+    pub level: HealthCheckLevel,
+    /// How long a symptom has to last.
+    pub timeout: Duration,
+}
+
+impl Default for HealthCheck {
+    /// Microsoft's agent for Pacemaker grants its monitor as much time.
+    fn default() -> Self {
+        Self { level: HealthCheckLevel::Database, timeout: Duration::from_secs(60) }
+    }
+}
+
+/// For which symptoms a primary is replaced. Each level includes those before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema, strum::Display)]
+pub enum HealthCheckLevel {
+    // Not `Off`, which YAML reads as false.
+    Disabled,
+    // It accepts connections and answers none.
+    Unresponsive,
+    // `sp_server_diagnostics` reports an error of component `system`.
+    System,
+    // A database of the group is damaged.
+    Database,
 }
 
 /// When the operator promotes a secondary without being asked.

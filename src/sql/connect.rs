@@ -63,6 +63,8 @@ impl Dial for Tcp {
 
 /// Time for one look-up of a name. The resolver of a pod takes this long for a first try that gets no answer.
 const FOUND: Duration = Duration::from_secs(5);
+/// Time in which a TCP connection is accepted, even if its first packet is lost.
+const ACCEPTED: Duration = Duration::from_secs(2);
 /// Largest answer in bytes. A normal probe of a group gets a few KiB.
 const LARGEST_ANSWER: usize = 4 * 1024 * 1024;
 /// Most columns of a result set. One byte on the wire can stand for eight cells that are NULL, and each of them takes
@@ -183,6 +185,11 @@ impl Servers {
             *cached = Some(session);
         }
         answer
+    }
+
+    /// Whether an address accepts a TCP connection.
+    pub async fn accepts(&self, address: &str, port: u16) -> bool {
+        matches!(tokio::time::timeout(ACCEPTED, self.dialer.dial(address, port)).await, Ok(Ok(_)))
     }
 
     /// Looks names up before an instance gets them. SQL Server 2025 was observed to never look up a name again that it

@@ -101,6 +101,11 @@ impl Error {
         self.number().is_some_and(|number| LOGIN_REFUSED.contains(&number))
     }
 
+    /// Whether the operator has rejected the certificate of the instance.
+    pub fn is_untrusted(&self) -> bool {
+        matches!(self, Self::Retry(why) if CERTIFICATES.iter().any(|(_, explanation)| why == explanation))
+    }
+
     /// Whether the instance refuses every login because scripts upgrade its system databases.
     pub fn is_in_upgrade(&self) -> bool {
         self.number().is_some_and(|number| IN_UPGRADE.contains(&number))
@@ -144,21 +149,23 @@ pub(super) fn while_running(error: tiberius::error::Error) -> Error {
 }
 
 /// What rustls reports about a certificate that it does not accept, and what that means for the group.
-const CERTIFICATES: [(&[&str], &str); 3] = [
+const CERTIFICATES: [(&[&str], &str); 4] = [
     (
-        &["UnknownIssuer"],
+        &["UnknownIssuer", "BadSignature"],
         "its certificate is signed by an authority that the group's TLS Secret does not name; to go on: see that ca.crt there has \
-         signed tls.crt, then delete the pods that serve an older one, one at a time and the primary last",
+         signed tls.crt",
     ),
     (
         &["Expired", "certificate expired"],
-        "its certificate has expired; to go on: renew tls.crt in the group's TLS Secret, then delete the pods, one at a time and the \
-         primary last",
+        "its certificate has expired; to go on: renew tls.crt in the group's TLS Secret",
     ),
     (
         &["NotValidForName", "not valid for name"],
-        "its certificate names other hosts; to go on: have tls.crt in the group's TLS Secret made for *.<group>-replicas.<namespace>.svc, \
-         then delete the pods, one at a time and the primary last",
+        "its certificate names other hosts; to go on: have tls.crt in the group's TLS Secret made for *.<group>-replicas.<namespace>.svc",
+    ),
+    (
+        &["invalid peer certificate"],
+        "its certificate is not valid for this server; to go on: correct tls.crt and ca.crt in the group's TLS Secret",
     ),
 ];
 

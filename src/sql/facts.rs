@@ -238,7 +238,8 @@ fn read_members(rows: &[Row]) -> Result<BTreeMap<ReplicaName, Member>, String> {
         let seeded_by_hand = mode.holds_data() && row.number("seeding_mode")? == Some(1);
         let connections = row.number("connections")?.filter(|_| mode.holds_data());
         let connections = connections.and_then(SecondaryConnections::from_number);
-        members.insert(name, Member { mode, connected, seeded_by_hand, connections });
+        let session_timeout = row.number("session_timeout")?.and_then(|seconds| u32::try_from(seconds).ok());
+        members.insert(name, Member { mode, connected, seeded_by_hand, connections, session_timeout });
     }
     Ok(members)
 }
@@ -261,6 +262,7 @@ fn read_group_databases(
             // Builds whose view is empty do not say it. On these, SQL Server itself refuses FAILOVER where it has to.
             database.failover_ready = row.number("failover_ready")? != Some(0) && row.number("joined")? != Some(0);
             database.local = state;
+            database.state = row.text("database_state_desc")?;
             database.suspended = row.number("suspended")? == Some(1);
             let reason = row.number("suspend_reason")?.filter(|_| database.suspended);
             database.left_behind = reason == Some(FROM_PARTNER);

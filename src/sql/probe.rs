@@ -9,7 +9,7 @@ use super::{
     statement::{backup_login::IS_COMPLETE, name, role::has_column},
 };
 use crate::{
-    decide::observation::{DatabaseUser, Facts, LogBackup, Reported, Volume},
+    decide::observation::{DatabaseUser, Diagnosis, Facts, LogBackup, Reported, Volume},
     model::{DatabaseName, Group, LoginName, ReplicaName, name::literal},
 };
 use std::{
@@ -171,7 +171,7 @@ fn members_batch(group: &str) -> String {
     format!(
         "\
 SELECT r.replica_server_name, CAST(r.availability_mode AS int) AS availability_mode, CAST(r.seeding_mode AS int) AS seeding_mode,
-       CAST(r.secondary_role_allow_connections AS int) AS connections, CAST(rs.connected_state AS int) AS connected_state
+       CAST(r.secondary_role_allow_connections AS int) AS connections, CAST(rs.connected_state AS int) AS connected_state, r.session_timeout
 FROM sys.availability_replicas AS r
 JOIN sys.availability_groups AS g ON g.group_id = r.group_id
 LEFT JOIN sys.dm_hadr_availability_replica_states AS rs ON rs.replica_id = r.replica_id
@@ -188,7 +188,7 @@ fn group_databases_batch(group: &str) -> String {
     format!(
         "\
 SELECT d.database_name, r.replica_server_name, CAST(cs.is_failover_ready AS int) AS failover_ready,
-       CAST(cs.is_database_joined AS int) AS joined, ds.synchronization_state_desc,
+       CAST(cs.is_database_joined AS int) AS joined, ds.synchronization_state_desc, ds.database_state_desc,
        CAST(ds.is_suspended AS int) AS suspended, CAST(ds.suspend_reason AS int) AS suspend_reason,
        CAST(ds.end_of_log_lsn AS nvarchar(30)) AS end_of_log, ds.redo_queue_size,
        ds.log_send_queue_size, ds.secondary_lag_seconds,
@@ -286,6 +286,20 @@ pub const VOLUME: &str = "SELECT v.total_bytes, v.available_bytes FROM sys.dm_os
 pub fn read_volume(answer: &[Vec<Row>]) -> Option<Volume> {
     let row = Cells(answer.last()?.first()?);
     Some(Volume { size: row.number("total_bytes").ok()??, free: row.number("available_bytes").ok()?? })
+}
+
+/// The health check of Microsoft's agent for Pacemaker. It answers after five seconds.
+pub const DIAGNOSTICS: &str = "EXEC sp_server_diagnostics;";
+
+/// The state of component `system`: 1 is clean, 2 a warning, 3 an error (SQL Server docs). `None`: it is unknown.
+pub fn read_diagnostics(answer: &[Vec<Row>]) -> Option<Diagnosis> {
+    let mut rows = answer.iter().flatten().map(Cells);
+    let system = rows.find(|row| row.text("component_name").ok().flatten().as_deref() == Some("system"))?;
+    match system.number("state").ok()?? {
+        1 | 2 => Some(Diagnosis::Clean),
+        3 => Some(Diagnosis::SystemError),
+        _ => None,
+    }
 }
 
 /// Asks which of these logins exist.

@@ -120,6 +120,7 @@ fn any_record(tape: &mut Tape, record: Election, names: &[ReplicaName], all: &BT
         commit_quorum: tape.pick(&[0, 1, 2]),
         bootstrapping: tape.pick(&[false, false, true]),
         cause: Cause {
+            unhealthy: None,
             planned: tape.pick(&[false, true]),
             request: tape.maybe(&["now".to_owned()]),
             target: named.or_else(|| tape.maybe(names)),
@@ -172,7 +173,13 @@ fn any_answer(tape: &mut Tape, observation: &mut Observation, who: &ReplicaName,
     if tape.pick(&[false, false, false, true]) {
         group.members.insert(
             name("orders-7"),
-            Member { mode: Mode::Synchronous, connected: false, seeded_by_hand: false, connections: None },
+            Member {
+                session_timeout: None,
+                mode: Mode::Synchronous,
+                connected: false,
+                seeded_by_hand: false,
+                connections: None,
+            },
         );
     }
 }

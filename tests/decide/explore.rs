@@ -4,7 +4,7 @@
 //! effect late or never, and a few faults and writes.
 
 use super::world::{Copy, Fate, World, group};
-use quorate_policy::decide::{Election, Reason, Step};
+use quorate_policy::decide::{Election, Reason, Step, observation::Diagnosis};
 use standin::faults::FailoverEngine;
 use std::{
     collections::{HashSet, VecDeque, hash_map::DefaultHasher},
@@ -83,7 +83,11 @@ impl State {
             let late = instance.silent_for.as_secs() < 3;
             let ended = instance.ended.is_some_and(|ended| ended > instance.started);
             let copy = instance.copy.as_ref().map(|copy| Copy { proposed: Duration::ZERO, ..copy.clone() });
-            let _ = write!(digest, "{:?}{copy:?}", (instance.up, instance.unreachable, &instance.partners));
+            let _ = write!(
+                digest,
+                "{:?}{copy:?}",
+                (instance.up, instance.unreachable, instance.diagnosis, &instance.partners)
+            );
             let _ = write!(digest, "{:?}", (instance.stopped, &instance.session, instance.pending.is_some(), ended));
             let _ = write!(
                 digest,
@@ -228,13 +232,21 @@ fn timeless(record: &Election) -> Election {
 }
 
 /// Searches all states that follow from a healthy group, within the limits. The error says how a rule was broken.
-fn search(mut world: World, quorum: u32, budget: Budget, states: usize) -> Result<usize, String> {
+fn search(world: World, quorum: u32, budget: Budget, states: usize) -> Result<usize, String> {
+    search_from(healthy(world, quorum), budget, states)
+}
+
+fn healthy(mut world: World, quorum: u32) -> World {
     world.group.commit_quorum = Some(quorum);
     world.group.failover.minimum_interval = Duration::ZERO;
     let (follows_on, takes) = (std::mem::take(&mut world.follows_on), world.failover_takes);
     world.failover_takes = Some(Duration::ZERO);
     world.healthy();
     (world.follows_on, world.failover_takes) = (follows_on, takes);
+    world
+}
+
+fn search_from(world: World, budget: Budget, states: usize) -> Result<usize, String> {
     let start = State { world, left: budget, path: Arc::new(Path::Start) };
     let mut observation = HashSet::from([start.key()]);
     let mut queue = VecDeque::from([start]);
@@ -290,4 +302,34 @@ fn if_a_stopped_endpoint_cut_nothing_two_replicas_would_acknowledge() {
     // limit.
     let found = search(world, 1, Budget { crashes: 0, operator: 0, writes: 0, ..BUDGET }, STATES);
     assert!(found.as_ref().is_err_and(|how| how.contains("can acknowledge")), "{found:?}");
+}
+
+/// Here voters are cut off while they are connected, and the primary commits for as long as it can. A search begins at each
+/// pass of the undisturbed failover that has effects.
+#[test]
+fn replacing_an_unhealthy_primary_keeps_the_rules_within_the_bounds() {
+    let symptoms = [(Diagnosis::Unanswered, false), (Diagnosis::SystemError, false), (Diagnosis::SystemError, true)];
+    for (row, (synchronous, witness, quorum)) in [(3, false, 1), (3, false, 0), (2, true, 0)].into_iter().enumerate() {
+        for (column, (diagnosis, keeps_its_role)) in symptoms.into_iter().enumerate() {
+            let variant = FailoverEngine::ALL[(row + column) % 3];
+            // Only the searches assume that a partner can be called without its certificate.
+            let mut world =
+                healthy(World { variant, calls_the_denied: false, ..World::new(group(synchronous, witness)) }, quorum);
+            let primary = world.instance("orders-0");
+            primary.diagnosis = Some(diagnosis);
+            primary.keeps_its_role = keeps_its_role;
+            primary.unreachable = diagnosis == Diagnosis::Unanswered;
+            let end = world.clock + Duration::from_secs(60);
+            let mut before = None;
+            while world.recorded() == "orders-0" || world.state() != "Settled" {
+                assert!(world.clock < end, "not replaced:\n{}", world.history.join("\n"));
+                let start = World { failover_takes: None, calls_the_denied: true, history: vec![], ..world.clone() };
+                let waves = Some(world.pass().waves);
+                if std::mem::replace(&mut before, waves) != before {
+                    let found = search_from(start, BUDGET, crate::effort::cases(5, STATES / 16, 10 * STATES));
+                    assert!(found.is_ok(), "{synchronous} {quorum} {diagnosis:?} {variant:?}: {}", found.unwrap_err());
+                }
+            }
+        }
+    }
 }

@@ -10,6 +10,7 @@ mod explore;
 mod forced;
 mod formats;
 mod gate;
+mod health;
 mod histories;
 mod parts;
 mod passwords;

@@ -60,7 +60,7 @@ fn instances_that_let_none_of_our_logins_in_are_set_up_again_even_without_a_prim
     let mut observation = observation([Some("1"); 3]);
     observation.replicas.values_mut().for_each(|replica| replica.probe = Probe::LoginRefused);
     let plan = decide::decide(&observation);
-    assert_eq!((plan.reason, set_up(&plan).len()), (Reason::TooFewAnswers, 3));
+    assert_eq!((plan.reason, set_up(&plan).len()), (Reason::CannotConnect, 3));
     let refusal = Refusal { lasting: Duration::from_secs(190), asked: Duration::from_secs(10) };
     observation.replicas.values_mut().for_each(|replica| replica.admin_refused = Some(refusal));
     assert!(set_up(&decide::decide(&observation)).is_empty(), "not while they refuse sa too");

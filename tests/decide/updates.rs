@@ -310,8 +310,13 @@ fn a_pod_that_does_not_come_back_stops_the_update_after_its_time_and_is_named() 
     for (what, running, restarts, silent, wanted) in table {
         let mut observation = observation(&[0, 1]);
         let replica = observation.replicas.get_mut(&name("orders-2")).unwrap();
-        replica.probe =
-            Probe::Silent { why: "nobody listens".into(), server: None, in_upgrade: restarts == 99, too_new: None };
+        replica.probe = Probe::Silent {
+            why: "nobody listens".into(),
+            server: None,
+            in_upgrade: restarts == 99,
+            too_new: None,
+            unasked: None,
+        };
         replica.silent_for = Duration::from_secs(silent);
         (replica.pod.running, replica.pod.restarts) = (running, restarts % 99);
         let plan = decide::decide(&observation);

@@ -159,6 +159,7 @@ fn a_database_that_is_being_copied_or_added_does_not_hide_a_replica_that_is_down
         change(&mut observation);
         assert_eq!(decide::decide(&observation).reason, Reason::Seeding);
         observation.replicas.get_mut(&name("orders-2")).unwrap().probe = Probe::silent("no connection");
+        observation.replicas.get_mut(&name("orders-2")).unwrap().pod.running = false;
         let plan = decide::decide(&observation);
         assert_eq!(plan.reason, Reason::ReplicaDown);
         assert!(plan.message.starts_with("orders-2 does not answer") && plan.message.contains(words), "{plan:?}");

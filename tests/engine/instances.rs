@@ -313,7 +313,7 @@ impl Instances {
             look: &secret,
             act: &secret,
             admin: Some(&secret),
-            sa: &secret,
+            sa: Some(&secret),
             logins: &BTreeMap::new(),
             random: &|| Secret::new(PASSWORD),
         };

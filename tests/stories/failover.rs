@@ -45,9 +45,9 @@ fn a_killed_primary_is_replaced_and_routed_around_within_six_seconds() {
 
 /// The longest time until a frozen primary is replaced.
 ///
-/// It contains the session timeout (10 s), `suspectAfterSeconds` (3 s), and up to 10 s until a stopped endpoint is
+/// It contains the session timeout (10 s), and up to 10 s until a stopped endpoint is
 /// connected again. If a majority has to promise before the promotion, the candidate becomes primary only after that.
-const FROZEN: Duration = Duration::from_secs(33);
+const FROZEN: Duration = Duration::from_secs(30);
 
 async fn frozen(engine: FailoverEngine) {
     let stage = Stage::ready(Setup::new(3).engine(engine)).await;
@@ -56,8 +56,8 @@ async fn frozen(engine: FailoverEngine) {
     stage.freeze("orders-0");
     stage.routed_elsewhere("orders-0", FROZEN).await;
     stage.pass(seconds(20)).await;
-    // The session timeout and `suspectAfterSeconds`. Connections come up some time after their endpoints have started.
-    stage.own_part_is_short(&["Promoted", "Settled"], seconds(13));
+    // The session timeout. Connections come up some time after their endpoints have started.
+    stage.own_part_is_short(&["Promoted", "Settled"], seconds(10));
     stage.thaw("orders-0");
     stage.ends_well(seconds(60), vec![client, old]).await;
     assert_ne!(stage.primary(), "orders-0");
@@ -183,4 +183,47 @@ async fn elected_beyond_reach(engine: FailoverEngine) {
 #[test]
 fn an_elected_replica_that_its_partners_do_not_reach_is_replaced_once_it_is_kept_away() {
     with_an_engine(8, elected_beyond_reach);
+}
+
+#[test]
+fn the_election_after_a_lost_node_begins_with_the_session_timeout_even_if_the_leading_operator_was_there() {
+    for (timeout, with_operator) in [(10, false), (5, false), (5, true)] {
+        crate::stage::in_a_world_of_its_own(async {
+            let setup =
+                Setup::new(5_210 + timeout).spec(|spec| spec["failover"]["sessionTimeoutSeconds"] = timeout.into());
+            let stage = Stage::ready(setup).await;
+            stage.start("second");
+            let clients = [stage.client(1, OFTEN), stage.client_of("orders-0", 2, OFTEN)];
+            stage.pass(seconds(5)).await;
+            stage.node_off(&stage.node_of("orders-0").unwrap());
+            if with_operator {
+                stage.crash("operator").await;
+            }
+            let limit = seconds(timeout) + Duration::from_millis(1_200);
+            stage.until("an election", limit, |stage| stage.election()["state"] != "Settled").await;
+            stage.routed_elsewhere("orders-0", seconds(13)).await;
+            for client in clients {
+                client.stop().await;
+            }
+            stage.accounts_of(&[stage.routed()]).await;
+        });
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_session_timeout_is_taken_back_with_its_field_and_that_of_a_dba_stays() {
+    let stage = Stage::ready(Setup::new(5_211)).await;
+    let comes_to = async |wanted: u32| {
+        stage.pass(seconds(5)).await;
+        assert_eq!(stage.group()["status"]["effective"]["sessionTimeoutSeconds"], wanted);
+    };
+    stage.change(|spec| spec["failover"]["sessionTimeoutSeconds"] = 30.into());
+    comes_to(30).await;
+    stage.stop("operator").await;
+    stage.change(|spec| drop(spec.as_object_mut().unwrap().remove("failover")));
+    stage.start("operator");
+    comes_to(10).await;
+    let by_hand = "ALTER AVAILABILITY GROUP [orders] MODIFY REPLICA ON N'orders-1' WITH (SESSION_TIMEOUT = 30);";
+    stage.connection("person", "orders-rw.shop.svc").in_master().run(by_hand).await.unwrap();
+    comes_to(30).await;
 }

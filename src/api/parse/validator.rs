@@ -14,7 +14,7 @@ pub struct FieldError {
     pub remedy: String,
 }
 
-/// All problems of a spec. There is at least one.
+/// All problems of a spec.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
 pub struct FieldErrors(pub Vec<FieldError>);
@@ -39,6 +39,6 @@ impl Validator {
         let value = value.unwrap_or(default);
         let message = format!("must be from {} to {}", range.start(), range.end());
         self.require(range.contains(&value), field, &message, &format!("leave it out for {default}"));
-        value.unsigned_abs()
+        if range.contains(&value) { value } else { default }.unsigned_abs()
     }
 }

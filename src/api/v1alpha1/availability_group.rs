@@ -279,6 +279,17 @@ pub struct FailoverPolicy {
     /// Shortest time between two unplanned failovers, in seconds: 0 to 86400. Default: 60.
     #[x_kube(validation = Rule::new("self >= 0 && self <= 86400").message("spec.failover.minimumIntervalSeconds must be from 0 to 86400; leave it out for 60"))]
     pub minimum_interval_seconds: Option<i32>,
+    /// Seconds for which replicas wait for a silent partner, and so the least time until a lost node is noticed. Microsoft
+    /// recommends 10 or more: with less, a replica under heavy load may be taken for lost. Default: 10, or what a DBA has set.
+    #[schemars(range(min = 5))]
+    pub session_timeout_seconds: Option<i32>,
+    /// For what a primary that runs is replaced. Each level includes those before it. Disabled: for nothing. Unresponsive: it
+    /// accepts connections and answers none. System: sp_server_diagnostics reports an error of component system. Database:
+    /// a database of the group is SUSPECT, RECOVERY_PENDING or OFFLINE. Default: Database.
+    pub health_check_level: Option<crate::model::group::HealthCheckLevel>,
+    /// Seconds for which that has to last. Default: 60.
+    #[schemars(range(min = 15, max = 3600))]
+    pub health_check_timeout_seconds: Option<i32>,
 }
 
 /// How pods get a changed image and other changed settings.

@@ -52,6 +52,10 @@ pub struct AvailabilityGroupStatus {
     /// Names of the logins in the spec, and of those that were taken out of it and still exist.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub logins: Vec<String>,
+    /// The settings in force, as JSON. While a part of the spec is invalid, that part is taken from here.
+    pub last_valid_spec: Option<String>,
+    /// The session timeout that the operator has set, and that it takes back when the spec has none.
+    pub session_timeout_set: Option<i32>,
     /// The record of role changes.
     pub election: Option<Election>,
     /// The staged upgrade in which the group takes part.
@@ -183,6 +187,12 @@ pub struct Effective {
     pub suspect_after_seconds: i32,
     /// Shortest time between two unplanned failovers, in seconds.
     pub minimum_interval_seconds: i32,
+    /// Seconds for which replicas wait for a silent partner.
+    pub session_timeout_seconds: Option<i32>,
+    /// For what a primary that runs is replaced.
+    pub health_check_level: Option<String>,
+    /// Seconds for which that has to last.
+    pub health_check_timeout_seconds: Option<i32>,
     /// Secret with the password of `sa`, as name/key.
     pub admin_secret: String,
     /// Secret with the server certificate.

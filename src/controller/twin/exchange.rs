@@ -181,5 +181,5 @@ fn ask(instances: &Instances, card: Card, observation: &Observation) -> Option<T
 
 /// The password with which this operator logs in at the twin.
 pub fn password(instances: &Instances) -> Option<Secret> {
-    Some(password_on(LOGIN, &instances.access.as_ref()?.look))
+    Some(password_on(LOGIN, &instances.access.as_ref().ok()?.look))
 }

@@ -198,7 +198,7 @@ impl Twin {
 }
 
 fn own_card(instances: &Instances, snapshot: &Snapshot, known: &Twin) -> Option<Card> {
-    let (group, access) = (&instances.group, instances.access.as_ref()?);
+    let (group, access) = (&instances.group, instances.access.as_ref().ok()?);
     let written = match &group.twin {
         Some(spec) => spec.address.clone(),
         // A group that has lost `spec.twin` keeps its address for as long as it has the twin.

@@ -6,7 +6,6 @@ use crate::{
     controller::{
         execute::{self, Answer, Done, Ended, Executor, Running, late_answers},
         instances::Instances,
-        objects::text,
         shared::Shared,
         stored::upgrade_of,
     },
@@ -18,6 +17,7 @@ use crate::{
         },
     },
     k8s,
+    k8s::text,
     model::{
         ActiveUpgrade, LoginName, ReplicaName, Slot,
         upgrade::{Script, ScriptOrder},

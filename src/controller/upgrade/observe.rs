@@ -3,13 +3,14 @@
 use super::slot::SlotObserver;
 use crate::{
     api::{self, RollingUpgrade},
-    controller::{instances::Instances, objects::text, shared::Shared, trouble},
+    controller::{instances::Instances, shared::Shared, trouble},
     decide::upgrade::{
         self, Observation, Record, UpgradeStep,
         observation::{self, Answer, Endpoint, Job, Script, Traffic},
         rehearsal::{Phase, Rehearsal},
         sql_step::{self, runner},
     },
+    k8s::text,
     k8s::{
         Error,
         upgrade::{JobView, ServiceView},

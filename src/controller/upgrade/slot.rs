@@ -7,7 +7,7 @@ use crate::{
     },
     controller::{
         background::Task,
-        credentials::Credentials,
+        credentials::{Credentials, Urgency},
         instances::{Instances, query},
         probes::WAIT,
         shared::Shared,
@@ -72,12 +72,12 @@ impl SlotObserver {
         if self.uid != object.metadata.uid {
             *self = Self { uid: object.metadata.uid.clone(), ..Self::default() };
         }
-        if let Ok(desired) = spec::desired(shared, object) {
+        if let Some(desired) = spec::desired(shared, object, None).group.filter(|group| !group.failover_only) {
             self.desired = Some(Arc::new(desired));
         }
         let desired = self.desired.clone()?;
         let snapshot = Snapshot::new(&shared.stores, &desired);
-        self.credentials.refresh(shared, &desired, false).await;
+        self.credentials.refresh(shared, &desired, Urgency::Usual).await;
         let instances = self.credentials.instances(shared, &desired, &snapshot);
         let instances = Instances { servers: shared.upgrade_servers.clone(), ..instances };
         let facts = self.probe(&instances, databases).await;

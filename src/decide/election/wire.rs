@@ -12,7 +12,7 @@ impl From<Election> for WrittenElection {
             Phase::Elected { number, last, old_primary, .. } => (true, Some(old_primary), number, last),
             Phase::Settled(last) => (false, None, None, last),
         };
-        let Cause { planned, request, from, target, forced, again } = election.cause;
+        let Cause { planned, request, from, target, forced, again, unhealthy } = election.cause;
         let text = |name: ReplicaName| name.to_string();
         Self {
             epoch: election.epoch.cast_signed(),
@@ -33,6 +33,7 @@ impl From<Election> for WrittenElection {
             target: target.map(text),
             forced,
             again,
+            unhealthy,
             left_behind: election.left_behind.into_iter().map(|(name, at)| (text(name), at.cast_signed())).collect(),
             starts_endpoint_first: election.starts_endpoint_first,
             times: election.times,
@@ -106,6 +107,7 @@ impl TryFrom<WrittenElection> for Election {
                 target,
                 forced: wire.forced,
                 again: wire.again,
+                unhealthy: wire.unhealthy,
             },
             refused: refused.collect::<Result<_, Wrong>>()?,
             left_behind: left_behind.collect::<Result<_, Wrong>>()?,

@@ -158,6 +158,8 @@ pub struct Member {
     /// Which clients may connect to the member while it is a secondary. `None`: no client can, because it holds no
     /// data.
     pub connections: Option<SecondaryConnections>,
+    /// `SESSION_TIMEOUT`, in seconds.
+    pub session_timeout: Option<u32>,
 }
 
 /// A database of the group, as one instance knows it.
@@ -169,6 +171,8 @@ pub struct GroupDatabase {
     /// The synchronization state of the local copy, as the view shows it (`SYNCHRONIZED` and others). `None`: there is
     /// no local copy.
     pub local: Option<String>,
+    /// `database_state_desc` of the local copy. `sys.databases` was seen to leave out databases that are not online.
+    pub state: Option<String>,
     /// Whether data movement of the local copy is suspended.
     pub suspended: bool,
     /// Whether a forced failover on another replica suspended the local copy (`SUSPEND_FROM_PARTNER`). It stays so

@@ -33,6 +33,38 @@ pub struct Replica {
     /// The number of the recovery step that is due in this pass because the replica does not follow the primary. Zero:
     /// none is due.
     pub recovery_step: u32,
+    #[serde(default)]
+    pub health: Health,
+}
+
+/// What the health checks of an instance have found. The times are zero after a restart of the operator.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Health {
+    /// `None`: it was not checked, or could not be.
+    pub diagnosis: Option<Diagnosis>,
+    /// How long it has had a symptom (`health::symptom`).
+    pub unhealthy_for: Duration,
+    /// How long it has passed every check.
+    pub healthy_for: Duration,
+}
+
+/// The outcome of `sp_server_diagnostics`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Diagnosis {
+    /// Component `system` is clean, or has a warning.
+    Clean,
+    SystemError,
+    /// No answer within `healthCheckTimeoutSeconds`, although the instance has accepted connections all the while.
+    Unanswered,
+}
+
+/// Why the operator has not asked an instance.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Unasked {
+    /// It lacks its passwords, or knows no authority to trust.
+    Secrets,
+    /// It rejects the certificate of the instance.
+    Certificate,
 }
 
 /// How long an instance has refused the operator's logins.
@@ -60,6 +92,7 @@ pub enum Probe {
         in_upgrade: bool,
         /// It has answered with a format with which this program cannot work.
         too_new: Option<TooNew>,
+        unasked: Option<Unasked>,
     },
     /// The instance answered and refused the operator's logins (error 18456). It is not set up yet, or something else
     /// set it up.
@@ -77,7 +110,7 @@ impl Probe {
 
     /// No answer, for this reason.
     pub fn silent(why: impl Into<String>) -> Self {
-        Self::Silent { why: why.into(), server: None, in_upgrade: false, too_new: None }
+        Self::Silent { why: why.into(), server: None, in_upgrade: false, too_new: None, unasked: None }
     }
 }
 
@@ -96,6 +129,7 @@ impl Replica {
             rejoining_for: zero,
             incomplete_for: zero,
             recovery_step: 0,
+            health: Health::default(),
         }
     }
 

@@ -18,6 +18,7 @@ impl Step {
             Self::AddReplica { replica, .. } => &format!("adding {replica} to the availability group"),
             Self::RemoveReplica { replica, .. } => &format!("removing {replica} from the availability group"),
             Self::SetMode { replica, mode, .. } => &format!("making {replica} {}", mode.keyword()),
+            Self::SetSessionTimeout { replica, .. } => &format!("setting the session timeout of {replica}"),
             Self::SetConnections { replica, .. } => &format!("setting who may connect to {replica} as a secondary"),
             Self::SetSeeding { .. } => "setting the seeding mode",
             Self::StoreEpoch { .. } => "storing the epoch of an election",

@@ -14,6 +14,8 @@ use std::{
 
 /// `program_name` of the session that runs FAILOVER. Each FAILOVER uses a new session.
 pub const FAILOVER_PROGRAM: &str = "quorate-failover";
+/// `program_name` of the sessions that run `sp_server_diagnostics`.
+pub const HEALTH_PROGRAM: &str = "quorate-health";
 /// `program_name` of every other session.
 pub const PROGRAM: &str = "quorate";
 
@@ -81,7 +83,7 @@ pub struct Context<'a> {
     pub act: &'a Secret,
     /// Password of `quorate_admin`, which is a different one on each instance. `None`: not generated yet.
     pub admin: Option<&'a Secret>,
-    pub sa: &'a Secret,
+    pub sa: Option<&'a Secret>,
     /// Passwords of application logins.
     pub logins: &'a BTreeMap<LoginName, Secret>,
     /// The application logins of the twin.

@@ -75,6 +75,10 @@ pub(super) fn set_connections(
     modify(name, &format!("SECONDARY_ROLE (ALLOW_CONNECTIONS = {})", allowed.keyword()), epoch, context)
 }
 
+pub(super) fn set_session_timeout(name: &ReplicaName, seconds: u32, epoch: u64, context: &Context<'_>) -> Batch {
+    modify(name, &format!("SESSION_TIMEOUT = {seconds}"), epoch, context)
+}
+
 fn modify(name: &ReplicaName, option: &str, epoch: u64, context: &Context<'_>) -> Batch {
     in_epoch(&format!("MODIFY REPLICA ON {} WITH ({option})", name.literal()), epoch, context)
 }

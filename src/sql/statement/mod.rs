@@ -5,7 +5,7 @@
 //! | `setup.rs` | Provision, RotateCertificate, SetPasswords, ImportPartner | `quorate_admin` |
 //! | `migration.rs` | Migrate | `quorate_admin` |
 //! | `group.rs` | CreateGroup, the GRANT after JOIN | `quorate_admin` |
-//! | `group.rs` | Join, AddReplica, RemoveReplica, SetMode, SetConnections, SetSeeding, SetCommitQuorum | `quorate_act` |
+//! | `group.rs` | Join, AddReplica, RemoveReplica, SetMode, SetConnections, SetSessionTimeout, SetSeeding, SetCommitQuorum | `quorate_act` |
 //! | `role.rs` | StoreEpoch, StopEndpoint, Offline, StartEndpoint, Follow, Leave, Failover, StoreSettled, RestartEndpoint | `quorate_act` |
 //! | `fence.rs` | SetFence, EndSessions | `quorate_admin` |
 //! | `database.rs` | CreateDatabase, AddDatabase, Checkpoint, Resume, EnsureLogin, EnsureUsers | `quorate_admin` |
@@ -44,7 +44,7 @@ mod setup;
 pub mod twin;
 pub mod upgrade;
 
-pub use batch::{Batch, Carried, Context, FAILOVER_PROGRAM, Login, PROGRAM, Unbuildable};
+pub use batch::{Batch, Carried, Context, FAILOVER_PROGRAM, HEALTH_PROGRAM, Login, PROGRAM, Unbuildable};
 
 use crate::decide::Step;
 
@@ -64,6 +64,9 @@ pub fn batches(step: &Step, context: &Context<'_>) -> Result<Vec<Batch>, Unbuild
         Step::SetMode { replica, mode, epoch, .. } => one(group::set_mode(replica, *mode, *epoch, context)),
         Step::SetConnections { replica, allowed, epoch, .. } => {
             one(group::set_connections(replica, *allowed, *epoch, context))
+        }
+        Step::SetSessionTimeout { replica, seconds, epoch, .. } => {
+            one(group::set_session_timeout(replica, *seconds, *epoch, context))
         }
         Step::SetSeeding { replica, automatic, epoch, .. } => {
             one(group::set_seeding(replica, *automatic, *epoch, context))

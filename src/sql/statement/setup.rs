@@ -105,7 +105,8 @@ pub(super) fn passwords(version: &str, context: &Context<'_>) -> Result<Batch, U
         )
     };
     let mut lines = vec!["SET XACT_ABORT ON;".to_string()];
-    let ours = [(name::SA, context.sa), (name::ADMIN, admin), (name::ACT, context.act), (name::LOOK, context.look)];
+    lines.extend(context.sa.map(|password| alter(name::SA, password)));
+    let ours = [(name::ADMIN, admin), (name::ACT, context.act), (name::LOOK, context.look)];
     lines.extend(ours.map(|(login, password)| alter(login, password)));
     lines.extend(context.logins.iter().map(|(login, password)| alter(login.as_str(), password)));
     let (group, version) = (context.group.name.literal(), literal(version));

@@ -67,7 +67,7 @@ fn text_for(group: &Group, step: &Step) -> String {
         look: &look,
         act: &act,
         admin: Some(&admin),
-        sa: &sa,
+        sa: Some(&sa),
         logins: &logins,
         random: &|| Secret::new("random-pw"),
     };
@@ -132,7 +132,7 @@ fn a_certificate_that_is_not_hexadecimal_never_reaches_an_instance() {
         look: &secret,
         act: &secret,
         admin: Some(&secret),
-        sa: &secret,
+        sa: Some(&secret),
         logins: &BTreeMap::new(),
         random: &|| Secret::new(""),
     };
@@ -308,4 +308,11 @@ fn a_batch_does_not_print_its_text() {
 #[test]
 fn a_migration_has_only_what_later_formats_add_and_stores_the_format_last() {
     insta::assert_snapshot!(text(&Step::Migrate { replica: replica("orders-0"), from: 2 }));
+}
+
+#[test]
+fn the_session_timeout_is_set_for_one_replica() {
+    let primary = ReplicaName::new("orders-0").unwrap();
+    let replica = ReplicaName::new("orders-1").unwrap();
+    insta::assert_snapshot!(text(&Step::SetSessionTimeout { primary, replica, seconds: 5, epoch: 7 }));
 }

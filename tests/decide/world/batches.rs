@@ -43,6 +43,7 @@ impl World {
         };
         match step {
             Step::StopEndpoint { although_connected: false, .. } if connected => return false,
+            Step::Offline { .. } if instance.keeps_its_role => return false,
             Step::StoreEpoch { epoch, .. } => instance.epoch = *epoch,
             Step::StopEndpoint { epoch, .. } => {
                 (instance.epoch, instance.stopped, instance.session) = (*epoch, true, None);

@@ -62,7 +62,13 @@ impl World {
             let connected = copy.role == Role::Primary && follower(n);
             (
                 n.clone(),
-                Member { mode: *m, connected, seeded_by_hand: copy.seeded_by_hand.contains(n), connections: None },
+                Member {
+                    mode: *m,
+                    connected,
+                    seeded_by_hand: copy.seeded_by_hand.contains(n),
+                    connections: None,
+                    session_timeout: None,
+                },
             )
         });
         let remote =

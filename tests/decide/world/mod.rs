@@ -8,8 +8,8 @@ use quorate_policy::{
     decide::{
         self, Election, Observation, Plan, Step,
         observation::{
-            DatabaseFacts, Facts, FailoverAnswer, FailoverMemo, GroupDatabase, GroupFacts, Member, Partner, Pod, Probe,
-            Replica, Request, Routed, SYNCHRONIZED, Server, Setup, Stored, UpdateFacts,
+            DatabaseFacts, Diagnosis, Facts, FailoverAnswer, FailoverMemo, GroupDatabase, GroupFacts, Health, Member,
+            Partner, Pod, Probe, Replica, Request, Routed, SYNCHRONIZED, Server, Setup, Stored, UpdateFacts,
         },
     },
     model::{
@@ -38,6 +38,10 @@ pub struct Instance {
     /// The operator cannot reach this instance.
     pub unreachable: bool,
     pub provisioned: bool,
+    /// What the health check finds wrong with it. It goes on committing all the same.
+    pub diagnosis: Option<Diagnosis>,
+    /// OFFLINE has no effect while it is primary.
+    pub keeps_its_role: bool,
     pub partners: BTreeMap<ReplicaName, bool>,
     pub epoch: u64,
     /// The epoch of the last SET (ROLE = SECONDARY).
@@ -200,11 +204,14 @@ pub fn group(synchronous: u32, configuration_only: bool) -> Group {
             mode: model::FailoverMode::Automatic,
             suspect_after: Duration::from_secs(3),
             minimum_interval: Duration::from_secs(60),
+            session_timeout: None,
+            health_check: Default::default(),
         },
         protection: Default::default(),
         certificate_rotation: None,
         update: Update::default(),
         paused: false,
+        failover_only: false,
         pods: model::group::Pods::default(),
     }
 }
@@ -275,6 +282,8 @@ impl World {
         let instance = self.instance(who);
         (instance.up, instance.started, instance.taken_offline) = (true, now, false);
         (instance.session, instance.pending) = (None, None);
+        instance.unreachable &= instance.diagnosis.take().is_none();
+        instance.keeps_its_role = false;
         let Some(copy) = &mut instance.copy else { return };
         (copy.role, copy.accepted, copy.follows) = (Role::Resolving, None, None);
     }

@@ -41,6 +41,11 @@ impl World {
                 rejoining_for: instance.rejoining_for,
                 incomplete_for: instance.incomplete_for,
                 recovery_step: rejoin::due(instance.rejoining_for, before),
+                health: Health {
+                    diagnosis: instance.diagnosis.or(Some(Diagnosis::Clean)),
+                    unhealthy_for: self.group.failover.health_check.timeout,
+                    healthy_for: Duration::ZERO,
+                },
             };
             (n.clone(), replica)
         });
@@ -51,6 +56,8 @@ impl World {
             known_databases: self.known.clone(),
             replicas: replicas.collect(),
             log_backups: None,
+            log_unchanged_for: self.group.failover.health_check.timeout,
+            session_timeout_set: None,
             protection: Default::default(),
             unlisted_logins: BTreeSet::new(),
             failing: Vec::new(),

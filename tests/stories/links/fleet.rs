@@ -218,7 +218,7 @@ impl Fleet {
             look: &secret,
             act: &secret,
             admin: Some(&secret),
-            sa: &secret,
+            sa: Some(&secret),
             logins: &BTreeMap::new(),
             random: &|| Secret::new(ADMIN),
         };

@@ -175,7 +175,7 @@ impl Site {
             look: secret,
             act: secret,
             admin: Some(secret),
-            sa: secret,
+            sa: Some(secret),
             logins: &BTreeMap::new(),
             random: &|| secret.clone(),
         };

@@ -1,11 +1,6 @@
 use super::*;
-use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer};
-use rustls::{
-    RootCertStore,
-    client::{WebPkiServerVerifier, danger::ServerCertVerifier},
-    crypto::ring,
-    pki_types::{CertificateDer, ServerName, UnixTime, pem::PemObject},
-};
+use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
+use std::collections::BTreeMap;
 
 fn params(name: &str, is_ca: IsCa) -> CertificateParams {
     let mut params = CertificateParams::new(vec![name.to_string()]).unwrap();
@@ -40,4 +35,31 @@ fn a_server_that_sends_one_certificate_of_three_is_trusted() {
     assert!(lets_in(&authorities(&secret(whole, "")).unwrap(), &leaf));
     assert!(!lets_in(&authorities(&secret(leaf.clone(), &root_pem)).unwrap(), &leaf), "nobody names the second one");
     assert!(lets_in(&authorities(&secret(leaf.clone(), &between_pem)).unwrap(), &leaf));
+}
+
+#[test]
+fn a_secret_that_would_break_a_pod_is_refused_with_its_cause() {
+    let [key, other_key] = [(); 2].map(|()| KeyPair::generate().unwrap());
+    let made = |host: &str, key: &KeyPair, year| {
+        let mut params = params(host, IsCa::NoCa);
+        params.not_after = rcgen::date_time_ymd(year, 1, 1);
+        params.self_signed(key).unwrap().pem()
+    };
+    let good = made("sql", &key, 2099);
+    for (entry, value, cause) in [
+        (CA, good.clone(), ""),
+        (CHAIN, format!("Bag Attributes\r\n{}", good.replace('\n', "\r\n")), ""),
+        (CHAIN, "oops".into(), "tls.crt is no PEM certificate"),
+        (CHAIN, made("other", &key, 2099), "tls.crt does not name sql"),
+        (CHAIN, made("sql", &key, 2020), "tls.crt has expired"),
+        (KEY, String::new(), "tls.key is no unencrypted PEM key"),
+        (KEY, other_key.serialize_pem(), "tls.key is not the key of tls.crt"),
+        (CA, "oops".into(), "ca.crt is no PEM certificate"),
+        (CA, made("sql", &other_key, 2099), "ca.crt has not signed tls.crt"),
+    ] {
+        let entries = [(CHAIN, good.clone()), (KEY, key.serialize_pem()), (entry, value)];
+        let secret = entries.into_iter().map(|(entry, value)| (entry.to_owned(), value.into_bytes())).collect();
+        let found = check(&secret, ["sql".to_owned()].into_iter(), "2026-12-01T00:00:00Z".parse().unwrap());
+        assert_eq!(found.err().unwrap_or_default(), cause);
+    }
 }

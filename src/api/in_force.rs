@@ -1,0 +1,138 @@
+//! The settings that are in force while a spec is invalid: each part with an error is taken from the last valid spec.
+
+use super::{AvailabilityGroup, FieldErrors, parse, parse::parse_leniently};
+use crate::model::Group;
+use serde_json::{Map, Value, json};
+use std::collections::BTreeSet;
+
+/// Fields that take effect together. A new image must not arrive without the window that was meant for it, and a new
+/// database not without its `restoreFrom`.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Part {
+    Pods,
+    Databases,
+    Backup,
+    Logins,
+    Failover,
+    Services,
+    Certificates,
+    Paused,
+}
+
+fn part_of(field: &str) -> Part {
+    match field.trim_start_matches("spec.").split(['.', '[']).next() {
+        Some("databases" | "restoreFrom" | "twin") => Part::Databases,
+        Some("backup") => Part::Backup,
+        Some("logins") => Part::Logins,
+        Some("failover") => Part::Failover,
+        Some("services" | "upgradesFrom") => Part::Services,
+        Some("certificateRotation") => Part::Certificates,
+        Some("paused") => Part::Paused,
+        _ => Part::Pods,
+    }
+}
+
+/// What the operator makes of a spec.
+pub struct InForce {
+    /// `None`: nothing can be done.
+    pub group: Option<Group>,
+    /// The valid spec from which the group was read, as JSON.
+    pub spec: Option<String>,
+    /// What is wrong with the spec of the object.
+    pub error: Option<String>,
+}
+
+/// Reads a group whose spec may be invalid. `last_valid` is an earlier [`InForce::spec`]; the default is in the status.
+pub fn in_force(object: &AvailabilityGroup, last_valid: Option<&str>, prepare_image: &str) -> InForce {
+    let (group, errors) = parse_leniently(object, prepare_image);
+    if errors.0.is_empty() {
+        return InForce { group, spec: Some(json!(object.spec).to_string()), error: None };
+    }
+    let status = object.status.as_ref();
+    let last_valid = last_valid.or_else(|| status?.last_valid_spec.as_deref());
+    if let Some((group, spec)) = last_valid.and_then(|last| mix(object, last, &errors, prepare_image)) {
+        let error = format!("{errors}; until then, that part of the spec keeps its last valid settings");
+        return InForce { group: Some(group), spec: Some(spec), error: Some(error) };
+    }
+    let has_served = status.and_then(|status| status.election.as_ref()).is_some_and(|record| !record.bootstrapping);
+    let Some(mut group) = group.filter(|_| has_served) else {
+        return InForce { group: None, spec: None, error: Some(errors.to_string()) };
+    };
+    // They may be labels by which the operator knows its objects.
+    group.pods.labels.clear();
+    let error = format!("{errors}; until then, Quorate keeps a primary and changes nothing else");
+    InForce { group: Some(group), spec: None, error: Some(error) }
+}
+
+/// Takes more and more parts from the last valid spec, until the whole is valid.
+fn mix(object: &AvailabilityGroup, last: &str, errors: &FieldErrors, prepare_image: &str) -> Option<(Group, String)> {
+    let last: Map<String, Value> = serde_json::from_str(last).ok()?;
+    let Value::Object(present) = json!(object.spec) else { return None };
+    let parts = |errors: &FieldErrors| errors.0.iter().map(|error| part_of(&error.field)).collect::<BTreeSet<_>>();
+    let mut stalled = parts(errors);
+    let restores =
+        object.spec.restore_from.is_some() || object.spec.databases.iter().any(|it| it.restore_from.is_some());
+    if restores && stalled.contains(&Part::Backup) {
+        // They would be read from the former store.
+        stalled.insert(Part::Databases);
+    }
+    loop {
+        let kept = last.iter().filter(|(field, _)| stalled.contains(&part_of(field)));
+        let taken = present.iter().filter(|(field, _)| !stalled.contains(&part_of(field)));
+        let spec: Value = kept.chain(taken).map(|(field, value)| (field.clone(), value.clone())).collect();
+        let mixed = AvailabilityGroup { spec: serde_json::from_value(spec).ok()?, ..object.clone() };
+        let mut more = match parse(&mixed, prepare_image) {
+            Ok(group) => return Some((group, json!(mixed.spec).to_string())),
+            Err(errors) => parts(&errors),
+        };
+        if more.is_subset(&stalled) {
+            // A part that was kept needs what another one had, such as a login its database.
+            more = [Part::Pods, Part::Databases, Part::Backup, Part::Logins].into();
+        }
+        if more.is_subset(&stalled) {
+            return None;
+        }
+        stalled.extend(more);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn object(changes: &Value) -> AvailabilityGroup {
+        let mut spec = json!({
+            "acceptEula": true, "image": "sql:1", "synchronous": { "replicas": 3 }, "databases": [{ "name": "orders" }],
+            "logins": [{ "name": "app", "passwordSecret": { "name": "a", "key": "b" }, "databases": [{ "name": "orders" }] }],
+            "storage": { "size": "1Gi" }, "resources": { "limits": { "memory": "2Gi" } },
+        });
+        spec.as_object_mut().unwrap().extend(changes.as_object().unwrap().clone());
+        AvailabilityGroup::new("orders", serde_json::from_value(spec).unwrap())
+    }
+
+    #[test]
+    fn an_error_stalls_its_own_part_and_what_depends_on_it() {
+        let backup = json!({ "store": { "endpoint": "s3", "bucket": "b", "secretName": "s" }, "schedule": "never" });
+        let update = json!({ "window": { "schedule": "never", "minutes": 60 } });
+        let two = json!([{ "name": "orders" }, { "name": "stock" }]);
+        // What is changed at once, and what of it is in force.
+        let table = [
+            (
+                json!({ "backup": backup, "image": "sql:2", "databases": two }),
+                json!({ "image": "sql:2", "databases": two }),
+            ),
+            (json!({ "update": update, "image": "sql:2", "databases": two }), json!({ "databases": two })),
+            (json!({ "restoreFrom": {}, "databases": two, "image": "sql:2" }), json!({ "image": "sql:2" })),
+            (json!({ "backup": backup, "restoreFrom": {}, "databases": two }), json!({})),
+            (json!({ "databases": [], "paused": true }), json!({ "paused": true })),
+            (json!({ "image": "", "failover": { "mode": "Manual" } }), json!({ "failover": { "mode": "Manual" } })),
+        ];
+        let last = in_force(&object(&json!({})), None, "").spec;
+        for (changes, taken) in table {
+            let found = in_force(&object(&changes), last.as_deref(), "");
+            assert!(found.error.is_some(), "{changes}");
+            assert_eq!(found.group, Some(parse(&object(&taken), "").unwrap()), "{changes}");
+            assert!(in_force(&object(&changes), None, "").group.is_none(), "no new group is made of {changes}");
+        }
+    }
+}

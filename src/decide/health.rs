@@ -1,0 +1,75 @@
+//! What is wrong with an instance that runs (docs/design/promotion.md, section 4).
+
+use super::{
+    diagnose::list,
+    observation::{Diagnosis, Observation, Probe},
+};
+use crate::model::{DatabaseName, Management, Mode, ReplicaName, Role, group::HealthCheckLevel};
+use std::collections::BTreeSet;
+
+/// States that a database does not leave by itself. RECOVERING only takes time, and EMERGENCY is set by a person at work.
+const DAMAGED: [&str; 3] = ["SUSPECT", "RECOVERY_PENDING", "OFFLINE"];
+
+pub struct Symptom {
+    /// The lowest level at which a primary is replaced for it.
+    pub level: HealthCheckLevel,
+    pub message: String,
+}
+
+/// The worst symptom of a replica. `None`: none is known, which does not prove its health.
+pub fn symptom(observation: &Observation, name: &ReplicaName) -> Option<Symptom> {
+    let replica = observation.replicas.get(name)?;
+    let timeout = observation.group.failover.health_check.timeout;
+    // A primary from which log still arrives is busy.
+    let is_primary = observation.record.as_ref().is_some_and(|record| record.primary() == name);
+    let is_busy = is_primary && observation.log_unchanged_for < timeout;
+    let (level, message) = match (&replica.probe, replica.health.diagnosis) {
+        (Probe::Silent { .. }, Some(Diagnosis::Unanswered)) if !is_busy => (
+            HealthCheckLevel::Unresponsive,
+            format!("{name} accepts connections and has answered none for {} s", timeout.as_secs()),
+        ),
+        (_, Some(Diagnosis::SystemError)) => {
+            (HealthCheckLevel::System, format!("sp_server_diagnostics reports an error of component system on {name}"))
+        }
+        _ => (HealthCheckLevel::Database, format!("on {name} {}", damaged(observation, name)?)),
+    };
+    Some(Symptom { level, message })
+}
+
+fn damaged(observation: &Observation, name: &ReplicaName) -> Option<String> {
+    let facts = observation.facts(name)?;
+    let is_ignored = |database: &DatabaseName| {
+        observation.group.databases.iter().any(|it| it.name == *database && it.management == Management::Ignore)
+    };
+    // The databases of a replica without a role wait for it, and may show RECOVERY_PENDING meanwhile.
+    let group = facts.group.as_ref().filter(|group| group.role != Role::Resolving)?;
+    let databases = group.databases.iter().filter(|(database, _)| !is_ignored(database));
+    let states = databases.filter_map(|(database, copy)| {
+        let state = facts.databases.get(database).map(|it| &it.state).or(copy.state.as_ref())?;
+        Some((database, state.as_str()))
+    });
+    list(states.filter(|(_, state)| DAMAGED.contains(state)).map(|(database, state)| format!("{database} is {state}")))
+}
+
+/// Whether a replica answers, and has passed every check.
+pub fn is_healthy(observation: &Observation, name: &ReplicaName) -> bool {
+    let is_clean = observation.replicas.get(name).is_some_and(|it| it.health.diagnosis == Some(Diagnosis::Clean));
+    is_clean && observation.member(name).is_some() && symptom(observation, name).is_none()
+}
+
+/// The instances on which `sp_server_diagnostics` has to run: the primary, those that may have to replace it, and those that
+/// were unhealthy.
+pub fn to_check(observation: &Observation) -> BTreeSet<ReplicaName> {
+    let Some(record) = observation.record.as_ref().filter(|record| !record.bootstrapping) else {
+        return BTreeSet::new();
+    };
+    let primary = &record.last().primary;
+    let needs_successor = symptom(observation, primary).is_some();
+    let checked = observation.replicas.iter().filter(|(name, replica)| {
+        *name == primary
+            || needs_successor && replica.mode == Mode::Synchronous
+            || record.cause.unhealthy_primary() == Some(name)
+            || replica.health.diagnosis == Some(Diagnosis::SystemError)
+    });
+    checked.map(|(name, _)| name.clone()).collect()
+}
