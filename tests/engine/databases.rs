@@ -42,6 +42,16 @@ impl Instances {
         Ok(answer.first().and_then(|rows| rows.first()).and_then(|row| row.get::<i32, _>(0)).unwrap_or_default())
     }
 
+    /// The number of its own copies that a replica marks as failover-ready.
+    pub async fn failover_ready(&self, i: u32) -> Result<i32, String> {
+        let sql = format!(
+            "SELECT COUNT(*) FROM sys.dm_hadr_database_replica_cluster_states AS cs
+JOIN sys.availability_replicas AS r ON r.replica_id = cs.replica_id
+WHERE r.replica_server_name = N'orders-{i}' AND cs.is_failover_ready = 1;"
+        );
+        self.count(i, &sql).await
+    }
+
     /// Sets the commit mode of a replica.
     pub async fn mode(&self, i: u32, mode: Mode) -> Result<(), String> {
         self.step(Step::SetMode { primary: replica(0), replica: replica(i), mode, epoch: 1 }).await

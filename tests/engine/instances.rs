@@ -69,6 +69,8 @@ pub struct Instances {
     pub password: String,
     authorities: Arc<[u8]>,
     addresses: BTreeMap<ReplicaName, (String, u16)>,
+    /// `None`: the instances are real.
+    pub standins: Option<(standin::sim::SimNet, standins::Running)>,
 }
 
 pub fn replica(i: u32) -> ReplicaName {
@@ -131,12 +133,13 @@ impl Instances {
             password: given.password.clone(),
             authorities: given.authorities.clone().into(),
             addresses: (0..).map(replica).zip(given.addresses.iter().map(address)).collect(),
+            standins: None,
         }
     }
 
     async fn standins(older: bool) -> Self {
         let net = standins::network();
-        let authorities =
+        let (authorities, running) =
             standins::start(&net, older, |network| async move { network.listen(1433).await.unwrap() }.boxed()).await;
         let addresses = (0..4).map(replica).map(|name| (name.clone(), (name.to_string(), 1433))).collect();
         let dialer = Arc::new(standins::Simulated(net.host("operator")));
@@ -147,6 +150,7 @@ impl Instances {
             password: PASSWORD.into(),
             authorities: authorities.into(),
             addresses,
+            standins: Some((net, running)),
         }
     }
 

@@ -21,6 +21,7 @@ mod links;
 mod questions;
 mod regions;
 mod routing;
+mod sickness;
 mod single;
 mod standins;
 mod store;
@@ -50,7 +51,8 @@ fn given() -> Option<Given> {
 
 async fn answers(given: Option<&Given>, words: &[String], older: bool) -> bool {
     let instances = Instances::new(given, older).await;
-    let questions = match versions::has_older_build(&instances).await {
+    let has_older_build = versions::has_older_build(&instances).await;
+    let mut questions = match has_older_build {
         Ok(true) => vec![ABOUT_BUILDS],
         _ if store::Store::given().is_some() => {
             vec![QUESTIONS, ABOUT_LINKS, ABOUT_REGIONS, ABOUT_BACKUPS, ABOUT_STORES]
@@ -60,6 +62,11 @@ async fn answers(given: Option<&Given>, words: &[String], older: bool) -> bool {
             vec![QUESTIONS, ABOUT_LINKS, ABOUT_REGIONS, ABOUT_BACKUPS]
         }
     };
+    if given.is_some() && env::var_os(sickness::PROGRAM).is_none() {
+        println!("The questions about a sick primary are left out, because {} is not set.\n", sickness::PROGRAM);
+    } else if has_older_build != Ok(true) {
+        questions.push(sickness::ABOUT_SICKNESS);
+    }
     println!(
         "{}\n",
         instances.text(0, "SELECT @@VERSION;").await.ok().flatten().unwrap_or_default().replace('\n', " ")

@@ -151,7 +151,7 @@ async fn are_numbers_alike(instances: &Instances) -> Found {
     yes_or_no(numbers.iter().all(|number| *number == numbers[0] && *number > 0), format!("{numbers:x?}"))
 }
 
-async fn failover_when_cut_off(instances: &Instances) -> Found {
+pub async fn failover_when_cut_off(instances: &Instances) -> Found {
     for i in [2, 1] {
         cut(instances, i, 2).await?;
         instances.until(i, |state| !state.connected).await?;
@@ -309,10 +309,7 @@ async fn disconnected_after_stop(instances: &Instances) -> Found {
 async fn ready_after_offline(instances: &Instances) -> Found {
     instances.step(Step::Offline { replica: replica(2), epoch: 2 }).await?;
     instances.until(2, |state| state.role == "RESOLVING").await?;
-    let sql = "SELECT COUNT(*) FROM sys.dm_hadr_database_replica_cluster_states AS cs
-JOIN sys.availability_replicas AS r ON r.replica_id = cs.replica_id
-WHERE r.replica_server_name = N'orders-2' AND cs.is_failover_ready = 1;";
-    let ready = instances.count(2, sql).await?;
+    let ready = instances.failover_ready(2).await?;
     answer(true, format!("{}, {ready} of 1", if ready > 0 { "yes" } else { "no" }))
 }
 

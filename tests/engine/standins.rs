@@ -9,13 +9,14 @@ use quorate::sql::{Dial, Stream};
 use standin::{
     clock::Clock,
     faults::{Faults, Switches},
-    instance::{Config, Disk},
+    instance::{Config, Disk, Instance},
     net::{Listener, SharedNetwork, Tcp},
     server::{Server, ServerOptions},
     sim::SimNet,
     tds::{self, Encryption, TlsSettings},
 };
 use std::{
+    collections::BTreeMap,
     fs, io,
     process::Command,
     sync::{Arc, Mutex},
@@ -28,6 +29,9 @@ const RESTART: Duration = Duration::from_secs(3);
 
 /// The time for a backup or a seeding, so that a question can do something meanwhile.
 const COPY: Duration = Duration::from_secs(2);
+
+/// The present instance of each stand-in, by its number.
+pub type Running = Arc<Mutex<BTreeMap<u32, Instance>>>;
 
 /// A `Dial` that connects to the stand-ins over their simulated network.
 pub struct Simulated(pub SharedNetwork);
@@ -51,7 +55,7 @@ pub async fn on_ports() -> Given {
         }
         .boxed()
     };
-    let authorities = start(&network(), false, listen).await;
+    let (authorities, _) = start(&network(), false, listen).await;
     let addresses = std::mem::take(&mut *ports.lock().unwrap());
     Given { addresses, password: PASSWORD.into(), authorities }
 }
@@ -80,7 +84,8 @@ pub async fn start(
     net: &SimNet,
     older: bool,
     listen: impl Fn(SharedNetwork) -> BoxFuture<'static, Box<dyn Listener>> + Clone + Send + Sync + 'static,
-) -> Vec<u8> {
+) -> (Vec<u8>, Running) {
+    let running = Running::default();
     let files = tempfile::tempdir().unwrap();
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/engine/certificate.sh");
     let made = Command::new(script).arg(files.path()).output().unwrap();
@@ -93,6 +98,7 @@ pub async fn start(
         let (name, key) = (replica(i), if i == 3 { "elliptic" } else { "server" });
         let tls = TlsSettings::from_pem(&read(format!("{key}.pem")), &read(format!("{key}.key"))).unwrap();
         let (net, listen, disk) = (net.clone(), listen.clone(), Disk::memory());
+        let running = running.clone();
         let (ready, is_ready) = oneshot::channel();
         tokio::spawn(async move {
             let mut ready = Some(ready);
@@ -102,6 +108,7 @@ pub async fn start(
                     Server::start(options(name.as_str(), older && i == 0, network.clone(), disk.clone(), clock.now()))
                         .await
                         .unwrap();
+                running.lock().unwrap().insert(i, server.instance.clone());
                 server.trust(bucket.ca_pem().as_bytes());
                 let listener = listen(network).await;
                 ready.take().map(|ready| ready.send(()));
@@ -114,7 +121,7 @@ pub async fn start(
         });
         is_ready.await.unwrap();
     }
-    read("ca.pem".into())
+    (read("ca.pem".into()), running)
 }
 
 fn options(name: &str, older: bool, network: SharedNetwork, disk: Disk, wall: i64) -> ServerOptions {
