@@ -1,9 +1,15 @@
 //! Measures the lab and Quorate on this machine, and records the conditions. This is never a test.
 
+mod failovers;
+mod floor;
+mod placement;
+mod writes;
+
 use std::fs;
 use std::process::Stdio;
 use std::time::Instant;
 
+use clap::{Args, ValueEnum};
 use serde_json::{Value, json};
 
 use crate::cargo::Build;
@@ -14,9 +20,69 @@ use crate::{binaries, cluster, kubectl, shell};
 
 const ROUNDS: usize = 3;
 
-/// Measures a few times how long `up` from nothing and `down` take, and how much memory the cluster needs. Then, without
-/// the cluster, it measures what groups cost the operator. The lab is down afterwards.
-pub(crate) fn run(layout: &Layout, counts: &[u16], progress: Progress) -> Result<()> {
+#[derive(Debug, Args)]
+pub(crate) struct Bench {
+    /// Measure only one part
+    #[arg(long, value_name = "PART")]
+    only: Option<Part>,
+    /// Numbers of groups, each with three replicas, in rising order
+    #[arg(long, value_delimiter = ',', default_values_t = [1, 10, 100, 1_000])]
+    groups: Vec<u16>,
+    /// What causes the failovers
+    #[arg(long, value_delimiter = ',', default_value = "kill,switchover,node,node-short-timeout")]
+    events: Vec<failovers::Event>,
+    /// Runs of each event
+    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..))]
+    runs: u16,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Part {
+    /// The time and memory that the cluster needs
+    Lab,
+    /// Seconds without acknowledged writes
+    Failovers,
+    /// What groups cost the operator, without a cluster
+    Groups,
+}
+
+/// The lab is down afterwards.
+pub(crate) fn run(layout: &Layout, options: &Bench, progress: Progress) -> Result<()> {
+    let text = |file: &str| fs::read_to_string(file).unwrap_or_default();
+    let mut report = json!({
+        "date": jiff::Zoned::now().to_string(),
+        "cores": std::thread::available_parallelism().map_or(0, usize::from),
+        "kernel": text("/proc/sys/kernel/osrelease").trim(),
+        "memory_total_kib": text("/proc/meminfo").split_whitespace().nth(1).unwrap_or_default(),
+    });
+    let directory = binaries::workspace()?.join("target");
+    fs::create_dir_all(&directory).at(&directory)?;
+    let file = directory.join("bench.json");
+    for part in Part::value_variants().iter().filter(|part| options.only.is_none_or(|only| only == **part)) {
+        let measured = match part {
+            Part::Lab => lab(layout, progress)?,
+            Part::Failovers => {
+                json!({"failovers": failovers::measure(layout, &options.events, options.runs, progress)?})
+            }
+            Part::Groups => {
+                cluster::down(layout, false, progress)?;
+                progress.say("compiling a release build and measuring groups");
+                json!({"groups": groups(&options.groups)?})
+            }
+        };
+        if let (Value::Object(report), Value::Object(measured)) = (&mut report, measured) {
+            report.extend(measured);
+        }
+        // A part that fails does not cost the results of those before it.
+        fs::write(&file, format!("{report:#}\n")).at(&file)?;
+    }
+    println!("{report:#}");
+    progress.say(format!("written to {}", file.display()));
+    Ok(())
+}
+
+/// Measures a few times how long `up` from nothing and `down` take, and how much memory the cluster needs.
+fn lab(layout: &Layout, progress: Progress) -> Result<Value> {
     binaries::ensure(progress)?;
     let (mut up, mut down, mut call) = (vec![], vec![], vec![]);
     let mut memory = crate::processes::Memory::default();
@@ -28,27 +94,13 @@ pub(crate) fn run(layout: &Layout, counts: &[u16], progress: Progress) -> Result
         memory = cluster::memory(layout);
         down.push(timed(|| cluster::down(layout, false, progress))?);
     }
-    progress.say("compiling a release build and measuring groups");
-    let text = |file: &str| fs::read_to_string(file).unwrap_or_default();
-    let report = json!({
-        "date": jiff::Zoned::now().to_string(),
-        "cores": std::thread::available_parallelism().map_or(0, usize::from),
-        "kernel": text("/proc/sys/kernel/osrelease").trim(),
-        "memory_total_kib": text("/proc/meminfo").split_whitespace().nth(1).unwrap_or_default(),
+    Ok(json!({
         "up_seconds": up,
         "down_seconds": down,
         "kubectl_get_nodes_seconds": call,
         "resident_mib": memory.resident / 1024,
         "proportional_mib": memory.proportional / 1024,
-        "groups": groups(counts)?,
-    });
-    let directory = binaries::workspace()?.join("target");
-    fs::create_dir_all(&directory).at(&directory)?;
-    let file = directory.join("bench.json");
-    fs::write(&file, format!("{report:#}\n")).at(&file)?;
-    println!("{report:#}");
-    progress.say(format!("written to {}", file.display()));
-    Ok(())
+    }))
 }
 
 /// Measures what groups of three replicas cost the operator (`benches/groups`), with each of these numbers of groups.

@@ -99,12 +99,8 @@ enum Command {
     Install,
     /// Start an S3 server for backups, give a namespace its Secret, and print the `store` for a spec
     Store { namespace: String },
-    /// Measure the lab, and what groups cost the operator; the lab is down afterwards
-    Bench {
-        /// Numbers of groups, each with three replicas, in rising order
-        #[arg(long, value_delimiter = ',', default_values_t = [1, 10, 100, 1_000])]
-        groups: Vec<u16>,
-    },
+    /// Measure the lab, failovers on it, and what groups cost the operator; an existing lab is removed with its data
+    Bench(bench::Bench),
     /// Load an image on all nodes: an archive made by `docker save`, or quorate, sqlservr, lab or all, built from this
     /// tree
     Load { image: String },
@@ -228,9 +224,9 @@ pub(crate) fn run(cli: Cli) -> Result<i32> {
             product::load_images(&layout, progress)?;
             product::install(&layout, progress)?;
         }
-        Command::Bench { groups } => {
+        Command::Bench(options) => {
             let _lock = locked("bench")?;
-            bench::run(&layout, &groups, progress)?;
+            bench::run(&layout, &options, progress)?;
         }
         Command::Store { namespace } => println!("store: {}", store::offer(&layout, &namespace, progress)?),
         Command::Status => cluster::status(&layout)?,
@@ -341,6 +337,8 @@ mod tests {
             (vec!["region", "off", "north"], "east, west"),
             (vec!["wan", "one-way", "east"], "<TO>"),
             (vec!["wan", "delay", "0"], "1..=10000"),
+            (vec!["bench", "--runs", "0"], "--runs"),
+            (vec!["bench", "--events", "kill,flood"], "node-short-timeout"),
             (vec!["fly"], "fly"),
         ] {
             let text = refusal(&arguments);

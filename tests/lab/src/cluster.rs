@@ -151,7 +151,7 @@ pub(crate) fn is_ready(layout: &Layout) -> Result<bool> {
     Ok(kubectl::output(layout, &["get", "--raw=/readyz", "--request-timeout=2s"])? == "ok")
 }
 
-fn items(value: &Value) -> &[Value] {
+pub(crate) fn items(value: &Value) -> &[Value] {
     value.get("items").and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }
 
@@ -179,7 +179,7 @@ fn nodes_ready(layout: &Layout, since: jiff::Timestamp) -> Result<Look> {
     Ok(Look::when(fresh >= all && ready >= all, format!("{ready} Ready, {fresh} with a fresh lease")))
 }
 
-fn dns_ready(layout: &Layout) -> Result<Look> {
+pub(crate) fn dns_ready(layout: &Layout) -> Result<Look> {
     let dns = kubectl::json(layout, &["get", "deployment", "--namespace=kube-system", "coredns", "--output=json"])?;
     let ready = dns.pointer("/status/readyReplicas").and_then(Value::as_u64).unwrap_or_default();
     Ok(Look::when(ready >= 2, format!("{ready} of 2 replicas ready")))

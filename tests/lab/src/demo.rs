@@ -1,10 +1,9 @@
 //! A demo on one screen: a group starts, loses its primary while a client writes, and is writable again.
 
-use std::ffi::OsString;
 use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::sleep;
 use std::time::Duration;
@@ -111,7 +110,7 @@ pub(crate) fn rows(summary: &Value) -> String {
 }
 
 /// The parts of the last failover and their durations, from the status of the group.
-fn parts(group: &Value) -> String {
+pub(crate) fn parts(group: &Value) -> String {
     let steps = group.pointer("/status/lastFailover/steps").and_then(Value::as_array).cloned().unwrap_or_default();
     let part = |step: &Value| {
         let name = step["name"].as_str().unwrap_or_default();
@@ -152,8 +151,7 @@ pub(crate) fn write(
     progress: Progress,
     happens: impl FnOnce(&dyn Fn() -> Result<()>) -> Result<()>,
 ) -> Result<()> {
-    let mut command = cli::inside(layout, &arguments(layout, group)?)?;
-    command.env("LAB_PASSWORD", password(layout, group)?);
+    let mut command = writer(layout, group)?;
     let child = command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn();
     let child = child.map_err(|error| Error::refused(format!("cannot start the writer: {error}")))?;
     let (writer, acknowledged) = shown(child, progress, "  > ", 2);
@@ -175,7 +173,14 @@ fn ledger(layout: &Layout) -> PathBuf {
     layout.lab().join("demo-ledger")
 }
 
-fn arguments(layout: &Layout, group: &str) -> Result<Vec<OsString>> {
+fn writer(layout: &Layout, group: &str) -> Result<Command> {
+    let mut command = client(layout, "writer", group, None)?;
+    command.args(["--table", "demo", "--ledger"]).arg(ledger(layout));
+    Ok(command)
+}
+
+/// `lab writer` or `lab sql`, as `sa` through a group's Service for writers. With its `address`, no name is resolved.
+pub(crate) fn client(layout: &Layout, verb: &str, group: &str, address: Option<&str>) -> Result<Command> {
     let program = std::env::current_exe().at(Path::new("/proc/self/exe"))?;
     let ca = layout.root().join("demo-ca.crt");
     let text = kubectl::output(
@@ -184,10 +189,10 @@ fn arguments(layout: &Layout, group: &str) -> Result<Vec<OsString>> {
     )?;
     fs::write(&ca, text).at(&ca)?;
     let host = format!("{group}-rw.{SHOP}.svc.cluster.local");
-    let mut arguments = vec![program.into_os_string(), "writer".into(), "--host".into(), host.into()];
-    arguments.extend(["--database", ORDERS, "--user", "sa", "--table", "demo"].map(OsString::from));
-    arguments.extend(["--ca".into(), ca.into_os_string(), "--ledger".into(), ledger(layout).into_os_string()]);
-    Ok(arguments)
+    let mut command = cli::inside(layout, &[program.into_os_string(), verb.into()])?;
+    command.args(["--host", address.unwrap_or(&host), "--server-name", &host, "--database", ORDERS, "--user", "sa"]);
+    command.arg("--ca").arg(ca).env("LAB_PASSWORD", password(layout, group)?);
+    Ok(command)
 }
 
 fn password(layout: &Layout, group: &str) -> Result<String> {
@@ -198,8 +203,7 @@ fn password(layout: &Layout, group: &str) -> Result<String> {
 
 /// Compares the table with the ledger.
 pub(crate) fn check(layout: &Layout, group: &str) -> Result<Value> {
-    let mut command = cli::inside(layout, &arguments(layout, group)?)?;
-    let text = shell::output(command.arg("--check").env("LAB_PASSWORD", password(layout, group)?))?;
+    let text = shell::output(writer(layout, group)?.arg("--check"))?;
     serde_json::from_str(&text).map_err(|source| Error::Json { what: "the writer".to_owned(), source })
 }
 

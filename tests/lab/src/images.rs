@@ -7,6 +7,7 @@ use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::thread;
+use std::time::Duration;
 
 use serde_json::json;
 
@@ -26,7 +27,7 @@ const NEWER_VERSION: &str = "STANDIN_VERSION=16.0.4255.1";
 pub(crate) const LAB: &str = "lab.local/lab:dev";
 /// On real instances, FAILOVER was seen to take 1 to 3 s, and the stories draw a time from this range. The lab uses the
 /// middle, because its tests measure Quorate and not chance.
-const EVEN: &str = "STANDIN_FAILOVER_TAKES=2000";
+pub(crate) const FAILOVER_TAKES: Duration = Duration::from_secs(2);
 /// The scripts at the first start of a newer version take minutes on real instances. The lab shows them for a moment.
 const SCRIPTS: &str = "STANDIN_UPGRADE_TAKES=5000";
 const MANIFEST: &str = "application/vnd.oci.image.manifest.v1+json";
@@ -248,8 +249,9 @@ fn packed(recipe: &Recipe<'_>) -> Result<(Vec<u8>, String)> {
         true => Blob { kind: "application/vnd.oci.image.layer.v1.tar+gzip", bytes: &gzip(&layer)? },
         false => Blob { kind: "application/vnd.oci.image.layer.v1.tar", bytes: &layer },
     };
+    let even = format!("STANDIN_FAILOVER_TAKES={}", FAILOVER_TAKES.as_millis());
     let mut variables = vec!["PATH=/usr/local/bin:/bin:/opt/mssql/bin:/"];
-    variables.extend([EVEN, SCRIPTS].into_iter().filter(|_| [STANDIN, NEWER].contains(&recipe.name)));
+    variables.extend([even.as_str(), SCRIPTS].into_iter().filter(|_| [STANDIN, NEWER].contains(&recipe.name)));
     variables.extend((recipe.name == NEWER).then_some(NEWER_VERSION));
     let config = json!({
         "architecture": "amd64",

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use futures::stream::{FuturesUnordered, StreamExt as _};
 use serde_json::json;
 use tiberius::Config;
 use tokio::time::{sleep, timeout};
@@ -30,6 +31,9 @@ pub(crate) struct Writer {
     /// Pause between two rows, milliseconds
     #[arg(long, default_value_t = 5)]
     pause: u64,
+    /// Without a connection, begin an attempt this often and do not wait for earlier ones, milliseconds
+    #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
+    connect_every: Option<u64>,
     /// Time without an acknowledgement that counts as an outage, milliseconds
     #[arg(long, default_value_t = 500)]
     outage: u64,
@@ -110,6 +114,8 @@ impl Writer {
         // The numbers begin with the present time. Rows of an earlier run of this writer therefore have lower numbers.
         let mut id = now();
         let mut connection: Option<Connection> = None;
+        let mut attempts = FuturesUnordered::new();
+        let retry = Duration::from_millis(self.connect_every.unwrap_or(50));
         let mut stop = std::pin::pin!(end_signal());
         let mut second = Instant::now();
         while self.seconds == 0 || began.elapsed() < Duration::from_secs(self.seconds) {
@@ -121,15 +127,22 @@ impl Writer {
                 break;
             }
             let Some(open) = connection.as_mut() else {
-                match self.open(&config).await {
-                    Ok((opened, server)) => {
-                        tally.server = server;
-                        connection = Some(opened);
+                if attempts.is_empty() || self.connect_every.is_some() {
+                    attempts.push(self.open(&config));
+                }
+                let first = async {
+                    while let Some(attempt) = attempts.next().await {
+                        match attempt {
+                            Ok(opened) => return opened,
+                            Err(error) => tally.trouble = error,
+                        }
                     }
-                    Err(error) => {
-                        tally.trouble = error;
-                        sleep(Duration::from_millis(50)).await;
-                    }
+                    std::future::pending().await
+                };
+                if let Ok((opened, server)) = timeout(retry, first).await {
+                    attempts.clear();
+                    tally.server = server;
+                    connection = Some(opened);
                 }
                 continue;
             };
@@ -143,7 +156,7 @@ impl Writer {
                 // A connection may outlive the role of its server. A client that keeps it would be refused for ever.
                 connection = None;
             }
-            sleep(Duration::from_millis(if outcome == Outcome::Acknowledged { self.pause } else { 50 })).await;
+            sleep(if outcome == Outcome::Acknowledged { Duration::from_millis(self.pause) } else { retry }).await;
         }
         drop(file);
         self.summary()
@@ -290,6 +303,23 @@ mod tests {
         assert!(identifier("ledger_1").is_ok());
         for bad in ["", "1a", "a b", "a];DROP", "dbo.a"] {
             assert!(identifier(bad).is_err(), "{bad:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_server_that_never_answers_does_not_hold_up_further_attempts() {
+        use clap::FromArgMatches as _;
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let port = listener.local_addr().unwrap().port();
+        let line = format!(
+            "writer --host=127.0.0.1 --port={port} --password=x --ledger=- --login-timeout=600000 --connect-every=25"
+        );
+        let matches = Writer::augment_args(clap::Command::new("writer")).get_matches_from(line.split(' '));
+        let writer = Writer::from_arg_matches(&matches).unwrap();
+        let two = async { [listener.accept().await.unwrap(), listener.accept().await.unwrap()] };
+        tokio::select! {
+            ended = writer.write() => panic!("{ended:?}"),
+            accepted = timeout(Duration::from_secs(60), two) => assert!(accepted.is_ok()),
         }
     }
 
