@@ -4,6 +4,7 @@
 
 use crate::{stage::Stage, world::sql_host::PORT};
 use futures::FutureExt as _;
+use quorate::sql::probe::DIAGNOSTICS;
 use standin::{
     errors::Message,
     server::Server,
@@ -26,6 +27,8 @@ const OWN: [&str; 2] = ["passwords", "settled"];
 struct Model {
     group: String,
     identity: Identity,
+    /// How long its health check took, and the answer.
+    diagnostics: (Duration, Vec<Output>),
     session: tokio::sync::Mutex<<Server as Backend>::Session>,
     answers: Mutex<HashMap<String, (Instant, Vec<Output>)>>,
 }
@@ -58,8 +61,18 @@ pub async fn start(stage: &Stage, model: &str, echoes: fn(&str) -> bool) {
     for ordinal in ["-0", "-1", "-2"] {
         let server = stage.host.server(&format!("{model}{ordinal}")).unwrap();
         let request = LoginRequest { user: "sa".into(), password: password.clone(), ..LoginRequest::default() };
-        let session = server.login(request).await.unwrap().into();
-        let made = Model { group: model.into(), identity: server.identity(), session, answers: Mutex::default() };
+        let mut session = server.login(request).await.unwrap();
+        let began = Instant::now();
+        let mut answer = Vec::new();
+        session.batch(DIAGNOSTICS, vec![], &mut |output| answer.push(output)).await;
+        let diagnostics = (began.elapsed(), answer);
+        let made = Model {
+            group: model.into(),
+            identity: server.identity(),
+            diagnostics,
+            session: session.into(),
+            answers: Mutex::default(),
+        };
         models.insert(ordinal, Arc::new(made));
     }
     let net = stage.net.clone();
@@ -110,6 +123,11 @@ impl Backend for Echo {
 
 impl SqlSession for Echo {
     async fn batch<'a>(&'a mut self, sql: &'a str, _: Vec<Parameter>, out: &'a mut (dyn FnMut(Output) + Send)) {
+        if sql == DIAGNOSTICS {
+            let (takes, answer) = &self.model.diagnostics;
+            tokio::time::sleep(*takes).await;
+            return answer.iter().cloned().for_each(out);
+        }
         if sql.starts_with("SELECT") {
             let answer = self.model.answer(sql.replace(&self.group, &self.model.group)).await;
             return answer.into_iter().for_each(|output| out(self.as_own(output)));

@@ -19,7 +19,6 @@ spec:
           expr: |
             max by (namespace, group) (
               quorate_group_condition{type="Ready"} == 0 unless on (namespace, group) quorate_group_condition{type="FailoverReady"}
-                or quorate_group_condition{type="FailoverReady", reason="CannotConnect"}
                 or time() - quorate_group_observed_timestamp_seconds > 120
             )
           for: 1m

@@ -10,7 +10,13 @@ use crate::{
     model::ReplicaName,
     sql::{Batch, Error, probe, statement::HEALTH_PROGRAM},
 };
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use futures::FutureExt as _;
+use std::{
+    collections::BTreeMap,
+    hash::{DefaultHasher, Hasher as _},
+    sync::Arc,
+    time::Duration,
+};
 use tokio::{
     sync::watch,
     time::{Instant, sleep},
@@ -41,9 +47,9 @@ struct Check {
 pub struct Diagnostics(BTreeMap<ReplicaName, Box<Check>>);
 
 impl Diagnostics {
-    /// Whether an outcome has changed since the last pass.
+    /// Whether an outcome has changed since the last pass, and not for the better.
     pub fn is_due(&self) -> bool {
-        self.0.values().any(|check| *check.outcome.borrow() != check.seen)
+        self.0.values().any(|check| ![&check.seen, &Some(Ok(Diagnosis::Clean))].contains(&&*check.outcome.borrow()))
     }
 
     /// Adds the last outcomes to an observation.
@@ -71,7 +77,9 @@ impl Diagnostics {
     pub fn follow(&mut self, observation: &Observation, instances: &Instances) {
         let mut before = std::mem::take(&mut self.0);
         let instances = Arc::new(instances.clone());
-        for name in health::to_check(observation) {
+        let wanted = health::to_check(observation);
+        let is_routine = wanted.len() == 1 && before.is_empty();
+        for name in wanted {
             let Some(replica) = observation.replicas.get(&name) else { continue };
             let is_silent = replica.facts().is_none();
             let check = match before.remove(&name) {
@@ -83,7 +91,10 @@ impl Diagnostics {
                     let seen = other.and_then(|check| check.seen).filter(|seen| *seen == Ok(Diagnosis::SystemError));
                     let outcome = watch::Sender::new(seen.clone());
                     let (instances, latest) = watch::channel(instances.clone());
-                    let _task = Task::spawn(repeat(latest, name.clone(), is_silent, outcome.clone()));
+                    let first =
+                        sleep(if is_routine && !is_silent { offset(&observation.group.uid) } else { Duration::ZERO });
+                    let checks = repeat(latest, name.clone(), is_silent, outcome.clone());
+                    let _task = Task::spawn(first.then(|()| checks));
                     let process = (replica.pod.uid.clone(), replica.pod.restarts);
                     Box::new(Check { _task, outcome, seen, instances, process, is_silent })
                 }
@@ -91,6 +102,13 @@ impl Diagnostics {
             self.0.insert(name, check);
         }
     }
+}
+
+/// Spreads the checks of all groups that a new leader takes over, so that few connections are open at a time.
+fn offset(uid: &str) -> Duration {
+    let mut hasher = DefaultHasher::new();
+    hasher.write(uid.as_bytes());
+    Duration::from_millis(hasher.finish() % CALM.as_millis() as u64)
 }
 
 async fn repeat(

@@ -201,15 +201,13 @@ impl Probes {
         }
     }
 
-    /// Whether a replica still answers as it did to the last full probe, as far as the short one shows it. A busy one may
+    /// Whether a primary still is as the last probe found it, as far as one small query shows that. A busy one may
     /// not answer in time.
     pub async fn is_unchanged(&self, instances: &Instances, replica: &ReplicaName) -> bool {
         let Some(Probe::Answered(known)) = self.last(replica) else { return false };
-        let major = self.majors.get(replica).copied();
-        let answer = timeout(BUSY, instances.first(replica, major, known, None)).await;
-        let Ok(Ok(Some(Probed { probe: Probe::Answered(now), .. }))) = answer else { return false };
-        let restarted = now.server.uptime < known.server.uptime;
-        !restarted && Facts { server: known.server.clone(), ..*now } == **known
+        let batch = query(probe::watch_batch(&instances.group.name));
+        let answer = timeout(BUSY, instances.run(replica, &batch)).await;
+        matches!(answer, Ok(Ok(answer)) if probe::is_unchanged(&answer, known))
     }
 
     /// All replicas that the spec asks for, that the record names, or that any instance reports

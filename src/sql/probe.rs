@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     decide::observation::{DatabaseUser, Diagnosis, Facts, LogBackup, Reported, Volume},
-    model::{DatabaseName, Group, LoginName, ReplicaName, name::literal},
+    model::{DatabaseName, Group, GroupName, LoginName, ReplicaName, name::literal},
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -79,6 +79,30 @@ impl ProbeQuery<'_> {
     pub fn read(&self, answer: &[Vec<Row>]) -> Result<Facts, Error> {
         facts::read(self.replica, answer).map_err(Error::Lost)
     }
+}
+
+/// What a group at rest asks its primary each second. Its cost for the operator follows its length and its columns. The
+/// sequence number rises with each change of the configuration, and an instance that is no primary has no row.
+pub fn watch_batch(group: &GroupName) -> String {
+    format!(
+        "\
+SELECT g.sequence_number AS number,
+(SELECT COUNT(*) FROM sys.dm_hadr_availability_replica_states AS s WHERE s.group_id = g.group_id AND s.connected_state = 1) AS connected,
+(SELECT COUNT(*) FROM sys.databases AS d WHERE d.database_id > 4 AND d.state = 0) AS usable
+FROM sys.availability_groups AS g
+JOIN sys.dm_hadr_availability_replica_states AS r ON r.group_id = g.group_id AND r.is_local = 1 AND r.role = 1
+WHERE g.name = {};",
+        group.literal()
+    )
+}
+
+/// Whether an answer to [`watch_batch`] agrees with the last probe.
+pub fn is_unchanged(answer: &[Vec<Row>], known: &Facts) -> bool {
+    let Some((row, group)) = answer.iter().flatten().next().map(Cells).zip(known.group.as_ref()) else { return false };
+    let connected = group.members.values().filter(|member| member.connected).count();
+    let usable = known.databases.values().filter(|database| database.state == "ONLINE").count();
+    let expected = [("number", group.number.0), ("connected", connected as i64), ("usable", usable as i64)];
+    expected.into_iter().all(|(column, value)| row.number(column) == Ok(Some(value)))
 }
 
 /// Reads the format of the instance. Before format 3 it is known by the columns of the operator's table.

@@ -129,7 +129,7 @@ async fn play(mistake: Mistake, seed: u64) {
     stage.start("operator");
     stage.apply();
     stage.becomes_ready().await;
-    let clients = [stage.client(1, seconds(1)), stage.client_of("orders-0", 2, seconds(1))];
+    let mut clients = vec![stage.client(1, seconds(1)), stage.client_of("orders-0", 2, seconds(1))];
     stage.pass(seconds(35)).await;
     for (kind, names) in OBJECTS {
         let there: BTreeSet<_> = api.all(kind, "shop").iter().map(|it| it["metadata"]["name"].to_string()).collect();
@@ -155,6 +155,8 @@ async fn play(mistake: Mistake, seed: u64) {
     stage.start("operator");
     stage.pass(seconds(10)).await;
     stage.check(stage.condition("Available") == Some(("True".into(), "Healthy".into())), "the primary serves");
+    // A generated password may be another one by now.
+    clients.push(stage.client(3, seconds(1)));
     assert!(stage.kill("orders-0"));
     stage.routed_elsewhere("orders-0", seconds(30)).await;
     let before = stage.ledger.acknowledged();

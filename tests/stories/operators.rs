@@ -141,3 +141,22 @@ async fn without_an_api_server_nothing_changes_and_writes_go_on() {
     stage.ends_well(seconds(60), vec![client]).await;
     assert_eq!((stage.primary(), stage.election()["epoch"].as_u64()), ("orders-0".into(), Some(1)));
 }
+
+#[tokio::test(start_paused = true)]
+async fn at_rest_no_secret_is_read_and_no_pod_is_listed_and_throttled_lists_slow_down() {
+    use crate::world::apiserver::{link::Act, request::Verb};
+    let stage = Stage::ready(Setup::new(5_220)).await;
+    stage.pass(seconds(90)).await;
+    let (tell, requests) = std::sync::mpsc::channel();
+    stage.link("operator").expect(u32::MAX, Act::Answer(429), move |request| {
+        if request.verb != Verb::Watch && request.plural != "leases" {
+            let _ = tell.send(request.plural.clone());
+        }
+        request.verb == Verb::List
+    });
+    stage.pass(seconds(150)).await;
+    let requests: Vec<_> = requests.try_iter().collect();
+    let own = ["availabilitygroups", "backups", "failovers", "rollingupgrades"];
+    assert!(requests.iter().all(|kind| own.contains(&kind.as_str())), "{requests:?}");
+    assert!((4..100).contains(&requests.len()), "{} lists", requests.len());
+}

@@ -20,3 +20,10 @@ fn users_and_log_backups_are_asked_apart() {
         "-- inside a database\n{USERS}\n-- in master\n{LOG_BACKUPS}\n{VOLUME}\n{REPORTS}\nSELECT p.name FROM sys.server_principals AS p WHERE {IS_COMPLETE};"
     ));
 }
+
+#[test]
+fn a_group_at_rest_asks_little() {
+    insta::assert_snapshot!(
+        [&super::watch_batch(&super::GroupName::new("orders").unwrap()), super::DIAGNOSTICS].join("\n")
+    );
+}
