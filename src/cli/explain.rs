@@ -152,6 +152,7 @@ fn step_in_words(step: &Step) -> String {
             format!("{verb} on {replica} if epoch is {epoch} and number is {number}")
         }
         Step::MigratePod(replica) => format!("label pod {replica} with the hash of its settings"),
+        Step::CheckPlacement(_) => "try the placement of the spec".into(),
         Step::CheckImage(replica) => format!("try the image of the spec on the node of {replica}"),
         Step::DeletePod(replica) => format!("delete pod {replica}, so that its instance restarts"),
         Step::SetCommitQuorum { replica, value, .. } => format!("commit quorum {value} on {replica}"),

@@ -180,14 +180,11 @@ impl Executor for Actor<'_> {
             Step::Route(to) if answer.is_ok() => self.routed.clone_from(to),
             Step::CheckImage(replica) => {
                 let node = self.observation.replicas.get(replica).and_then(|replica| replica.pod.node.as_ref());
-                let refused = match &answer {
-                    Err(k8s::Error::Refused(why)) => Some(why.clone()),
-                    _ => None,
-                };
-                if let Some(node) = node.filter(|_| answer.is_ok() || refused.is_some()) {
-                    self.state.update.images().began(node, refused);
+                if let Some(node) = node {
+                    self.state.update.images().began(node.clone(), &answer);
                 }
             }
+            Step::CheckPlacement(mode) => self.state.update.placements().began(*mode, &answer),
             _ => {}
         }
         let ended = Ended::from(answer);

@@ -1,17 +1,12 @@
 //! Tries a new image on the nodes of a group, before a pod restarts with it.
 
-use super::{background::Background, trouble};
-use crate::{
-    decide::observation::ImageCheck,
-    k8s::{Kube, upgrade::JobView},
-    model::Group,
-    resources,
+use super::{
+    checks::{Subject, fails},
+    trouble,
 };
+use crate::{decide::observation::ImageCheck, k8s::upgrade::JobView, model::Group, resources};
 use k8s_openapi::api::core::v1::Pod;
-use std::{collections::BTreeMap, time::Duration};
 
-/// How often the operator asks how far the checks are.
-const AGAIN: Duration = Duration::from_secs(2);
 /// Reasons for which a container waits that has no image, or cannot be started from it (kubelet: `images/types.go`,
 /// `kuberuntime_container.go`).
 const BROKEN: [&str; 7] = [
@@ -24,83 +19,22 @@ const BROKEN: [&str; 7] = [
     "RunContainerError",
 ];
 
-/// What is known of the image that the spec asks for.
-#[derive(Default)]
-pub struct ImageChecks {
-    /// The image, and the word in `spec.update.restart`: another one repeats the checks.
-    of: (String, Option<String>),
-    /// By node.
-    known: BTreeMap<String, ImageCheck>,
-    /// Jobs for former images, which may still try to pull them.
-    old: Vec<String>,
-    asked: Background<BTreeMap<String, Option<ImageCheck>>>,
-}
+/// The name of a node stands for the check of the image there.
+impl Subject for String {
+    /// The image, and the word in `spec.update.restart`.
+    type Of = (String, Option<String>);
 
-impl ImageChecks {
-    /// What the nodes have answered about the image of this spec.
-    pub fn facts(&self, group: &Group) -> BTreeMap<String, ImageCheck> {
-        if self.of == of(group) { self.known.clone() } else { BTreeMap::new() }
+    fn of(group: &Group) -> Self::Of {
+        (group.pods.image.clone(), group.pods.restart.clone())
     }
 
-    /// The operator has created the Job for a node, or could not do so.
-    pub fn began(&mut self, node: &str, refused: Option<String>) {
-        let state = refused.map_or_else(|| ImageCheck::Runs(String::new()), ImageCheck::Untried);
-        // The last failure is reported until there is another answer.
-        if let ImageCheck::Fails { over, .. } = self.known.entry(node.into()).or_insert(state) {
-            *over = false;
-        }
+    fn job(&self, (image, restart): &Self::Of, group: &Group) -> String {
+        resources::image_check_name(&group.name, image, restart.as_deref(), self)
     }
 
-    /// Asks for answers that are still missing, and deletes the Jobs for former images. No pass waits for that.
-    pub async fn ask(&mut self, kube: &Kube, group: &Group) {
-        if self.of != of(group) {
-            let old = std::mem::take(&mut self.known).into_keys().map(|node| name(&self.of, group, &node)).collect();
-            *self = Self { of: of(group), old, ..Self::default() };
-        }
-        let is_open = |check: &ImageCheck| matches!(check, ImageCheck::Runs(_) | ImageCheck::Fails { over: false, .. });
-        let open = self.known.iter().filter(|(_, check)| is_open(check)).map(|(node, _)| node.clone());
-        let open: Vec<_> = open.map(|node| (name(&self.of, group, &node), node)).collect();
-        if open.is_empty() && self.old.is_empty() {
-            return;
-        }
-        let old: Vec<_> = self.old.iter().map(|job| resources::old_image_check(group, job)).collect();
-        let ask = || {
-            let (kube, namespace, uid) = (kube.clone(), group.namespace.clone(), group.uid.clone());
-            async move {
-                for job in &old {
-                    // A Job that cannot be deleted ends by itself. The new image does not wait for that.
-                    let _ = kube.remove(job).await;
-                }
-                let mut answers = BTreeMap::new();
-                for (job, node) in open {
-                    // The status shows why there is no answer.
-                    let answer = kube.job(&namespace, &job, &uid).await;
-                    answers.insert(node, answer.map_or_else(|error| Some(ImageCheck::Runs(error.to_string())), state));
-                }
-                Some(answers)
-            }
-        };
-        self.asked.ask(AGAIN, ask).await;
-        let Some(answers) = self.asked.take() else { return };
-        self.old.clear();
-        for (node, answer) in answers {
-            match (self.known.get_mut(&node), answer) {
-                (Some(ImageCheck::Fails { over, .. }), None) => *over = true,
-                // The first error says most, and Kubernetes pulls an image again and again.
-                (Some(ImageCheck::Fails { .. }), Some(ImageCheck::Runs(_) | ImageCheck::Fails { .. })) => {}
-                (_, Some(answer)) => drop(self.known.insert(node, answer)),
-                (_, None) => drop(self.known.remove(&node)),
-            }
-        }
+    fn state(job: JobView) -> Option<ImageCheck> {
+        state(job)
     }
-}
-
-fn name((image, restart): &(String, Option<String>), group: &Group, node: &str) -> String {
-    resources::image_check_name(&group.name, image, restart.as_deref(), node)
-}
-
-fn of(group: &Group) -> (String, Option<String>) {
-    (group.pods.image.clone(), group.pods.restart.clone())
 }
 
 /// What a Job says about the image. `None`: there is no such Job.
@@ -115,10 +49,6 @@ fn state(job: JobView) -> Option<ImageCheck> {
         JobView::Running(Err(refused)) => ImageCheck::Untried(refused),
         JobView::Running(Ok(pod)) => of_pod(&pod),
     })
-}
-
-fn fails(why: String) -> ImageCheck {
-    ImageCheck::Fails { why, over: false }
 }
 
 fn of_pod(pod: &Pod) -> ImageCheck {

@@ -5,6 +5,8 @@ use serde_json::{Map, Value};
 
 /// Label with the zone of a node.
 const ZONE: &str = "topology.kubernetes.io/zone";
+/// The resources of which it is kept how much a node has.
+pub const RESOURCES: [&str; 2] = ["cpu", "memory"];
 
 /// The condition Ready of a node. It is False if the kubelet says so, and Unknown if the kubelet no longer reports.
 fn ready(node: &Node) -> Option<&NodeCondition> {
@@ -50,14 +52,17 @@ pub fn has(node: &Node, labels: &Map<String, Value>) -> bool {
     labels.iter().all(|(name, value)| own.and_then(|own| own.get(name)).map(String::as_str) == value.as_str())
 }
 
-/// Removes everything that this module does not read. A node has tens of KB, most of it names of images, and a
+/// Removes everything that the operator does not read. A node has tens of KB, most of it names of images, and a
 /// cluster may have thousands of nodes.
 pub fn stripped(node: Node) -> Node {
     let mut node = super::watched::stripped(node);
     let conditions = ready(&node).cloned().map(|ready| vec![ready]);
     let unschedulable = node.spec.as_ref().and_then(|spec| spec.unschedulable);
     node.spec = Some(NodeSpec { unschedulable, ..NodeSpec::default() });
-    node.status = Some(NodeStatus { conditions, ..NodeStatus::default() });
+    let allocatable = node.status.take().and_then(|status| status.allocatable);
+    let allocatable =
+        allocatable.map(|all| all.into_iter().filter(|(name, _)| RESOURCES.contains(&name.as_str())).collect());
+    node.status = Some(NodeStatus { conditions, allocatable, ..NodeStatus::default() });
     node
 }
 

@@ -5,7 +5,7 @@ use super::{
     update,
 };
 use crate::{
-    decide::{Observation, protection::recoverable::paused, replace::keeps_former, report::served},
+    decide::{Observation, protection::recoverable::paused, report::served},
     k8s::{Data, Error, Kube, manager, text},
     model::{Group, ReplicaName, name::hash},
     resources::{self, Authority},
@@ -125,7 +125,7 @@ async fn pods(kube: &Kube, observation: &Observation, random: &Random, keys: &Ke
     for claim in resources::claims(&all) {
         kube.claim_is_ours(&group.namespace, &claim.name, (resources::GROUP, group.name.as_str())).await?;
     }
-    for set in resources::stateful_sets(&with_members(&update::of_new_pods(observation), members)) {
+    for set in update::stateful_sets(observation, &all) {
         kube.apply(&set).await?;
     }
     // The watches deliver a pod only if it has the label of the group. Others may have its name.
@@ -206,7 +206,7 @@ fn read_authority(secret: &Data) -> Option<Authority> {
 
 /// A text that changes whenever the objects of a group have to change.
 pub fn fingerprint(observation: &Observation) -> String {
-    let (group, former) = (&observation.group, keeps_former(observation));
+    let (group, former) = (&observation.group, update::fingerprint(observation));
     let members: Vec<Value> = observation.replicas.keys().map(|name| Value::from(name.as_str())).collect();
     let backups = group.protection.backup.as_ref().map(|_| paused(observation).is_none());
     let authorities = hash(&format!("{:?}", group.pods.store_authorities));

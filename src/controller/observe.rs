@@ -64,6 +64,7 @@ pub async fn observe(shared: &Shared, key: &Key, state: &mut State) -> Result<Ob
         state.stale_pods.check(shared, &group).await;
     }
     state.update.images().ask(&shared.kube, &group).await;
+    state.update.placements().ask(&shared.kube, &group).await;
     if let Err(error) = state.upgrade.ask(&shared.kube, stored::upgrade_of(&object)).await {
         state.errors.failed(shared, &object, UNREAD, &error);
     }

@@ -2,7 +2,7 @@
 
 use super::{trouble::trouble, wakeups::Key, watched::group_of};
 use crate::{decide::observation::Pod as PodFacts, resources};
-use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
+use k8s_openapi::api::core::v1::{Container, ContainerStatus, Pod};
 use kube::ResourceExt as _;
 
 /// What the operator reads of a pod. The whole object takes 20 KiB.
@@ -48,7 +48,8 @@ impl WatchedPod {
             deleting: pod.metadata.deletion_timestamp.is_some(),
             gate: holds(resources::GATE),
             node: pod.spec.as_ref().and_then(|spec| spec.node_name.clone()),
-            image: image(&pod).cloned(),
+            image: server(&pod).and_then(|server| server.image.clone()),
+            admin_secret: server(&pod).and_then(admin_secret),
             revision: pod.labels().get(resources::REVISION).cloned(),
             unstarted: status.is_none_or(has_never_run),
             restarts: status.map_or(0, |status| u32::try_from(status.restart_count).unwrap_or_default()),
@@ -104,8 +105,13 @@ fn ended(status: &ContainerStatus) -> Option<i64> {
     ends.filter_map(|end| Some(end.finished_at.as_ref()?.0.as_millisecond())).max()
 }
 
-/// The image of the container with SQL Server, as the pod's spec names it.
-fn image(pod: &Pod) -> Option<&String> {
-    let mut containers = pod.spec.iter().flat_map(|spec| &spec.containers);
-    containers.find(|container| container.name == resources::CONTAINER)?.image.as_ref()
+/// The container with SQL Server in the pod's spec.
+fn server(pod: &Pod) -> Option<&Container> {
+    pod.spec.as_ref()?.containers.iter().find(|container| container.name == resources::CONTAINER)
+}
+
+fn admin_secret(server: &Container) -> Option<(String, String)> {
+    let password = server.env.as_ref()?.iter().find(|variable| variable.name == "MSSQL_SA_PASSWORD")?;
+    let secret = password.value_from.as_ref()?.secret_key_ref.as_ref()?;
+    Some((secret.name.clone(), secret.key.clone()))
 }

@@ -38,6 +38,8 @@ struct ReplicaTimers {
     incomplete: Option<Instant>,
     unhealthy: Option<Instant>,
     healthy: Option<Instant>,
+    /// The UID of the pod, or else the generation of the spec for which there is none, and since when.
+    pod: Option<(String, Instant)>,
 }
 
 impl Timers {
@@ -48,6 +50,7 @@ impl Timers {
         for (name, replica) in &mut observation.replicas {
             let timers = self.replicas.entry(name.clone()).or_default();
             timers.time_silence(replica, observation.at / 1_000, now);
+            timers.time_pod(replica, observation.group.generation, now);
             replica.rejoining_for = since(&mut timers.rejoining, on_their_way.contains(name), now);
             replica.incomplete_for = since(&mut timers.incomplete, incomplete.contains(name), now);
             let before = std::mem::replace(&mut timers.rejoined_for, replica.rejoining_for);
@@ -98,6 +101,13 @@ impl Timers {
 }
 
 impl ReplicaTimers {
+    fn time_pod(&mut self, replica: &mut Replica, generation: i64, now: Instant) {
+        let id = replica.pod.uid.clone().unwrap_or_else(|| generation.to_string());
+        self.pod.take_if(|(known, _)| *known != id);
+        let (_, from) = self.pod.get_or_insert((id, now));
+        replica.pod.seen_for = Some(now - *from);
+    }
+
     fn time_silence(&mut self, replica: &mut Replica, at: i64, now: Instant) {
         // An earlier operator may have reported the silence already.
         let first = (now, replica.silent_since.filter(|since| *since <= at).unwrap_or(at));

@@ -1,7 +1,7 @@
 //! What a pass has to know about the update of a group's pods, and the limit for updates of all groups.
 
 use super::{
-    background::Background, backoff::Tries, failures::Failures, image::ImageChecks, instances::Instances, wakeups::Key,
+    background::Background, backoff::Tries, checks::Checks, failures::Failures, instances::Instances, wakeups::Key,
 };
 use crate::{
     api::AvailabilityGroup,
@@ -9,7 +9,7 @@ use crate::{
         Observation, Plan, Reason, Step,
         observation::{FailedPod, Replica, UpdateFacts, Volume},
         reason::Severity,
-        replace::keeps_former,
+        template,
     },
     k8s::{self, Kube, manager},
     model::{Group, Mode, ReplicaName, group::Pods},
@@ -18,6 +18,7 @@ use crate::{
 };
 use k8s_openapi::jiff::Timestamp;
 use parking_lot::Mutex;
+use serde_json::Value;
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -60,7 +61,11 @@ pub struct Update {
     has_recalled: bool,
     /// Attempts to write the present ones into the annotation. `None`: they are there.
     unsaved: Option<Tries>,
-    images: ImageChecks,
+    /// By node.
+    images: Checks<String>,
+    placements: Checks<Mode>,
+    /// Whether the StatefulSet of each mode had the settled settings after the last pass.
+    had_former: BTreeMap<Mode, bool>,
     /// The volumes of replicas that wait for a new image, and the error of an instance that refused the query.
     volumes: Background<(BTreeMap<ReplicaName, Volume>, Option<String>)>,
 }
@@ -75,8 +80,12 @@ impl Update {
         self.has_recalled
     }
 
-    pub fn images(&mut self) -> &mut ImageChecks {
+    pub fn images(&mut self) -> &mut Checks<String> {
         &mut self.images
+    }
+
+    pub fn placements(&mut self) -> &mut Checks<Mode> {
+        &mut self.placements
     }
 
     /// What is known of the update before this pass decides, but for the time that the group has been in order.
@@ -94,6 +103,8 @@ impl Update {
             failed,
             former: self.settled_pods().filter(|former| differs(group, former)).cloned().map(Box::new),
             image: self.images.facts(group),
+            placement: self.placements.facts(group),
+            had_former: self.had_former.clone(),
             volumes: self.volumes.get().map(|(volumes, _)| volumes.clone()).unwrap_or_default(),
             opens: window.map(Timestamp::as_second),
             ..UpdateFacts::default()
@@ -154,8 +165,9 @@ impl Update {
             };
             pod.outdated = differs || pod.old_certificate;
         }
+        let is_due = replicas.values().any(|replica| replica.pod.outdated);
         // At rest there is nothing to compare.
-        let former = self.settled_pods().filter(|_| replicas.values().any(|replica| replica.pod.outdated));
+        let former = self.settled_pods().filter(|former| is_due || differs(group, former));
         let former = former.map(|former| with_former(group, former));
         for replica in replicas.values_mut().filter(|replica| replica.pod.exists) {
             let own = former.as_ref().map(|former| resources::revision(&former.pods, replica.mode));
@@ -196,12 +208,18 @@ impl Update {
     /// Remembers the settings of the pods while all of them have the same ones and are in order. During an update, the new ones
     /// take their place when the primary has them: an older version could not follow it.
     pub fn remember(&mut self, observation: &Observation, spec: Option<&Arc<Group>>) {
+        let is_settled = observation.update.former.is_none();
+        self.had_former =
+            template::by_mode(observation).into_iter().map(|(mode, former)| (mode, former || is_settled)).collect();
+        if observation.update.unusable_secrets.is_some() {
+            return;
+        }
         let same = self.settled_pods() == Some(&observation.group.pods);
         let is_calm = !observation.update.in_order_for.is_zero();
         let is_done = is_calm && !observation.replicas.values().any(|replica| replica.pod.outdated);
         let primary = observation.record.as_ref().filter(|record| record.is_settled()).map(|record| record.primary());
         let primary = primary.and_then(|primary| observation.replicas.get(primary));
-        let has_new = |primary: &Replica| primary.facts().is_some() && !primary.pod.outdated && !primary.pod.former;
+        let has_new = |primary: &Replica| primary.facts().is_some() && primary.pod.is_updated();
         if same || is_done || self.settled.is_some() && primary.is_some_and(has_new) {
             // Changed labels, for example, restart no pod.
             if self.settled_pods().is_none_or(|former| differs(&observation.group, former)) {
@@ -213,13 +231,14 @@ impl Update {
     }
 }
 
-/// Whether a pod with former settings would have to restart.
+/// Whether a pod with former settings would have to restart, or names another admin Secret.
 fn differs(group: &Group, former: &Pods) -> bool {
-    *former != group.pods && {
-        let former = with_former(group, former);
-        let revision = |group: &Group, mode: &Mode| resources::revision(&group.pods, *mode);
-        group.pods.by_mode.keys().any(|mode| revision(&former, mode) != revision(group, mode))
-    }
+    former.admin_secret != group.pods.admin_secret
+        || *former != group.pods && {
+            let former = with_former(group, former);
+            let revision = |group: &Group, mode: &Mode| resources::revision(&group.pods, *mode);
+            group.pods.by_mode.keys().any(|mode| revision(&former, mode) != revision(group, mode))
+        }
 }
 
 /// Identifies the settings that the spec asks for on a pod.
@@ -252,12 +271,21 @@ pub fn without_restarts(mut plan: Plan) -> Plan {
     plan
 }
 
-/// The group from which StatefulSets are made. Pods that are created may have to get the settings that all pods had before.
-pub fn of_new_pods(observation: &Observation) -> Group {
-    match observation.update.former.as_ref().filter(|_| keeps_former(observation)) {
-        Some(former) => with_former(&observation.group, former),
-        None => observation.group.clone(),
-    }
+/// The StatefulSets for the replicas of `group`. Pods that are created may have to get the settings that all pods had before.
+pub fn stateful_sets(observation: &Observation, group: &Group) -> Vec<Value> {
+    let of_mode = |(mode, gets_former): (Mode, bool)| {
+        let former = observation.update.former.as_ref().filter(|_| gets_former);
+        let mut group = former.map_or_else(|| group.clone(), |former| with_former(group, former));
+        group.pods.admin_secret.clone_from(&template::with_admin_secret(observation).admin_secret);
+        group.pods.by_mode.retain(|own, _| *own == mode);
+        resources::stateful_sets(&group)
+    };
+    template::by_mode(observation).into_iter().flat_map(of_mode).collect()
+}
+
+/// A text that changes when [`stateful_sets`] do, although the spec stays the same.
+pub fn fingerprint(observation: &Observation) -> String {
+    format!("{:?}/{:?}", template::by_mode(observation), template::with_admin_secret(observation).admin_secret)
 }
 
 /// A group whose pods are made from former settings, as far as these restart a pod.

@@ -1,6 +1,6 @@
 //! The steps of a plan that write to Kubernetes.
 
-use super::{access, shared::Shared, snapshot::Snapshot, watch::Stores};
+use super::{access, placement, shared::Shared, snapshot::Snapshot, store::Store, watch::Stores};
 use crate::model::condition::ConditionType;
 use crate::{
     api::{
@@ -13,7 +13,7 @@ use crate::{
     model::backup::{Outcome, size_in_words},
     resources,
 };
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::{Node, Pod};
 use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::{Condition, Time},
     jiff::Timestamp,
@@ -56,6 +56,7 @@ impl Repeats {
 /// What the operator needs to take these steps.
 pub struct Writes {
     kube: Kube,
+    nodes: Store<Node>,
     /// The object as it was read last. After the record was written, this is the new version.
     pub object: AvailabilityGroup,
     /// The `Failover` objects that the operator is serving.
@@ -69,7 +70,14 @@ pub struct Writes {
 impl Writes {
     pub fn new(shared: &Shared, object: AvailabilityGroup, snapshot: Snapshot) -> Self {
         let requests = snapshot.request.into_iter().chain(snapshot.leader_request).collect();
-        Self { kube: shared.kube.clone(), object, requests, backups: snapshot.backups, wall: shared.wall() }
+        Self {
+            kube: shared.kube.clone(),
+            nodes: shared.stores.nodes.clone(),
+            object,
+            requests,
+            backups: snapshot.backups,
+            wall: shared.wall(),
+        }
     }
 
     /// Writes the election, or in which upgrade the group takes part. The API server refuses that if the object has changed
@@ -136,6 +144,7 @@ impl Writes {
                 };
                 self.kube.create_if_absent(&resources::image_check(group, mode, node)).await
             }
+            Step::CheckPlacement(mode) => self.kube.create_if_absent(&placement::job(group, *mode, &self.nodes)).await,
             Step::StartJob(job) => self.kube.create(&resources::backup::job(group, job)).await,
             Step::DeleteJob(kind) => self.kube.remove(&resources::backup::unwanted_job(group, *kind)).await,
             Step::UpdateBackupStatus { request, outcome, message } => {

@@ -166,11 +166,11 @@ reasons! {
     PodsOutdated: Note,
         "Pods run with older settings than the spec has, and something else comes first: a `RollingUpgrade`, the drain of a node, a full backup of the primary, or a pause after a switchover that has failed.",
         "Restarts them afterwards.",
-        "Nothing.";
+        "Wait for what the message names, or end it.";
     Updating: Note,
         "Pods get the new image and settings, one after another. Clients can work meanwhile.",
         "Restarts a pod, waits until the whole group has been in order for 30 s, and goes on. The primary hands over before it restarts.",
-        "Nothing. To stop it, set `spec.update.mode` to Manual.";
+        "Wait. If the message says that a pod or a check cannot start, correct what it names: Quorate then replaces the pod. To stop the update, set `spec.update.mode` to Manual.";
     AwaitingRestart: Note,
         "Pods run with older settings than the spec has, and `spec.update.mode` is Manual or nobody can take over from the primary.",
         "Nothing: it leaves the pods to you.",
@@ -184,7 +184,7 @@ reasons! {
         "Restarts them when the window opens.",
         "Nothing. To restart them now, take the window out of the spec.";
     UpdateBlocked: Stalled,
-        "If the next pod restarted now, writes would wait until it is back, or it might not start again.",
+        "If the next pod restarted now, writes would wait until it is back, or it might not start again: a Secret, a value in `spec.configuration` or the placement is wrong, or a volume is full.",
         "Nothing with that pod. The primary serves.",
         "As the message says.";
     ImageUnusable: Stalled,
@@ -283,6 +283,14 @@ reasons! {
         "The tag of the image moves.",
         "Nothing.",
         "Pin a cumulative update.";
+    UnknownSetting: Warning,
+        "`spec.configuration` has a key that Quorate does not know from `mssql-conf`.",
+        "Writes it into `mssql.conf` all the same: a newer SQL Server may know it.",
+        "Check its spelling.";
+    InvalidSetting: Warning,
+        "`spec.configuration` has a value that its setting does not take.",
+        "Begins no update that would bring the value in.",
+        "Correct the value.";
     MixedVersions: Warning,
         "Replicas with the same image run different versions of SQL Server because its tag has moved, or an update has not ended for more than a day.",
         "Nothing. SQL Server sends no log from a newer version to an older one.",

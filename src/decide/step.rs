@@ -108,6 +108,8 @@ pub enum Step {
     DeletePod(ReplicaName),
     /// Try the image that the spec asks for on the node of this replica, in a pod of its own.
     CheckImage(ReplicaName),
+    /// Starts a Job that shows whether a pod with the placement of this mode is admitted and gets a node.
+    CheckPlacement(Mode),
     /// `CREATE DATABASE` with recovery model FULL, then a first backup, on the primary.
     CreateDatabase { replica: ReplicaName, database: DatabaseName },
     /// `ADD DATABASE`, on the primary. Before that, set recovery model FULL and take a first backup if the database has
@@ -255,6 +257,7 @@ impl Step {
             | Self::DeletePod(_)
             | Self::MigratePod(_)
             | Self::CheckImage(_)
+            | Self::CheckPlacement(_)
             | Self::KeepCertificate { .. }
             | Self::SetUpgrade(_)
             | Self::Route(_)

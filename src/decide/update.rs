@@ -9,8 +9,8 @@ use super::{
     observation::{FailedPod, Observation},
     opening::open_election,
     outdated::{failed, is_behind, is_in_order, outdated},
-    replace::is_released,
-    switchover,
+    precheck, switchover,
+    template::is_released,
     timing::YOUNG,
     twin,
 };
@@ -59,7 +59,7 @@ pub fn progress(view: &View<'_>, plan: &Plan) -> Option<Progress> {
     if pods.is_empty() && !ends {
         return None;
     }
-    let failed = (plan.reason == Reason::UpdateStopped).then(|| failed(view, &pods)).flatten();
+    let failed = (plan.reason == Reason::UpdateStopped).then(|| failed(view, &pods).into_iter().next()).flatten();
     // What has failed is known until that pod is in order with these settings, or has others.
     let known = view.observation.update.failed.clone().filter(|failed| {
         let (outdated, behind) = (pods.contains(&failed.name), is_behind(view, &failed.name));
@@ -107,7 +107,7 @@ pub fn advance(view: &View<'_>, plan: Plan) -> Plan {
         let why = format!("they restart when RollingUpgrade {} has ended", upgrade.name);
         return waits(Reason::PodsOutdated, why);
     }
-    if let Some((reason, why, steps)) = image::unproven(view, &old) {
+    if let Some((reason, why, steps)) = precheck::unproven(view, &old) {
         return waits(reason, why).wave(steps).recheck(CHECKED);
     }
     if group.update.mode == UpdateMode::Manual {
@@ -141,7 +141,7 @@ pub fn advance(view: &View<'_>, plan: Plan) -> Plan {
     if view.observation.update.crowded && !databases::waits_for_its_version(view, next) {
         return waits(Reason::Updating, CROWDED.into());
     }
-    let message = restarts(&old) + &image::untried(view);
+    let message = restarts(&old) + &precheck::untried(view);
     let announce = Step::EmitEvent { reason: Reason::Updating, message: message.clone() };
     Plan { reason: Reason::Updating, message, ..plan }.wave([Step::DeletePod(next.clone()), announce])
 }
@@ -171,7 +171,7 @@ fn by_hand(view: &View<'_>, next: &ReplicaName, waits: impl Fn(Reason, String) -
 /// Says what a group with problems, whose pods people restart, lacks before a broken pod can get the new settings.
 fn left(view: &View<'_>, plan: Plan, old: &[ReplicaName]) -> Plan {
     let broken = old.iter().find(|name| is_behind(view, name));
-    let next = match image::unproven(view, old) {
+    let next = match precheck::unproven(view, old) {
         _ if old.is_empty() => return plan,
         Some((_, why, _)) => why,
         None if !is_released(view.observation) => RELEASE.into(),
@@ -346,24 +346,25 @@ fn explain(view: &View<'_>, plan: Plan, old: &[ReplicaName]) -> Plan {
     }
     let waits = |name: &ReplicaName| view.is_leaving(name) || databases::waits_for_its_version(view, name);
     if old.iter().any(|name| is_behind(view, name) && !waits(name)) {
-        // Its pod may need the new image to work again.
-        let image = image::unproven(view, old).map(|(_, why, _)| format!("; {why}"));
-        return Plan { message: plan.message.clone() + &image.unwrap_or_default(), ..plan };
+        // Its pod may need the new settings to work again.
+        let unproven = precheck::unproven(view, old).map(|(_, why, _)| format!("; {why}"));
+        return Plan { message: plan.message.clone() + &unproven.unwrap_or_default(), ..plan };
     }
-    if let Some(FailedPod { name, why, .. }) = failed(view, old) {
+    let failed = failed(view, old);
+    if let Some(FailedPod { name, why, .. }) = failed.first() {
         let remedy = match view.observation.update.former.is_some() {
-            _ if databases::is_too_old(view, &name) => "write the image that the primary runs into spec.image".into(),
+            _ if databases::is_too_old(view, name) => "write the image that the primary runs into spec.image".into(),
             _ if why.contains(NEWER_FILES) => {
-                format!("write the newer image again, or {} its databases are copied again", start_from_scratch(&name))
+                format!("write the newer image again, or {} its databases are copied again", start_from_scratch(name))
             }
             true if conversion(view).is_some() => {
-                format!("correct the spec, or {} it then gets the old settings", start_from_scratch(&name))
+                format!("correct the spec, or {} it then gets the old settings", start_from_scratch(name))
             }
             true => format!("correct the spec, or delete pod {name}, which then gets the old settings"),
             false => format!("correct the spec, or delete pod {name}"),
         };
-        let others = "no other pod restarts, and the others serve";
-        let message = format!("{name} {why} with the new settings; {others}; to go on: {remedy}");
+        let all: Vec<_> = failed.iter().map(|pod| format!("{} {} with the new settings", pod.name, pod.why)).collect();
+        let message = format!("{}; no pod that works restarts; to go on: {remedy}", all.join("; "));
         return Plan { reason: Reason::UpdateStopped, message, ..plan };
     }
     if view.observation.update.failed.is_some() {

@@ -1,7 +1,7 @@
 //! Warnings about things that work, but not as well as users may expect.
 
 use super::{
-    Reason,
+    Reason, configuration,
     diagnose::{View, list, utc},
     logins, migration,
     observation::Failing,
@@ -41,6 +41,11 @@ pub fn warnings(view: &View<'_>) -> Vec<(Reason, String)> {
         let message = "no replica asks for CPU: the scheduler may put them on a busy node, where they get the smallest share; set spec.resources.requests.cpu, and limits.cpu to the same";
         warnings.push((Reason::NoCpuRequest, message.into()));
     }
+    let settings = &group.pods.configuration;
+    warnings.extend(configuration::unknown_keys(settings).map(|message| (Reason::UnknownSetting, message)));
+    warnings.extend(
+        configuration::wrong_values(settings, &BTreeMap::new()).map(|message| (Reason::InvalidSetting, message)),
+    );
     warnings.extend(migration::warning(view.observation).map(|message| (Reason::NewerFormat, message)));
     warnings.extend(certificate_ends(view).map(|message| (Reason::CertificateEnds, message)));
     warnings.extend(overdue(view).map(|message| (Reason::LogBackupOverdue, message)));

@@ -1,10 +1,10 @@
-//! The Job that tries an image on a node before a pod of the group restarts with it.
+//! The Jobs that try an image or a placement before a pod of the group restarts with it.
 
 use super::{
     CONTAINER, merged, object, with,
-    workload::{LAST_WORDS, SERVER, confined_server, pod_fields, pod_spec},
+    workload::{LAST_WORDS, SERVER, confined_server, node_selector, pod_fields, pod_spec},
 };
-use crate::model::{Group, GroupName, Mode, name::hash};
+use crate::model::{Group, GroupName, Mode, group::PodSettings, name::hash};
 use serde_json::{Value, json};
 
 /// Seconds after which a check without an answer ends. Kubernetes pulls the image again and again until then.
@@ -25,23 +25,50 @@ pub fn old_image_check(group: &Group, name: &str) -> Value {
     object(group, "batch/v1", "Job", name, true)
 }
 
-/// A Job that starts the image on a node, with the rights that SQL Server has in a replica's pod. With this variable the
-/// server prints its version and ends (SQL Server docs, "Deploy and connect to SQL Server Linux containers"). The shell
-/// leads that into the termination message, so that the operator needs no right to read logs.
+/// A Job that starts the image on this node.
 pub fn image_check(group: &Group, mode: Mode, node: &str) -> Value {
     let settings = group.pods.by_mode.get(&mode).cloned().unwrap_or_default();
+    let name = image_check_name(&group.name, &group.pods.image, group.pods.restart.as_deref(), node);
+    check(group, &settings, &name, json!({ "nodeName": node }), &small(&settings))
+}
+
+/// Name of the Job that tries the placement of a mode, for one generation of the spec.
+pub fn placement_check_name(group: &Group, generation: i64, mode: Mode) -> String {
+    let of: String = hash(&json!([group.uid, generation, mode]).to_string()).chars().take(10).collect();
+    format!("{}-place-{of}", group.name)
+}
+
+/// A Job for which the scheduler has to find a node. It runs beside the replicas, so it has no rules about other pods. It asks
+/// for the resources of a replica only if that `fits_no_node`: then it can preempt nothing, and an autoscaler may add a node.
+pub fn placement_check(group: &Group, mode: Mode, fits_no_node: bool) -> Value {
+    let settings = group.pods.by_mode.get(&mode).cloned().unwrap_or_default();
+    let nodes = settings.pod.get("affinity").and_then(|affinity| affinity.get("nodeAffinity"));
+    let affinity = nodes.map(|nodes| json!({ "nodeAffinity": nodes }));
+    let place = json!({ "nodeSelector": node_selector(&settings), "affinity": affinity });
+    let resources = if fits_no_node { settings.resources.clone() } else { small(&settings) };
+    check(group, &settings, &placement_check_name(group, group.generation, mode), place, &resources)
+}
+
+/// Resources with small requests, so that a full node accepts the pod.
+fn small(settings: &PodSettings) -> Value {
+    json!({ "requests": { "cpu": "10m", "memory": "64Mi" }, "limits": settings.resources.get("limits") })
+}
+
+/// A Job that starts the image, with the rights that SQL Server has in a replica's pod. With this variable the
+/// server prints its version and ends (SQL Server docs, "Deploy and connect to SQL Server Linux containers"). The shell
+/// leads that into the termination message, so that the operator needs no right to read logs.
+fn check(group: &Group, settings: &PodSettings, name: &str, place: Value, resources: &Value) -> Value {
     let container = json!({
         "name": CONTAINER,
         "image": group.pods.image,
         "command": ["/bin/sh", "-c", format!("exec {SERVER} > /dev/termination-log 2>&1")],
         "env": [{ "name": "PAL_PROGRAM_INFO", "value": "1" }],
-        // The requests are small, so that the kubelet of a full node accepts the pod.
-        "resources": { "requests": { "cpu": "10m", "memory": "64Mi" }, "limits": settings.resources.get("limits") },
+        "resources": resources,
         "terminationMessagePolicy": LAST_WORDS,
         "securityContext": confined_server(),
     });
-    let pod = json!({ "restartPolicy": "Never", "nodeName": node, "containers": [container] });
-    let pod = pod_spec(group, &settings, merged(pod, pod_fields(&settings, &KEPT_FIELDS)));
+    let pod = merged(json!({ "restartPolicy": "Never", "containers": [container] }), place);
+    let pod = pod_spec(group, settings, merged(pod, pod_fields(settings, &KEPT_FIELDS)));
     // The pod has no label of the group: Services, the disruption budget and the NetworkPolicy select by those. Nothing
     // connects to it.
     let labels = with(json!(group.pods.labels), "sidecar.istio.io/inject", json!("false"));
@@ -51,6 +78,5 @@ pub fn image_check(group: &Group, mode: Mode, node: &str) -> Value {
         "ttlSecondsAfterFinished": KEPT,
         "template": { "metadata": { "labels": labels, "annotations": group.pods.annotations }, "spec": pod },
     });
-    let name = image_check_name(&group.name, &group.pods.image, group.pods.restart.as_deref(), node);
-    with(object(group, "batch/v1", "Job", &name, true), "spec", spec)
+    with(object(group, "batch/v1", "Job", name, true), "spec", spec)
 }

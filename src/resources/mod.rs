@@ -19,7 +19,7 @@ pub use certificates::{
     Authority, HISTORY, NAMES, authority, hosts, is_outdated, kept_certificates, more_hosts, new_key,
     published_authority, server_certificate, tls_history,
 };
-pub use image::{image_check, image_check_name, old_image_check};
+pub use image::{image_check, image_check_name, old_image_check, placement_check, placement_check_name};
 pub use names::*;
 pub use network_policy::{network_policy, unwanted_network_policy};
 pub use revision::revision;

@@ -1,5 +1,6 @@
 //! Which pod an update restarts next, and what it waits for.
 
+mod mistakes;
 mod versions;
 
 use super::world::{World, group, name};
@@ -9,8 +10,8 @@ use quorate_policy::{
         self, Observation, Step,
         election::Cause,
         observation::{Facts, FailedPod, ImageCheck, Probe},
-        replace::keeps_former,
         report,
+        template::keeps_former,
         update::{CALM, progress},
     },
     model::{
@@ -40,6 +41,7 @@ fn next(observation: &Observation) -> String {
         Step::DeletePod(pod) => Some(format!(": restart {pod}")),
         Step::Record(record) => Some(format!(": hand over to {}", record.cause.target.as_ref().unwrap())),
         Step::CheckImage(_) => Some(": try the image".into()),
+        Step::CheckPlacement(_) => Some(": try the placement".into()),
         _ => None,
     });
     format!("{}{}", plan.reason, acts.unwrap_or_default())

@@ -1,6 +1,7 @@
 //! Updates: pods get a changed image and other changed settings one after another, while clients write.
 
 mod engines;
+mod mistakes;
 mod policy;
 
 use crate::{

@@ -1,6 +1,6 @@
 //! What Kubernetes reports about pods, and what is known of their update.
 
-use crate::model::{ReplicaName, group::Pods};
+use crate::model::{Mode, ReplicaName, group::Pods};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, time::Duration};
 
@@ -58,8 +58,24 @@ pub struct Pod {
     /// How often SQL Server's container was started again in this pod.
     #[serde(default)]
     pub restarts: u32,
+    /// The Secret from which it takes the password of `sa`, and the key.
+    pub admin_secret: Option<(String, String)>,
+    /// How long the operator has seen this very pod, or that there is none for the present spec. `None`: not known.
+    pub seen_for: Option<Duration>,
     /// Why the pod does not run, in the words of Kubernetes. Empty if it runs.
     pub trouble: String,
+}
+
+impl Pod {
+    /// Whether it has the settings of the spec, and not those that all pods had before.
+    pub fn is_updated(&self) -> bool {
+        self.exists && !self.outdated && !self.former
+    }
+
+    /// Whether its replica was in order when it last answered in this pod.
+    pub fn was_in_order(&self) -> bool {
+        self.gate == Some(true)
+    }
 }
 
 /// A pod that did not come back after it had restarted for an update.
@@ -74,7 +90,8 @@ pub struct FailedPod {
     pub is_current: bool,
 }
 
-/// How a new image did on a node, where it is tried before a pod restarts with it.
+/// How a new image did on a node, where it is tried before a pod restarts with it. The check of a new placement has the
+/// same answers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ImageCheck {
     /// No answer yet. The value says what the check waits for. Empty: it runs.
@@ -112,6 +129,12 @@ pub struct UpdateFacts {
     /// What is known of the image that the spec asks for, by node. A node that has not tried it is missing.
     #[serde(default)]
     pub image: BTreeMap<String, ImageCheck>,
+    /// Whether a pod with the placement of the spec gets a node. A mode for which that was not tried is missing.
+    #[serde(default)]
+    pub placement: BTreeMap<Mode, ImageCheck>,
+    /// Whether the StatefulSet of each mode had the former settings after the last pass. Empty in the first pass.
+    #[serde(default)]
+    pub had_former: BTreeMap<Mode, bool>,
     /// The volumes of replicas that have another image than the spec, as far as they are known.
     #[serde(default)]
     pub volumes: BTreeMap<ReplicaName, Volume>,

@@ -44,6 +44,7 @@ impl Step {
             Self::Record(_) => "writing the record of elections",
             Self::KeepCertificate { replica, .. } => &format!("keeping the certificate of {replica}"),
             Self::DeletePod(replica) => &format!("deleting pod {replica}"),
+            Self::CheckPlacement(_) => "trying the placement of the spec",
             Self::CheckImage(replica) => &format!("trying the image of the spec on the node of {replica}"),
             Self::SetUpgrade(_) => "writing the upgrade that it takes part in",
             Self::Route(_) => "leading clients to the primary",

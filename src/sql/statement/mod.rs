@@ -101,6 +101,7 @@ pub fn batches(step: &Step, context: &Context<'_>) -> Result<Vec<Batch>, Unbuild
         | Step::DeletePod(_)
         | Step::MigratePod(_)
         | Step::CheckImage(_)
+        | Step::CheckPlacement(_)
         | Step::SetUpgrade(_)
         | Step::KeepCertificate { .. }
         | Step::Route(_)

@@ -173,6 +173,11 @@ impl SqlHost {
             other.await;
             return Ok(());
         }
+        // The stand-in's program ends if a switch in `mssql.conf` has a wrong value. One switch stands for all here.
+        let mut settings = container.object["spec"]["initContainers"][0]["args"].as_array().into_iter().flatten();
+        if let Some(value) = settings.find_map(|it| it.as_str()?.strip_prefix("--set=standin.catches_up_in=")) {
+            value.parse::<f64>().map_err(|_| format!("'{value}' is not a number of seconds"))?;
+        }
         let network = self.0.net.host(&container.pod);
         let spec = &container.object["spec"]["containers"][0];
         let (edition, engine_edition) = instance::edition(&variable(spec, "MSSQL_PID"))?;

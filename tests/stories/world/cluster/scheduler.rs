@@ -2,7 +2,7 @@
 
 use super::node::is_ready;
 use crate::world::apiserver::ApiServer;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// The annotation with the node of a claim's volume. Volumes are local disks here.
 const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
@@ -30,6 +30,16 @@ pub fn schedule(api: &ApiServer, namespace: &str) {
         }
         let (namespace, name) = (text(&pod["metadata"]["namespace"]), text(&pod["metadata"]["name"]));
         let claims = claims(&pod);
+        if !api.all("nodes", "").iter().any(|node| selects(&pod, node)) {
+            let message = "node(s) didn't match Pod's node affinity/selector";
+            let conditions =
+                json!([{ "type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": message }]);
+            if pod["status"]["conditions"] != conditions {
+                api.change("scheduler", "pods", &namespace, &name, |pod| {
+                    pod["status"]["conditions"] = conditions.clone()
+                });
+            }
+        }
         let Some(node) = choose(api, &pod, &claims) else { continue };
         for claim in &claims {
             bind_claim(api, &namespace, claim, &node);
@@ -45,6 +55,13 @@ pub fn claims(pod: &Value) -> Vec<String> {
         .iter()
         .filter_map(|volume| volume["persistentVolumeClaim"]["claimName"].as_str().map(str::to_owned))
         .collect()
+}
+
+/// Whether a node has the labels that a pod asks for. All nodes count as Linux on x86-64.
+fn selects(pod: &Value, node: &Value) -> bool {
+    let labels = pod["spec"]["nodeSelector"].as_object().into_iter().flatten();
+    let mut labels = labels.filter(|(name, _)| !["kubernetes.io/arch", "kubernetes.io/os"].contains(&name.as_str()));
+    labels.all(|(name, value)| node["metadata"]["labels"][name] == *value)
 }
 
 fn choose(api: &ApiServer, pod: &Value, claims: &[String]) -> Option<String> {
@@ -67,7 +84,7 @@ fn choose(api: &ApiServer, pod: &Value, claims: &[String]) -> Option<String> {
     let nodes = api.all("nodes", "");
     nodes
         .iter()
-        .filter(|node| is_ready(node) && node["spec"]["unschedulable"] != true)
+        .filter(|node| is_ready(node) && node["spec"]["unschedulable"] != true && selects(pod, node))
         .map(|node| text(&node["metadata"]["name"]))
         .filter(|node| fixed.as_ref().is_none_or(|fixed| fixed == node))
         .min_by_key(|node| (siblings(node), all(node), node.clone()))
