@@ -13,7 +13,7 @@ use super::{
 use crate::{
     decide::observation::Facts,
     k8s::Kube,
-    model::{Group, ReplicaName},
+    model::{Group, ReplicaName, name::hash},
 };
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::Instant;
@@ -44,10 +44,10 @@ pub struct Credentials {
     checked: ((String, String), Option<String>),
     /// The version of a good TLS Secret, and when it was first read, in seconds since 1970.
     certificate: Option<(String, i64)>,
-    /// Whether the group has been at rest since they were read. What is published depends on its pods, too.
+    /// Whether the group has been at rest since they were read.
     has_rested: bool,
-    /// Their certificates still have to be published for clients and for other operators.
-    unpublished: bool,
+    /// The hash of the authorities that were published for clients since the Secrets were read.
+    published: Option<String>,
     /// The passwords that each instance accepted last, until it has received the present ones.
     accepted: BTreeMap<ReplicaName, Arc<Access>>,
     /// Certificates of the mirroring endpoints, as stored in Kubernetes. `None` until they were read.
@@ -90,7 +90,7 @@ impl Credentials {
             if self.access.as_deref() != Some(&access) {
                 self.access = Some(Arc::new(access));
             }
-            self.unpublished = true;
+            self.published = None;
         }
         is_missing
     }
@@ -148,8 +148,9 @@ impl Credentials {
     /// certificates after each time that they were read, and reads those of the mirroring endpoints.
     pub async fn maintain(&mut self, kube: &Kube, group: &Group, snapshot: &Snapshot, failures: &mut Failures) {
         failures.work("reading its Secrets", self.error.clone());
-        if let Some(access) = self.access.as_ref().filter(|_| !group.paused && self.unpublished) {
-            self.unpublished = false;
+        let authorities = self.trust().map(|trust| hash(&trust.authorities(&snapshot.pods)));
+        if let Some(access) = self.access.as_ref().filter(|_| !group.paused && self.published != authorities) {
+            self.published = authorities;
             let error = access::publish(kube, group, access, &snapshot.pods).await.err();
             self.has_rested &= error.is_none();
             failures.work("publishing who signed its servers' certificates", error.map(|error| error.to_string()));

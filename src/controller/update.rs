@@ -255,6 +255,7 @@ pub fn wants_place(observation: &Observation, last: Option<Reason>) -> bool {
 fn waits(last: Reason) -> bool {
     last.is_rest() && ![Reason::Healthy, Reason::Following].contains(&last)
         || [Reason::Paused, Reason::PodsOutdated, Reason::ReplicaDown].contains(&last)
+        || [Reason::CannotConnect, Reason::ReplicaUnhealthy, Reason::PrimaryUnhealthy].contains(&last)
         || matches!(last.severity(), Severity::Stalled | Severity::Blocked)
 }
 

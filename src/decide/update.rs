@@ -340,7 +340,8 @@ fn delete(view: &View<'_>, pod: &ReplicaName) -> String {
 
 /// Says that an update is the cause if only pods that have restarted for it are not in order yet.
 fn explain(view: &View<'_>, plan: Plan, old: &[ReplicaName]) -> Plan {
-    let comes_back = [Reason::ReplicaDown, Reason::Rejoining, Reason::NotSynchronizing].contains(&plan.reason);
+    let comes_back = [Reason::ReplicaDown, Reason::CannotConnect, Reason::Rejoining, Reason::NotSynchronizing]
+        .contains(&plan.reason);
     if !comes_back || old.is_empty() && view.observation.update.since.is_none() {
         return plan;
     }

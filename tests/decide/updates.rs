@@ -171,6 +171,9 @@ fn silent(observation: &mut Observation, restarts: u32, seconds: u64) {
     replica.probe = Probe::silent("nobody listens");
     replica.silent_for = Duration::from_secs(seconds);
     (replica.pod.running, replica.pod.restarts) = (restarts == 0, restarts);
+    if let Probe::Answered(primary) = &mut observation.replicas.get_mut(&name("orders-0")).unwrap().probe {
+        primary.group.as_mut().unwrap().members.get_mut(&name("orders-1")).unwrap().connected = false;
+    }
 }
 
 /// `orders-1` runs and never answered with the settings that the spec had before.

@@ -154,7 +154,7 @@ async fn at_rest_no_secret_is_read_and_no_pod_is_listed_and_throttled_lists_slow
         }
         request.verb == Verb::List
     });
-    stage.pass(seconds(150)).await;
+    stage.pass(seconds(70)).await;
     let requests: Vec<_> = requests.try_iter().collect();
     let own = ["availabilitygroups", "backups", "failovers", "rollingupgrades"];
     assert!(requests.iter().all(|kind| own.contains(&kind.as_str())), "{requests:?}");

@@ -46,9 +46,12 @@ pub(in crate::sql) fn group() -> Group {
             mode: FailoverMode::Automatic,
             suspect_after: Duration::from_secs(3),
             minimum_interval: Duration::from_secs(60),
+            session_timeout: None,
+            health_check: Default::default(),
         },
         update: crate::model::update::Update::default(),
         paused: false,
+        failover_only: false,
         pods: Pods::default(),
     }
 }

@@ -153,7 +153,9 @@ impl World {
         let joined = |n: &ReplicaName| self.instances[n].copy.is_some();
         let voters: Vec<_> =
             copy.members.iter().filter(|(n, mode)| mode.votes() && joined(n)).map(|(n, _)| n.clone()).collect();
-        let asked: Vec<_> = voters.iter().filter(|n| *n == who || self.linked(who, n)).cloned().collect();
+        let may_call = |n: &ReplicaName| self.calls_the_denied || self.instances[who].partners.get(n) != Some(&false);
+        let asked: Vec<_> =
+            voters.iter().filter(|n| *n == who || self.linked(who, n) && may_call(n)).cloned().collect();
         let number = |n: &ReplicaName| self.instances[n].copy.as_ref().unwrap().number;
         let enough = asked.len() > voters.len() / 2 || voters.len() <= 2;
         if !enough || asked.iter().any(|n| number(n) > copy.number) {
