@@ -1,4 +1,4 @@
-# What the operator may do everywhere. Secrets are read and made by name.
+# What the operator may do everywhere. Secrets are read and made by name, never listed.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -39,10 +39,6 @@ rules:
   - apiGroups: [""]
     resources: [secrets]
     verbs: [get, create, patch]
-  # To hear of changes, by metadata only. Without this rule, each group reads its Secrets every half minute.
-  - apiGroups: [""]
-    resources: [configmaps, secrets]
-    verbs: [list, watch]
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
     verbs: [get, patch]

@@ -21,15 +21,6 @@ use tokio::time::Instant;
 /// How often the operator reads the Secrets while something is wrong with them.
 const WRONG_SECRETS: Duration = Duration::from_secs(5);
 
-/// How soon the Secrets have to be read again.
-#[derive(Clone, Copy, PartialEq)]
-pub enum Urgency {
-    /// Only after a change.
-    AtRest,
-    Usual,
-    LoginRefused,
-}
-
 #[derive(Default)]
 pub struct Credentials {
     /// What the Secrets hold.
@@ -44,8 +35,6 @@ pub struct Credentials {
     checked: ((String, String), Option<String>),
     /// The version of a good TLS Secret, and when it was first read, in seconds since 1970.
     certificate: Option<(String, i64)>,
-    /// Whether the group has been at rest since they were read.
-    has_rested: bool,
     /// The hash of the authorities that were published for clients since the Secrets were read.
     published: Option<String>,
     /// The passwords that each instance accepted last, until it has received the present ones.
@@ -57,25 +46,15 @@ pub struct Credentials {
 impl Credentials {
     /// Reads the Secrets if that is due, which is sooner while an instance refuses a login. Returns whether a Secret that
     /// Quorate generates itself has to be re-created.
-    pub async fn refresh(&mut self, shared: &Shared, group: &Group, urgency: Urgency) -> bool {
-        let read = self.read.filter(|(_, generation)| *generation == group.generation).map(|(at, _)| at);
-        let is_wrong = self.error.is_some() || self.unusable.is_some();
-        let every = match urgency {
-            Urgency::LoginRefused => AGAIN,
-            _ if is_wrong => WRONG_SECRETS,
-            _ => SECRETS,
-        };
-        self.has_rested &= urgency == Urgency::AtRest && !is_wrong;
-        let is_unchanged = |at| self.has_rested && shared.stores.secrets.none_since(&group.namespace, at);
-        if self.access.is_some() && read.is_some_and(|at| at.elapsed() <= every || is_unchanged(at)) {
+    pub async fn refresh(&mut self, shared: &Shared, group: &Group, is_refused: bool) -> bool {
+        let age = self.read.filter(|(_, generation)| *generation == group.generation).map(|(at, _)| at.elapsed());
+        let every = if self.error.is_some() || self.unusable.is_some() { WRONG_SECRETS } else { SECRETS };
+        if self.access.is_some() && age.is_some_and(|age| age <= if is_refused { AGAIN } else { every }) {
             return false;
         }
-        let began = Instant::now();
         let Read { access, wrong, unusable, gone, certificate } =
             access::read(&shared.kube, group, self.access.as_deref(), shared.wall()).await;
-        // After a slow failure, the next passes go on without another one.
-        self.read = Some((if wrong.is_empty() { began } else { Instant::now() }, group.generation));
-        self.has_rested = true;
+        self.read = Some((Instant::now(), group.generation));
         self.unusable = unusable;
         self.checked = (group.pods.admin_secret.clone(), group.pods.tls_secret.clone());
         if self.certificate.as_ref().map(|(version, _)| version) != certificate.as_ref() {
@@ -83,7 +62,7 @@ impl Credentials {
         }
         self.error = (!wrong.is_empty()).then(|| wrong.join("; "));
         // It is not created at once if that was just tried.
-        let is_missing = gone && self.access.is_some() && read.is_some();
+        let is_missing = gone && self.access.is_some() && age.is_some();
         // If a Secret is gone, the operator goes on with the passwords that it read before.
         if let Some(access) = access {
             // If nothing has changed, the old value stays. Open connections refer to it, so a new one would be a second copy.
@@ -152,7 +131,6 @@ impl Credentials {
         if let Some(access) = self.access.as_ref().filter(|_| !group.paused && self.published != authorities) {
             self.published = authorities;
             let error = access::publish(kube, group, access, &snapshot.pods).await.err();
-            self.has_rested &= error.is_none();
             failures.work("publishing who signed its servers' certificates", error.map(|error| error.to_string()));
         }
         if self.endpoints.is_none() {

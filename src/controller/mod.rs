@@ -31,7 +31,6 @@ mod publish;
 mod queries;
 mod reconcile;
 mod rest;
-mod secret_changes;
 mod shared;
 mod snapshot;
 mod spec;

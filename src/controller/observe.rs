@@ -2,7 +2,6 @@
 
 use super::{
     act,
-    credentials::Urgency,
     failures::Failures,
     instances::Instances,
     nodes,
@@ -49,12 +48,7 @@ pub async fn observe(shared: &Shared, key: &Key, state: &mut State) -> Result<Ob
     act::collect(state).await;
     let group = spec(shared, &object, state).await.ok_or(Undecided::Retry(AGAIN))?;
     let snapshot = Snapshot::new(&shared.stores, &group);
-    let urgency = match state.rest {
-        _ if state.probes.is_login_refused() => Urgency::LoginRefused,
-        Some(_) => Urgency::AtRest,
-        None => Urgency::Usual,
-    };
-    if state.credentials.refresh(shared, &group, urgency).await {
+    if state.credentials.refresh(shared, &group, state.probes.is_login_refused()).await {
         state.applied.expire();
     }
     let instances = state.credentials.instances(shared, &group, &snapshot);
@@ -105,7 +99,7 @@ async fn spec(shared: &Shared, object: &AvailabilityGroup, state: &mut State) ->
         return None;
     };
     state.update.recall(&shared.kube, group, &mut state.failures).await;
-    state.protection.secrets.read(shared, group).await;
+    state.protection.secrets.read(&shared.kube, group).await;
     state.spec.set_authorities(state.protection.secrets.authorities(state.update.settled_pods()));
     state.spec.group().cloned()
 }

@@ -4,7 +4,6 @@ use super::{
     backoff::pause_of_watch,
     nodes,
     pod::WatchedPod,
-    secret_changes::SecretChanges,
     store::{Change, Store, Writer},
     unwatched::{Unwatched, api},
     wakeups::{Key, Wakeups},
@@ -68,7 +67,6 @@ pub struct Stores {
     pub failovers: Store<DeserializeGuard<Failover>>,
     pub backups: Store<DeserializeGuard<Backup>>,
     pub nodes: Store<Node>,
-    pub secrets: SecretChanges,
     /// Staged upgrades, without their content. A pass reads the upgrade on which it works, so that what one tenant
     /// writes there cannot hide the upgrades of others.
     pub upgrades: Store<Meta<RollingUpgrade>>,
@@ -106,10 +104,8 @@ pub fn start(
         None => watches.follow("Node".into(), Api::all(client.clone()), &any, nodes::stripped, on_node(wakeups, &pods)),
         Some(_) => Writer::new(nodes::stripped).store(),
     };
-    let Watches { again, unwatched, mut work, .. } = watches;
-    let secrets = SecretChanges::default();
-    work.push(Box::pin(secrets.clone().run(client.clone(), namespace.map(Into::into))));
-    let stores = Stores { again, unwatched, groups, pods, services, failovers, backups, nodes, secrets, upgrades };
+    let Watches { again, unwatched, work, .. } = watches;
+    let stores = Stores { again, unwatched, groups, pods, services, failovers, backups, nodes, upgrades };
     (stores, Box::pin(async move { drop(futures::future::join_all(work).await) }))
 }
 

@@ -23,7 +23,7 @@ pub(crate) const SILENT_LIMIT: f64 = 30.0;
 /// The longest allowed outage in seconds of a planned switchover. It is 4 s, and 1 s more because of the load.
 pub(crate) const PLANNED_LIMIT: f64 = 5.0;
 /// If the leading operator is gone, another one leads only after the Lease has expired.
-pub(crate) const LEASE: f64 = quorate::leader::rules::LEASE_DURATION.as_secs_f64();
+pub(crate) const LEASE: f64 = quorate::leader::rules::LONG.lease.as_secs_f64();
 
 /// The login of an application, and its password.
 pub(crate) const APPLICATION: (&str, &str) = ("shop", "Shop-4711-lab");

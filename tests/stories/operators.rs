@@ -143,13 +143,13 @@ async fn without_an_api_server_nothing_changes_and_writes_go_on() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn at_rest_no_secret_is_read_and_no_pod_is_listed_and_throttled_lists_slow_down() {
+async fn at_rest_no_pod_is_listed_and_throttled_lists_slow_down() {
     use crate::world::apiserver::{link::Act, request::Verb};
     let stage = Stage::ready(Setup::new(5_220)).await;
     stage.pass(seconds(90)).await;
     let (tell, requests) = std::sync::mpsc::channel();
     stage.link("operator").expect(u32::MAX, Act::Answer(429), move |request| {
-        if request.verb != Verb::Watch && request.plural != "leases" {
+        if request.verb == Verb::List {
             let _ = tell.send(request.plural.clone());
         }
         request.verb == Verb::List

@@ -3,10 +3,9 @@
 use crate::{
     controller::{
         access::{SECRETS, named},
-        shared::Shared,
         tls::BEGIN,
     },
-    k8s::text,
+    k8s::{Kube, text},
     model::{
         Group,
         backup::{ACCESS_KEY_ID, SECRET_ACCESS_KEY, STORE_AUTHORITIES},
@@ -24,8 +23,6 @@ const LONGEST: usize = 12 * 1_024;
 pub struct Secrets {
     /// When they were read, and for which generation of the spec.
     read: Option<(Instant, i64)>,
-    /// Whether all of them could be read.
-    is_complete: bool,
     /// The certificates of the CAs, by the name of their Secret.
     authorities: BTreeMap<String, Vec<String>>,
     pub(super) wrong: BTreeMap<String, String>,
@@ -33,22 +30,16 @@ pub struct Secrets {
 
 impl Secrets {
     /// Reads them, if that is due.
-    pub async fn read(&mut self, shared: &Shared, group: &Group) {
-        let is_fresh = |at: Instant| {
-            at.elapsed() < SECRETS || self.is_complete && shared.stores.secrets.none_since(&group.namespace, at)
-        };
-        if self.read.is_some_and(|(at, generation)| is_fresh(at) && generation == group.generation) {
+    pub async fn read(&mut self, kube: &Kube, group: &Group) {
+        if self.read.is_some_and(|(at, generation)| at.elapsed() < SECRETS && generation == group.generation) {
             return;
         }
         self.read = Some((Instant::now(), group.generation));
         let names: BTreeSet<_> = group.protection.stores().map(|store| &store.secret).collect();
         self.authorities.retain(|name, _| names.contains(name));
-        self.is_complete = true;
         for name in names {
             // An API server that does not answer is reported for the other Secrets of the group.
-            let found = named(&shared.kube, group, name, &[ACCESS_KEY_ID, SECRET_ACCESS_KEY]).await;
-            self.is_complete &= matches!(found, Ok(Ok(_)));
-            let Ok(found) = found else { continue };
+            let Ok(found) = named(kube, group, name, &[ACCESS_KEY_ID, SECRET_ACCESS_KEY]).await else { continue };
             let remedy = |why| format!("{why}; to go on: give it the keys {ACCESS_KEY_ID} and {SECRET_ACCESS_KEY}");
             let bundle = found.map(|(secret, _)| text(&secret, STORE_AUTHORITIES).unwrap_or_default());
             match bundle.map_err(remedy).and_then(|bundle| certificates(name, &bundle)) {
