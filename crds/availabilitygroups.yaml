@@ -1617,6 +1617,23 @@ spec:
               failover:
                 description: When the operator promotes a secondary without being asked.
                 properties:
+                  healthCheckLevel:
+                    description: |-
+                      For what a primary that runs is replaced. Each level includes those before it. Disabled: for nothing. Unresponsive: it
+                      accepts connections and answers none. System: sp_server_diagnostics reports an error of component system. Database:
+                      a database of the group is SUSPECT, RECOVERY_PENDING or OFFLINE. Default: Database.
+                    enum:
+                    - Disabled
+                    - Unresponsive
+                    - System
+                    - Database
+                    type: string
+                  healthCheckTimeoutSeconds:
+                    description: "Seconds for which that has to last. Default: 60."
+                    format: int32
+                    maximum: 3600
+                    minimum: 15
+                    type: integer
                   minimumIntervalSeconds:
                     description: "Shortest time between two unplanned failovers, in seconds: 0 to 86400. Default: 60."
                     format: int32
@@ -1635,6 +1652,13 @@ spec:
                     - RequireCommitQuorum
                     - Manual
                     type: string
+                  sessionTimeoutSeconds:
+                    description: |-
+                      Seconds for which replicas wait for a silent partner, and so the least time until a lost node is noticed. Microsoft
+                      recommends 10 or more: with less, a replica under heavy load may be taken for lost. Default: 10, or what a DBA has set.
+                    format: int32
+                    minimum: 5
+                    type: integer
                   suspectAfterSeconds:
                     description: "Seconds without an answer after which the primary is suspected to have failed: 1 to 600. Default: 3."
                     format: int32
@@ -3811,6 +3835,13 @@ spec:
                   failoverMode:
                     description: When the operator promotes a secondary without being asked.
                     type: string
+                  healthCheckLevel:
+                    description: For what a primary that runs is replaced.
+                    type: string
+                  healthCheckTimeoutSeconds:
+                    description: Seconds for which that has to last.
+                    format: int32
+                    type: integer
                   memoryLimitMib:
                     additionalProperties:
                       format: int64
@@ -3831,6 +3862,10 @@ spec:
                   secondaryConnections:
                     description: Which clients may connect to secondaries.
                     type: string
+                  sessionTimeoutSeconds:
+                    description: Seconds for which replicas wait for a silent partner.
+                    format: int32
+                    type: integer
                   suspectAfterSeconds:
                     description: Seconds without an answer after which the primary is suspected to have failed.
                     format: int32
@@ -4102,6 +4137,11 @@ spec:
                     - state
                     - twin
                     type: object
+                  unhealthy:
+                    description: >-
+                      What was wrong with the old primary, if it failed a health check. While this is
+                      set, health checks move the role no more.
+                    type: string
                   voters:
                     description: Voters of the largest membership that may be in force.
                     items:
@@ -4178,6 +4218,11 @@ spec:
                 - kind
                 - to
                 type: object
+              lastValidSpec:
+                description: >-
+                  The settings in force, as JSON. While a part of the spec is invalid, that part
+                  is taken from here.
+                type: string
               logins:
                 description: >-
                   Names of the logins in the spec, and of those that were taken out of it and
@@ -4280,6 +4325,12 @@ spec:
               sequenceNumber:
                 description: Sequence number of the primary, `major:minor`.
                 type: string
+              sessionTimeoutSet:
+                description: >-
+                  The session timeout that the operator has set, and that it takes back when the
+                  spec has none.
+                format: int32
+                type: integer
               synced:
                 description: "Number of synchronized secondaries, and of all synchronous secondaries that the spec asks for: `2/2`."
                 type: string
