@@ -43,9 +43,7 @@ pub struct Queries {
 impl Queries {
     /// Whether a pass has an answer to take, or a query to repeat.
     pub fn is_due(&self) -> bool {
-        // Later answers about log backups can wait for the next pass.
-        let lacks_log_backups = self.log_backups.get().is_none() && self.log_backups.is_due(SELDOM);
-        self.reading_users.is_some() || lacks_log_backups || self.unlisted_logins.is_due(SELDOM)
+        self.reading_users.is_some() || self.log_backups.is_due(SELDOM) || self.unlisted_logins.is_due(SELDOM)
     }
 
     /// Reads users and log backups from a primary that serves. `backed_up` are further databases whose users matter.

@@ -63,10 +63,6 @@ impl Rest {
                 turn = &mut turn, if is_due => return Some(turn),
                 () = sleep_until(turns.tick(pause)) => {}
             }
-            // Queries in the background may have outlasted the pass.
-            if ended.elapsed() < pause * 3 {
-                self.instances.release(&self.primary);
-            }
             is_due = has_work() || ended.elapsed() >= self.longest;
             if is_due && let Some(turn) = turn.as_mut().now_or_never() {
                 return Some(turn);

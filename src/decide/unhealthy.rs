@@ -52,6 +52,9 @@ fn obstacle(view: &View<'_>, symptom: &Symptom) -> Option<String> {
     let stays = |why: &str, remedy: &str| Some(format!("it stays primary, because {why}; to go on: {remedy}"));
     let by_hand = "see its error log, or move the primary with a Failover of mode Planned";
     let restart = format!("see its error log, and delete pod {primary} to restart it");
+    if view.observation.group.paused {
+        return stays("spec.paused is true", "set it to false");
+    }
     if check.level < symptom.level {
         return stays(&format!("spec.failover.healthCheckLevel is {}", check.level), by_hand);
     }

@@ -131,6 +131,10 @@ async fn a_route_that_is_refused_is_told_at_once_and_keeps_no_replica_from_getti
 #[tokio::test(start_paused = true)]
 async fn an_object_that_is_refused_is_tried_less_and_less_often_and_another_spec_at_once() {
     let stage = Stage::ready(Setup::new(137)).await;
+    // Storing the settings of the pods is other work, with attempts of its own.
+    let set = || stage.plane.api.find("statefulsets", "shop", "orders").unwrap();
+    let is_stored = |_: &Stage| set()["metadata"]["annotations"]["quorate.dev/old-settings"].is_string();
+    stage.until("the settings are stored", seconds(70), is_stored).await;
     let tries = Arc::new(AtomicU32::new(0));
     let counted = tries.clone();
     let sets = move |request: &Request| {
