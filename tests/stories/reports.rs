@@ -186,6 +186,10 @@ pub fn take_away(stage: &Stage, lost: &str, failure: Failure) -> Arc<AtomicU32> 
     stage.link("operator").expect(u32::MAX, failure.act, move |request| {
         let exists = api.find(&request.plural, &request.namespace, &request.name).is_some();
         let hit = right(request, exists) == lost;
+        // Most kinds are listed only when their watch has fallen behind.
+        if request.verb == Verb::Watch && right(request, exists).replacen("watch", "list", 1) == lost {
+            api.compact();
+        }
         count.fetch_add(u32::from(hit), Ordering::Relaxed);
         hit
     });
