@@ -57,10 +57,12 @@ pub fn claims(pod: &Value) -> Vec<String> {
         .collect()
 }
 
-/// Whether a node has the labels that a pod asks for. All nodes count as Linux on x86-64.
+/// Whether a node has the labels that a pod asks for. All nodes count as Linux on x86-64, and as part of every region.
 fn selects(pod: &Value, node: &Value) -> bool {
     let labels = pod["spec"]["nodeSelector"].as_object().into_iter().flatten();
-    let mut labels = labels.filter(|(name, _)| !["kubernetes.io/arch", "kubernetes.io/os"].contains(&name.as_str()));
+    let mut labels = labels.filter(|(name, _)| {
+        !["kubernetes.io/arch", "kubernetes.io/os", "topology.kubernetes.io/region"].contains(&name.as_str())
+    });
     labels.all(|(name, value)| node["metadata"]["labels"][name] == *value)
 }
 
