@@ -88,6 +88,7 @@ pub fn watch_batch(group: &GroupName) -> String {
         "\
 SELECT g.sequence_number AS number,
 (SELECT COUNT(*) FROM sys.dm_hadr_availability_replica_states AS s WHERE s.group_id = g.group_id AND s.connected_state = 1) AS connected,
+(SELECT COUNT(*) FROM sys.dm_db_mirroring_connections AS m WHERE m.state_desc <> N'CLOSED') AS connections,
 (SELECT COUNT(*) FROM sys.databases AS d WHERE d.database_id > 4 AND d.state = 0) AS usable
 FROM sys.availability_groups AS g
 JOIN sys.dm_hadr_availability_replica_states AS r ON r.group_id = g.group_id AND r.is_local = 1 AND r.role = 1
@@ -101,7 +102,12 @@ pub fn is_unchanged(answer: &[Vec<Row>], known: &Facts) -> bool {
     let Some((row, group)) = answer.iter().flatten().next().map(Cells).zip(known.group.as_ref()) else { return false };
     let connected = group.members.values().filter(|member| member.connected).count();
     let usable = known.databases.values().filter(|database| database.state == "ONLINE").count();
-    let expected = [("number", group.number.0), ("connected", connected as i64), ("usable", usable as i64)];
+    let expected = [
+        ("number", group.number.0),
+        ("connected", connected as i64),
+        ("connections", known.setup.connections.into()),
+        ("usable", usable as i64),
+    ];
     expected.into_iter().all(|(column, value)| row.number(column) == Ok(Some(value)))
 }
 
