@@ -49,6 +49,8 @@ pub struct Twin {
     cards: Option<(Instant, Option<Card>)>,
     instances: BTreeMap<ReplicaName, Instance>,
     probes: BTreeMap<ReplicaName, Task<Result<Instance, Error>>>,
+    /// When the last probe of the primary began, in seconds since 1970.
+    primary_asked_at: i64,
     exchange: Exchange,
     unlinked_since: Option<i64>,
     in_sync_at: BTreeMap<DatabaseName, i64>,
@@ -130,7 +132,7 @@ impl Twin {
         }
         observation.twin.unlinked_since = self.unlinked_since;
         observation.twin.in_sync_at = std::mem::take(&mut self.in_sync_at);
-        self.in_sync_at = twin::in_sync_at(observation);
+        self.in_sync_at = twin::in_sync_at(observation, self.primary_asked_at);
         observation.twin.in_sync_at.clone_from(&self.in_sync_at);
     }
 
@@ -168,6 +170,9 @@ impl Twin {
             let databases = facts.databases.keys().filter(|_| is_primary).cloned().collect();
             let (all, replica) = (instances.clone(), name.clone());
             self.probes.entry(name.clone()).or_insert_with(|| {
+                if is_primary {
+                    self.primary_asked_at = observation.at / 1_000;
+                }
                 Task::spawn(async move {
                     let asked = ProbeQuery { group: &all.group.name, databases: &databases };
                     sql::twin::read_probe(&asked, &all.run(&replica, &query(sql::twin::probe(&asked))).await?)

@@ -22,13 +22,13 @@ fn last_commits<'a>(pair: &Pair<'a>, name: &DatabaseName) -> Option<(&'a Commit,
     }
 }
 
-/// What `in_sync_at` is after this observation.
-pub fn in_sync_at(observation: &Observation) -> BTreeMap<DatabaseName, i64> {
+/// What `in_sync_at` is after this observation. A probe may wait for a commit, so its answer holds for `asked_at` only.
+pub fn in_sync_at(observation: &Observation, asked_at: i64) -> BTreeMap<DatabaseName, i64> {
     let Some((pair, own)) = Pair::observed(observation).and_then(|pair| Some((pair, pair.fresh()?))) else {
         return observation.twin.in_sync_at.clone();
     };
     let now = if pair.record.state.leads() {
-        Some(observation.at / 1_000)
+        Some(asked_at)
     } else {
         observation.twin.reading.as_ref().map(|it| it.written_at)
     };
