@@ -97,6 +97,15 @@ impl<T: Send + 'static> Background<T> {
     where
         F: Future<Output = Option<T>> + Send + 'static,
     {
+        self.ask_and_wait(every, PENDING, question).await;
+    }
+
+    /// The same, but the pass that starts the query waits up to `patience`. That saves the pass that would take the answer.
+    pub async fn ask_and_wait<F>(&mut self, every: Duration, patience: Duration, question: impl FnOnce() -> F)
+    where
+        F: Future<Output = Option<T>> + Send + 'static,
+    {
+        let patience = if self.task.is_none() { patience } else { PENDING };
         if self.task.is_none() {
             if self.at.is_some_and(|at| at.elapsed() < every) {
                 return;
@@ -104,7 +113,7 @@ impl<T: Send + 'static> Background<T> {
             self.at = Some(Instant::now());
             self.task = Some(Task::spawn(question()));
         }
-        if let Some(Ok(Some(read))) = ended(&mut self.task, PENDING).await {
+        if let Some(Ok(Some(read))) = ended(&mut self.task, patience).await {
             self.read = Some(read);
         }
     }

@@ -17,7 +17,7 @@ use std::{
 
 const USERS: &str = "reading the users of its databases";
 const LOG_BACKUPS: &str = "reading when its logs were backed up";
-/// How long a pass waits for the users.
+/// How long a pass waits for the users, and for the log backups.
 const PATIENCE: Duration = Duration::from_millis(150);
 
 /// The users of a primary's databases.
@@ -108,7 +108,7 @@ impl Queries {
                 })
             }
         };
-        self.log_backups.ask(SELDOM, ask).await;
+        self.log_backups.ask_and_wait(SELDOM, PATIENCE, ask).await;
         self.log_backups.get()?.1.clone()
     }
 
