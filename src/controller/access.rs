@@ -53,6 +53,8 @@ pub struct Read {
     pub gone: bool,
     /// The version of the TLS Secret, if it is good.
     pub certificate: Option<String>,
+    /// The names and versions of the Secrets that the spec names.
+    pub named: Vec<(String, String)>,
 }
 
 impl Read {
@@ -66,7 +68,10 @@ impl Read {
         needed_by: Option<&str>,
     ) -> Result<(Data, String), String> {
         let why = match (named(kube, group, name, keys).await, needed_by) {
-            (Ok(Ok(found)), _) => return Ok(found),
+            (Ok(Ok((secret, version))), _) => {
+                self.named.extend(needed_by.map(|_| (name.into(), version.clone())));
+                return Ok((secret, version));
+            }
             (Ok(Err(why)), None) => {
                 self.gone = true;
                 return Err(why);

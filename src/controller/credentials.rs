@@ -21,12 +21,26 @@ use tokio::time::Instant;
 /// How often the operator reads the Secrets while something is wrong with them.
 const WRONG_SECRETS: Duration = Duration::from_secs(5);
 
+/// How soon a change of a Secret has to be noticed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Urgency {
+    AtRest,
+    Working,
+    LoginRefused,
+}
+
 #[derive(Default)]
 pub struct Credentials {
     /// What the Secrets hold.
     access: Option<Arc<Access>>,
     /// When they were read, and for which generation of the spec. `None`: they have to be read.
     read: Option<(Instant, i64)>,
+    /// Until then, a group at rest leaves out the Secrets that Quorate generates.
+    turn: Option<Instant>,
+    /// When those were read.
+    read_all: Option<Instant>,
+    /// The names and versions of the others.
+    named: Vec<(String, String)>,
     /// What was wrong with them.
     error: Option<String>,
     /// Why a pod could not start with them.
@@ -44,17 +58,31 @@ pub struct Credentials {
 }
 
 impl Credentials {
-    /// Reads the Secrets if that is due, which is sooner while an instance refuses a login. Returns whether a Secret that
-    /// Quorate generates itself has to be re-created.
-    pub async fn refresh(&mut self, shared: &Shared, group: &Group, is_refused: bool) -> bool {
-        let age = self.read.filter(|(_, generation)| *generation == group.generation).map(|(at, _)| at.elapsed());
-        let every = if self.error.is_some() || self.unusable.is_some() { WRONG_SECRETS } else { SECRETS };
-        if self.access.is_some() && age.is_some_and(|age| age <= if is_refused { AGAIN } else { every }) {
+    /// Reads the Secrets if that is due. Returns whether a Secret that Quorate generates itself has to be re-created.
+    pub async fn refresh(&mut self, shared: &Shared, group: &Group, urgency: Urgency) -> bool {
+        let is_wrong = self.error.is_some() || self.unusable.is_some();
+        let is_routine = urgency == Urgency::AtRest && !is_wrong;
+        let read = self.read.filter(|(_, generation)| *generation == group.generation);
+        let age = read.and_then(|(at, _)| if is_routine { Some(at) } else { self.read_all }).map(|at| at.elapsed());
+        let every = match urgency {
+            Urgency::LoginRefused => AGAIN,
+            _ if is_wrong => WRONG_SECRETS,
+            _ => SECRETS,
+        };
+        if self.access.is_some() && age.is_some_and(|age| age <= every) {
             return false;
         }
-        let Read { access, wrong, unusable, gone, certificate } =
+        let waits = is_routine && age.is_some() && self.turn.is_some_and(|turn| turn > Instant::now());
+        if waits && self.named_are_unchanged(&shared.kube, group).await {
+            self.read = Some((Instant::now(), group.generation));
+            return false;
+        }
+        let Read { access, wrong, unusable, gone, certificate, named } =
             access::read(&shared.kube, group, self.access.as_deref(), shared.wall()).await;
         self.read = Some((Instant::now(), group.generation));
+        self.read_all = Some(Instant::now());
+        self.turn = Some(shared.routine_reads.next_turn(self.turn));
+        self.named = named;
         self.unusable = unusable;
         self.checked = (group.pods.admin_secret.clone(), group.pods.tls_secret.clone());
         if self.certificate.as_ref().map(|(version, _)| version) != certificate.as_ref() {
@@ -72,6 +100,15 @@ impl Credentials {
             self.published = None;
         }
         is_missing
+    }
+
+    async fn named_are_unchanged(&self, kube: &Kube, group: &Group) -> bool {
+        for (name, known) in &self.named {
+            if !matches!(kube.versioned_secret(&group.namespace, name).await, Ok(Some((_, now))) if now == *known) {
+                return false;
+            }
+        }
+        true
     }
 
     /// Makes the next pass read the Secrets.

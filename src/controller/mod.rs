@@ -31,6 +31,7 @@ mod publish;
 mod queries;
 mod reconcile;
 mod rest;
+mod routine_reads;
 mod shared;
 mod snapshot;
 mod spec;
@@ -172,6 +173,7 @@ async fn lead(options: Options, mut permits: Permits) {
         cluster_chooses_user,
         places: Places::new(options.updates_at_once),
         turns: Turns::new(),
+        routine_reads: routine_reads::RoutineReads::default(),
         health: options.health,
         wall: options.wall,
         random: options.random,

@@ -2,6 +2,7 @@
 
 use super::{
     act,
+    credentials::Urgency,
     failures::Failures,
     instances::Instances,
     nodes,
@@ -48,7 +49,12 @@ pub async fn observe(shared: &Shared, key: &Key, state: &mut State) -> Result<Ob
     act::collect(state).await;
     let group = spec(shared, &object, state).await.ok_or(Undecided::Retry(AGAIN))?;
     let snapshot = Snapshot::new(&shared.stores, &group);
-    if state.credentials.refresh(shared, &group, state.probes.is_login_refused()).await {
+    let urgency = match state.pace.reason() {
+        _ if state.probes.is_login_refused() => Urgency::LoginRefused,
+        Some(reason) if reason.is_rest() => Urgency::AtRest,
+        _ => Urgency::Working,
+    };
+    if state.credentials.refresh(shared, &group, urgency).await {
         state.applied.expire();
     }
     let instances = state.credentials.instances(shared, &group, &snapshot);

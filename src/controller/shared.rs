@@ -4,6 +4,7 @@ use super::{
     backoff::Outage,
     mailbox::Mailbox,
     objects::{Keys, Random},
+    routine_reads::RoutineReads,
     turns::Turns,
     update::Places,
     watch::Stores,
@@ -38,6 +39,7 @@ pub struct Shared {
     pub cluster_chooses_user: bool,
     pub places: Places,
     pub turns: Turns,
+    pub routine_reads: RoutineReads,
     /// What upgrades send to the cluster of their production's twin, and what they hear from there.
     pub outbox: Mailbox,
     pub inbox: Mailbox,

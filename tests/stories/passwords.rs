@@ -248,6 +248,30 @@ async fn a_new_password_of_sa_reaches_every_instance_whoever_knows_the_old_one()
 }
 
 #[tokio::test(start_paused = true)]
+async fn among_many_groups_generated_secrets_wait_for_their_turn_and_named_ones_do_not() {
+    let stage = with_login(5_230).await;
+    let api = &stage.plane.api;
+    let mut other = Setup::new(0).spec(|spec| spec["paused"] = true.into()).desired;
+    // Their turns fill four minutes.
+    for number in 0..384 {
+        let name = format!("other-{number}");
+        other["metadata"]["name"] = name.clone().into();
+        api.kubectl_apply(&other).unwrap();
+        stage.pass(seconds(1) / 20).await;
+        api.remove("user", "availabilitygroups", "shop", &name, None);
+    }
+    stage.pass(seconds(35)).await;
+    secret(&stage, "shop-db", &json!({ "password": NEW }));
+    stage.pass(seconds(35)).await;
+    assert_eq!(stage.refusal(&direct("orders-0"), "shop", NEW).await, None);
+    secret(&stage, "orders-admin", &json!({ "password": NEW }));
+    stage.pass(seconds(40)).await;
+    assert_eq!(stage.refusal(&direct("orders-0"), "sa", NEW).await, Some(18_456));
+    stage.pass(seconds(150)).await;
+    assert_eq!(stage.refusal(&direct("orders-0"), "sa", NEW).await, None);
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_instance_that_lets_no_administrator_in_is_named_before_one_is_needed() {
     let stage = with_login(86).await;
     stage.stop("operator").await;

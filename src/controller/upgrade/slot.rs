@@ -7,7 +7,7 @@ use crate::{
     },
     controller::{
         background::Task,
-        credentials::Credentials,
+        credentials::{Credentials, Urgency},
         instances::{Instances, query},
         probes::WAIT,
         shared::Shared,
@@ -77,7 +77,7 @@ impl SlotObserver {
         }
         let desired = self.desired.clone()?;
         let snapshot = Snapshot::new(&shared.stores, &desired);
-        self.credentials.refresh(shared, &desired, false).await;
+        self.credentials.refresh(shared, &desired, Urgency::Working).await;
         let instances = self.credentials.instances(shared, &desired, &snapshot);
         let instances = Instances { servers: shared.upgrade_servers.clone(), ..instances };
         let facts = self.probe(&instances, databases).await;

@@ -1,0 +1,42 @@
+//! Limits what groups at rest read from the API server. The operator may not list or watch Secrets, so it polls them by name.
+
+use parking_lot::Mutex;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// The time between the turns of two groups. Each reads five generated objects, which makes eight reads a second.
+const APART: Duration = Duration::from_millis(625);
+
+/// The last turn that was given out.
+#[derive(Default)]
+pub struct RoutineReads(Mutex<Option<Instant>>);
+
+impl RoutineReads {
+    /// When a group that has just read its generated Secrets may do so again. It keeps a turn that has not come yet.
+    pub fn next_turn(&self, held: Option<Instant>) -> Instant {
+        let now = Instant::now();
+        held.filter(|turn| *turn > now).unwrap_or_else(|| {
+            let mut last = self.0.lock();
+            let turn = last.map_or(now, |last| now.max(last + APART));
+            *last.insert(turn)
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn groups_take_turns_and_one_that_reads_early_delays_no_other() {
+        let reads = RoutineReads::default();
+        let began = Instant::now();
+        let turns: Vec<_> = (0..3).map(|_| reads.next_turn(None) - began).collect();
+        assert_eq!(turns, [Duration::ZERO, APART, APART * 2]);
+        assert_eq!(reads.next_turn(Some(began + APART)), began + APART);
+        assert_eq!(reads.next_turn(Some(began)), began + APART * 3);
+        tokio::time::sleep(APART * 100).await;
+        assert_eq!(reads.next_turn(None), Instant::now());
+        assert_eq!(reads.next_turn(None), Instant::now() + APART, "unused turns are not saved up");
+    }
+}
