@@ -2,7 +2,7 @@
 
 use std::process::{Command, Stdio};
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::shop::*;
 use crate::support::*;
@@ -19,14 +19,27 @@ fn wait_for_reason(seconds: u64, wanted: &str) -> String {
 
 #[test]
 #[ignore = "needs the lab"]
-fn a_bad_image_touches_nobody_and_a_bad_setting_one_secondary_until_it_is_corrected() {
+fn a_bad_image_or_placement_touches_nobody_and_a_bad_setting_one_secondary_until_it_is_corrected() {
     let (_namespace, _healed, primary) = ready_group();
     let (writer, before) = (Writer::start(), pods());
     // The group may be that of an earlier test, with any primary.
     let first = if primary == "orders-2" { "orders-1" } else { "orders-2" };
     let restarted =
         || pods().into_iter().filter(|(pod, uid)| before[pod] != *uid).map(|(pod, _)| pod).collect::<Vec<_>>();
-    patch(r#"{"image": "lab.local/sqlservr:missing"}"#);
+    let resources = group()["spec"]["resources"].clone();
+    let huge = json!({ "requests": { "memory": "4Ti" }, "limits": { "memory": "4Ti" } });
+    for (mistake, words) in [
+        (json!({ "pod": { "priorityClassName": "hihg" } }), "no PriorityClass"),
+        (json!({ "pod": { "priorityClassName": null, "nodeSelector": { "disk": "fats" } } }), "affinity/selector"),
+        (json!({ "pod": null, "resources": huge }), "Insufficient memory"),
+    ] {
+        patch(&mistake.to_string());
+        wait_for(90, words, &GROUP, |group| {
+            let message = group["status"]["update"]["message"].as_str()?;
+            (reason(group, "Ready") == "UpdateBlocked" && message.contains(words)).then_some(())
+        });
+    }
+    patch(&json!({ "resources": resources, "image": "lab.local/sqlservr:missing" }).to_string());
     let told = wait_for_reason(90, "ImageUnusable");
     assert!(told.contains("lab.local/sqlservr:missing cannot be used on node n"), "{told}");
     assert_eq!(pods(), before, "no pod has restarted");
