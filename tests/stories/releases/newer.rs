@@ -128,10 +128,11 @@ async fn an_upgrade_waits_while_one_of_its_groups_is_too_new() {
         condition_of(&stage.rolling_upgrade(), "Stalled") == Some(("True".into(), "NewerFormat".into()))
     };
     stage.until("the upgrade says so", seconds(60), says).await;
-    let before = effects(&stage, "orders-0: ");
+    let effects = || ["orders-0: ", "orders-1: "].map(|instance| effects(&stage, instance));
+    let before = effects();
     stage.plane.api.change("user", "rollingupgrades", "shop", "shop-v2", |it| it["spec"]["abort"] = true.into());
     stage.pass(seconds(30)).await;
-    stage.check(says(&stage) && effects(&stage, "orders-0: ") == before, "it has gone on");
+    stage.check(says(&stage) && effects() == before, "it has gone on");
     mark(&stage, "orders-1", Format::CURRENT).await;
     stage.change(|spec| spec["paused"] = false.into());
     assert!(stage.comes_to("RolledBack").await);
