@@ -10,6 +10,7 @@ use super::{
     health,
     opening::{blocked, elect_again},
     timing::{ASKED_FOR, COUNTING, PATIENCE, POLL, REFUSED, ROLE_CHANGE, STEPS_DOWN},
+    unhealthy,
     voters::{Counted, counted, elect, follows_unhealthy, to_count},
 };
 use crate::model::{FailoverMode, ReplicaName};
@@ -56,6 +57,10 @@ pub fn open(view: &View<'_>, old_primary: OldPrimary) -> Plan {
     }
     let asked = to_count(view, old_primary, &counted);
     let enough = counted.len() as u32 >= view.need();
+    let restart = unhealthy::restart_to_cut_off(view);
+    if old_primary == OldPrimary::CutOff && !enough && !restart.is_empty() {
+        return ask(restart);
+    }
     if target_is_awaited(view, &counted) || !asked.is_empty() && (!enough || view.observation.election_age < PATIENCE) {
         return ask(asked);
     }

@@ -2,12 +2,12 @@
 
 use super::{
     Election, Plan, Reason, Step,
-    diagnose::View,
+    diagnose::{View, follows},
     election::{Cause, OldPrimary},
     health::{Symptom, is_healthy, symptom},
     observation::GroupDatabase,
     opening::open_election,
-    timing::YOUNG,
+    timing::{STILL_CONNECTED, YOUNG},
 };
 use crate::model::{FailoverMode, Mode, ReplicaName, Role, group::HealthCheckLevel};
 use std::time::Duration;
@@ -101,6 +101,19 @@ pub fn forget(view: &View<'_>, record: &mut Election) {
     if view.observation.replicas.get(record.primary()).is_some_and(|own| own.health.healthy_for >= HEALTHY) {
         record.cause.unhealthy = None;
     }
+}
+
+/// Restarts an unhealthy primary from which the voters of an election cannot be cut off. To the election that is a crash.
+pub fn restart_to_cut_off(view: &View<'_>) -> Vec<Step> {
+    let Some(name) = view.record.cause.unhealthy_primary() else { return vec![] };
+    let is_followed = view.answering().any(|(voter, _, group)| voter != name && follows(group, name));
+    let runs = view.observation.replicas.get(name).is_some_and(|replica| !replica.pod.deleting);
+    let others = view.answering().filter(|(voter, ..)| *voter != name).count() as u32;
+    if view.observation.election_age < STILL_CONNECTED || !is_followed || !runs || others < view.need() {
+        return vec![];
+    }
+    let message = format!("{name} is unhealthy and its secondaries cannot disconnect; its pod is deleted");
+    vec![Step::DeletePod(name.clone()), Step::EmitEvent { reason: Reason::InstanceRestarted, message }]
 }
 
 /// Restarts the instance that was replaced, if it is still unhealthy or keeps its role. Its clients would wait for ever.

@@ -308,9 +308,14 @@ fn if_a_stopped_endpoint_cut_nothing_two_replicas_would_acknowledge() {
 /// pass of the undisturbed failover that has effects.
 #[test]
 fn replacing_an_unhealthy_primary_keeps_the_rules_within_the_bounds() {
-    let symptoms = [(Diagnosis::Unanswered, false), (Diagnosis::SystemError, false), (Diagnosis::SystemError, true)];
+    let symptoms = [
+        (Diagnosis::Unanswered, false, false),
+        (Diagnosis::SystemError, false, false),
+        (Diagnosis::SystemError, true, false),
+        (Diagnosis::Unanswered, true, true),
+    ];
     for (row, (synchronous, witness, quorum)) in [(3, false, 1), (3, false, 0), (2, true, 0)].into_iter().enumerate() {
-        for (column, (diagnosis, keeps_its_role)) in symptoms.into_iter().enumerate() {
+        for (column, (diagnosis, keeps_its_role, holds_partners)) in symptoms.into_iter().enumerate() {
             let variant = FailoverEngine::ALL[(row + column) % 3];
             // Only the searches assume that a partner can be called without its certificate.
             let mut world =
@@ -318,6 +323,7 @@ fn replacing_an_unhealthy_primary_keeps_the_rules_within_the_bounds() {
             let primary = world.instance("orders-0");
             primary.diagnosis = Some(diagnosis);
             primary.keeps_its_role = keeps_its_role;
+            primary.holds_partners = holds_partners;
             primary.unreachable = diagnosis == Diagnosis::Unanswered;
             let end = world.clock + Duration::from_secs(60);
             let mut before = None;

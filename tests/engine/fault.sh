@@ -1,7 +1,7 @@
 #!/bin/sh
 # Causes a fault in the container orders-0 of compose.yaml.
 #
-#   fault.sh damage|cure|freeze|thaw
+#   fault.sh damage|hang|cure|freeze|thaw
 set -eu
 
 compose() { docker compose --file "$(dirname "$0")/compose.yaml" "$@"; }
@@ -18,6 +18,16 @@ truncate --size 0 /var/opt/mssql/data/shop.mdf /var/opt/mssql/data/shop_log.ldf
 wait
 END
     ;;
+hang)
+    # Each waiting session keeps a worker thread, until none is left for a login.
+    compose exec -T orders-0 sh -s <<'END'
+export SQLCMDPASSWORD="$MSSQL_SA_PASSWORD"
+sql() { /opt/mssql-tools*/bin/sqlcmd -C -S localhost -U sa -l 600 -Q "$1"; }
+sql "EXEC sp_configure 'show advanced options', 1; RECONFIGURE; EXEC sp_configure 'max worker threads', 128; RECONFIGURE WITH OVERRIDE;"
+for _ in $(seq 160); do sql "WAITFOR DELAY '00:10:00';" >/dev/null 2>&1 & done
+sleep 20
+END
+    ;;
 cure)
     # The next question drops the database, and creates one with the same files.
     compose exec -T orders-0 rm -f /var/opt/mssql/data/shop.mdf /var/opt/mssql/data/shop_log.ldf
@@ -25,5 +35,5 @@ cure)
     ;;
 freeze) compose pause orders-0 ;;
 thaw) compose unpause orders-0 ;;
-*) echo "usage: $0 damage|cure|freeze|thaw" >&2; exit 2 ;;
+*) echo "usage: $0 damage|hang|cure|freeze|thaw" >&2; exit 2 ;;
 esac

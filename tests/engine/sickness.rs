@@ -19,8 +19,10 @@ questions! { ABOUT_SICKNESS;
         "`damage_leaves_secondaries_ready`: else such a primary cannot be replaced" => stays_ready;
     "Does a secondary still say SYNCHRONIZED while the primary's database is damaged?" either,
         "`damage_shows_on_secondaries`" => says_synchronized;
-    "Can the secondaries of a primary with a damaged database stop their endpoints, and is one of them then promoted?" yes,
-        "`endpoint_stops_beside_sick_primary`: else only OFFLINE or a restart ends such a primary" => is_left;
+    "Can the secondaries of a primary with a damaged database stop their endpoints, and is one of them then promoted?" either,
+        "`endpoint_stops_beside_sick_primary`: else Quorate restarts such a primary first" => is_left;
+    "Can the secondaries of a primary that answers nobody stop their endpoints, and is one of them then promoted?" either,
+        "`endpoint_stops_beside_sick_primary`: the same" => hung_is_left;
     "Does a changed SESSION_TIMEOUT hold for a connection that is already open?" yes,
         "`session_timeout_changes_at_once`; `spec.failover.sessionTimeoutSeconds`: else only for later ones" => timeout_changes;
 }
@@ -28,6 +30,7 @@ questions! { ABOUT_SICKNESS;
 #[derive(Clone, Copy, Debug)]
 enum Fault {
     Damage,
+    Hang,
     Cure,
     Freeze,
     Thaw,
@@ -44,6 +47,7 @@ fn cause(instances: &Instances, fault: Fault) -> Result<(), String> {
     let instance = running.lock().unwrap()[&0].clone();
     match fault {
         Fault::Damage => instance.damage(SHOP, Damage::RecoveryPending).unwrap(),
+        Fault::Hang => instance.hang(),
         Fault::Cure => instance.cure().unwrap(),
         Fault::Freeze => net.freeze(replica(0).as_str()),
         Fault::Thaw => net.thaw(replica(0).as_str()),
@@ -98,7 +102,23 @@ async fn says_synchronized(instances: &Instances) -> Found {
 }
 
 async fn is_left(instances: &Instances) -> Found {
-    while_damaged(instances, failover_when_cut_off(instances)).await
+    while_damaged(instances, cut_off(instances)).await
+}
+
+async fn hung_is_left(instances: &Instances) -> Found {
+    cause(instances, Fault::Hang)?;
+    let found = match timeout(PATIENCE, instances.state(0)).await {
+        Ok(Ok(_)) => Err("the instance still answers".into()),
+        _ => cut_off(instances).await,
+    };
+    cause(instances, Fault::Cure)?;
+    instances.until(0, |state| !state.role.is_empty()).await?;
+    found
+}
+
+/// An endpoint that does not stop is an answer, too.
+async fn cut_off(instances: &Instances) -> Found {
+    failover_when_cut_off(instances).await.or_else(|error| answer(true, format!("no, {error}")))
 }
 
 async fn timeout_changes(instances: &Instances) -> Found {

@@ -9,6 +9,7 @@ const REPLACED: Duration = Duration::from_secs(35 + 15 + 10 + 25);
 
 fn setup(seed: u64) -> Setup {
     Setup::new(seed)
+        .switch(|it| it.endpoint_stops_beside_sick_primary = true)
         .spec(|spec| spec["failover"] = json!({ "healthCheckTimeoutSeconds": 15, "minimumIntervalSeconds": 0 }))
 }
 
@@ -70,6 +71,26 @@ async fn a_hung_primary_is_replaced_and_restarted() {
     is_replaced(&stage, "has answered none").await;
     stage.ends_well(seconds(300), clients).await;
     assert_eq!(stage.events("InstanceRestarted").len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_hung_primary_whose_secondaries_cannot_disconnect_is_restarted_first() {
+    let (stage, clients) = with_clients(setup(5_205).switch(|it| it.endpoint_stops_beside_sick_primary = false)).await;
+    stage.hang("orders-0");
+    is_replaced(&stage, "has answered none").await;
+    stage.ends_well(seconds(300), clients).await;
+    assert_eq!(stage.events("InstanceRestarted").len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_damaged_primary_stays_and_says_why_if_no_secondary_is_ready() {
+    let (stage, clients) = with_clients(setup(5_206).switch(|it| it.damage_leaves_secondaries_ready = false)).await;
+    stage.damage("orders-0", "orders", "RECOVERY_PENDING");
+    is_unavailable(&stage, "NotOnline", "no secondary is known to be healthy and synchronized").await;
+    stage.pass(seconds(20)).await;
+    assert_eq!(stage.routed(), "orders-0");
+    stage.cure("orders-0");
+    stage.ends_well(seconds(120), clients).await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -38,11 +38,13 @@ impl World {
         let members = self.group.replicas.clone();
         let connected = self.connected(&who).is_some();
         let seed = self.instances.values().find_map(|i| i.copy.clone().filter(|c| c.role == Role::Primary));
+        let is_held = connected && self.instances.values().any(|instance| instance.holds_partners);
         let Some(instance) = self.reachable(&who).filter(|instance| !is_older(step, instance.epoch)) else {
             return false;
         };
         match step {
             Step::StopEndpoint { although_connected: false, .. } if connected => return false,
+            Step::StopEndpoint { .. } if is_held => return false,
             Step::Offline { .. } if instance.keeps_its_role => return false,
             Step::StoreEpoch { epoch, .. } => instance.epoch = *epoch,
             Step::StopEndpoint { epoch, .. } => {

@@ -42,6 +42,8 @@ pub struct Instance {
     pub diagnosis: Option<Diagnosis>,
     /// OFFLINE has no effect while it is primary.
     pub keeps_its_role: bool,
+    /// Replicas that are connected to it cannot stop their endpoints.
+    pub holds_partners: bool,
     pub partners: BTreeMap<ReplicaName, bool>,
     pub epoch: u64,
     /// The epoch of the last SET (ROLE = SECONDARY).
@@ -284,6 +286,7 @@ impl World {
         (instance.session, instance.pending) = (None, None);
         instance.unreachable &= instance.diagnosis.take().is_none();
         instance.keeps_its_role = false;
+        instance.holds_partners = false;
         let Some(copy) = &mut instance.copy else { return };
         (copy.role, copy.accepted, copy.follows) = (Role::Resolving, None, None);
     }

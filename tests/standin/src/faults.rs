@@ -343,7 +343,7 @@ const DEFAULTS: Switches = Switches {
     asynchronous_side_fails_over: true,
     dropped_copies_join_links: false,
     sick_primary_goes_offline: false,
-    endpoint_stops_beside_sick_primary: true,
+    endpoint_stops_beside_sick_primary: false,
     damage_leaves_secondaries_ready: true,
     damage_shows_on_secondaries: true,
     session_timeout_changes_at_once: true,

@@ -150,7 +150,7 @@ async fn a_hung_primary_answers_no_client_and_keeps_its_secondaries() {
 #[tokio::test(start_paused = true)]
 async fn a_secondary_leaves_a_hung_primary_if_its_endpoint_stops() {
     let mut group = Replicas::with_shop().await;
-    group.servers[2].instance.faults().set(|switches| switches.endpoint_stops_beside_sick_primary = false);
+    group.servers[1].instance.faults().set(|switches| switches.endpoint_stops_beside_sick_primary = true);
     group.servers[0].instance.hang();
     sleep(LONG).await;
     let stop = "ALTER ENDPOINT [ep] STATE = STOPPED";
