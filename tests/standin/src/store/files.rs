@@ -130,7 +130,7 @@ pub(super) fn connections() -> rusqlite::Result<(Connection, Connection)> {
     let open = || -> rusqlite::Result<Connection> {
         let connection = Connection::open_with_flags(&uri, flags)?;
         crate::tsql::functions::install(&connection)?;
-        crate::tsql::read::install(&connection)?;
+        crate::tsql::answers::install(&connection)?;
         connection.set_prepared_statement_cache_capacity(STATEMENTS);
         let number = UNIQUE.fetch_add(1, Ordering::Relaxed) & 0x7fff_ffff;
         connection.execute_batch(&format!("PRAGMA temp_store = MEMORY; PRAGMA temp.user_version = {number}"))?;

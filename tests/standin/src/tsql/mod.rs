@@ -2,6 +2,7 @@
 //! changes of data are translated for SQLite ([`emit`]).
 
 mod access;
+pub mod answers;
 pub mod ast;
 mod backup;
 mod compile;

@@ -1,9 +1,10 @@
 //! Runs queries and evaluates expressions.
 
 use super::{
+    answers::Inputs,
     convert,
     emit::{EmittedQuery, Emitter, Facts, LOCAL, NOW, NamedKind, Own, Written},
-    functions, kind,
+    kind,
     parse::not_supported,
     problem,
     session::{Out, Session},
@@ -13,11 +14,11 @@ use crate::{
     catalog::On,
     errors::{Message, SqlResult},
     instance::RowSet,
-    store::database::{Database, rows},
+    store::database::Database,
     value::{Column, Output, SqlType, Value},
     views,
 };
-use rusqlite::{Connection, functions::FunctionFlags, types::Value as Lite};
+use rusqlite::{Connection, types::Value as Lite};
 use sqlparser::ast::Expr;
 use std::{
     cell::{Cell, RefCell},
@@ -294,50 +295,13 @@ impl Session {
         let (now, zone) = (self.server.now(), self.server.instance.shared().clock.zone());
         let times = [(NOW, now), (LOCAL, now + zone)].into_iter().filter(|(name, _)| emitted.sql.contains(name));
         parameters.extend(times.map(|(name, at)| (name.into(), Lite::Text(convert::moment_text(at)))));
-        let query = emitted.sql.to_ascii_lowercase();
+        let inputs = Inputs { views: filled, parameters, state };
         let set = self.on_connection(database, |connection| {
-            let _asked = Asked::new(state);
-            let result = filled.iter().try_for_each(|view| view.fill(connection, &query));
-            let result = result.and_then(|()| rows(connection, &emitted.sql, &parameters));
-            let cleared = filled.iter().try_for_each(|view| view.clear(connection));
-            result
-                .and_then(|set| cleared.map(|()| set))
-                .map_err(|message| problem::translate(message, Some(connection)))
+            let mut answers = self.answers.lock().unwrap_or_else(PoisonError::into_inner);
+            answers.run(connection, emitted, inputs).map_err(|message| problem::translate(message, Some(connection)))
         })?;
         Ok(typed(set, &emitted.columns))
     }
-}
-
-thread_local! {
-    /// The state that functions in the running statement read. A function that is registered again for each statement
-    /// would keep the server alive, and SQLite would discard all prepared statements.
-    static MOMENT: RefCell<Option<Arc<State>>> = const { RefCell::new(None) };
-}
-
-/// While this value exists, `tsql_state` answers from the state that was given to it.
-struct Asked;
-
-impl Asked {
-    fn new(state: Option<Arc<State>>) -> Self {
-        MOMENT.set(state);
-        Self
-    }
-}
-
-impl Drop for Asked {
-    fn drop(&mut self) {
-        MOMENT.set(None);
-    }
-}
-
-/// Registers `tsql_state`, through which functions ask the server.
-pub fn install(connection: &Connection) -> rusqlite::Result<()> {
-    connection.create_scalar_function("tsql_state", -1, FunctionFlags::SQLITE_UTF8, |context| {
-        let arguments = (0..context.len()).map(|index| context.get(index)).collect::<rusqlite::Result<Vec<Lite>>>()?;
-        let state = MOMENT.with_borrow(Clone::clone);
-        let value = state.map(|state| state.function(&arguments)).unwrap_or(Ok(Lite::Null));
-        value.map_err(|message| functions::raise(&message))
-    })
 }
 
 /// Finds the types of the columns: from the translation, else from their declaration, else from the values.

@@ -1,6 +1,7 @@
 //! One logged-in session: its state, and the functions that clients call through the TDS protocol.
 
 use super::{
+    answers::Answers,
     ast::TransactionStatement,
     context::Context,
     convert,
@@ -64,6 +65,7 @@ pub struct Session {
     pub(super) cursors: Cursors,
     /// The descriptions of databases, each with the commit at which it was read.
     pub(super) described: Mutex<BTreeMap<String, (Version, Arc<Described>)>>,
+    pub(super) answers: Mutex<Answers>,
     /// Why a connection pool can no longer use this session.
     pub(super) refused: Option<Message>,
     /// This must be the last field, because it is dropped last: views show the session until its transaction is rolled
@@ -176,6 +178,7 @@ impl Session {
             temporary: Temporary::new(),
             cursors: Cursors::default(),
             described: Mutex::default(),
+            answers: Mutex::default(),
             refused: None,
         }
     }

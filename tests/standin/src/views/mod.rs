@@ -183,12 +183,25 @@ fn failed(error: rusqlite::Error) -> Message {
 }
 
 impl Filled {
-    /// Fills the temporary table, which is empty. It creates the table when a connection uses the view for the first
-    /// time. `query` is in lower case. Some views have a hundred columns, and those that it cannot read stay NULL.
-    pub fn fill(&self, connection: &Connection, query: &str) -> SqlResult<()> {
+    /// The places of the columns that a query in lower case may read. Some views have a hundred.
+    pub fn read_by(&self, query: &str) -> Vec<usize> {
         let needs_all = self.history.is_some() || query.matches('*').count() > query.matches("count(*)").count();
         let is_read = |name: &str| needs_all || query.contains(&name.to_ascii_lowercase());
-        let read: Vec<_> = self.columns.iter().enumerate().filter(|(_, (_, name, _))| is_read(name)).collect();
+        self.columns.iter().enumerate().filter(|(_, (_, name, _))| is_read(name)).map(|(place, _)| place).collect()
+    }
+
+    /// Whether both are known to have the same values in these columns.
+    pub fn agrees_with(&self, other: &Self, places: &[usize]) -> bool {
+        let is_same = |index: usize| self.rows.iter().zip(&other.rows).all(|(a, b)| a.get(index) == b.get(index));
+        self.history.is_none()
+            && self.rows.len() == other.rows.len()
+            && places.iter().filter_map(|place| self.columns.get(*place)).all(|(index, ..)| is_same(*index))
+    }
+
+    /// Fills these columns of the temporary table, which is empty. It creates the table when a connection uses the view for the
+    /// first time.
+    pub fn fill(&self, connection: &Connection, places: &[usize]) -> SqlResult<()> {
+        let read: Vec<_> = places.iter().filter_map(|place| Some((*place, self.columns.get(*place)?))).collect();
         let marks = ",?".repeat(self.columns.len().saturating_sub(1));
         let insert = format!("INSERT INTO temp.{} VALUES (?{marks})", quote(self.key));
         let mut insert = match connection.prepare_cached(&insert) {
