@@ -22,6 +22,8 @@ use tokio::time::timeout;
 const ASKED: Duration = Duration::from_secs(3);
 /// A larger object is no record.
 const LARGEST_RECORD: u64 = 4_096;
+/// SQL Server's error for an unknown table.
+const NO_TABLE: i32 = 208;
 
 type Databases = BTreeMap<DatabaseName, Database>;
 type Unchecked = BTreeMap<DatabaseName, Trouble>;
@@ -35,16 +37,21 @@ pub(super) struct OwnLine {
     pub unchecked: Unchecked,
 }
 
-/// Adds the records of a group's lines. A line whose record cannot be understood has none.
+/// Adds the records of a group's lines. A line whose record cannot be understood has none, but its name is taken.
 pub(super) async fn read_records(pod: &Pod, group: &GroupName, lines: &mut Lines) -> Result<(), Trouble> {
     let bucket = pod.bucket()?;
     let folder = format!("{group}/{RECORDS}");
-    for object in pod.stored(bucket.list(&folder, |it| it.bytes <= LARGEST_RECORD && !it.name.contains('/')).await)? {
+    for object in pod.stored(bucket.list(&folder, |it| !it.name.contains('/')).await)? {
         let Some(name) = object.name.strip_suffix(".json") else { continue };
-        match serde_json::from_slice::<LineRecord>(&pod.stored(bucket.get(&folder, &object.name).await)?) {
-            Ok(record) => lines.add_record(name, LineRecord { began: record.began.min(object.stored), ..record }),
-            Err(error) => pod.say(format!("{folder}/{} cannot be read: {error}", object.name)),
-        }
+        let is_small = object.bytes <= LARGEST_RECORD;
+        let content = if is_small { pod.stored(bucket.get(&folder, &object.name).await)? } else { Default::default() };
+        lines.entry(name).record = match serde_json::from_slice::<LineRecord>(&content) {
+            Ok(record) => Some(LineRecord { began: record.began.min(object.stored), ..record }),
+            Err(error) => {
+                pod.say(format!("{folder}/{} cannot be read: {error}", object.name));
+                None
+            }
+        };
     }
     Ok(())
 }
@@ -67,7 +74,7 @@ pub(super) async fn find(pod: &Pod, primary: &Primary, databases: &Databases) ->
     {
         return Ok(OwnLine { name: own.name.clone(), record: own.record.clone(), unchecked });
     }
-    let (written, restored) = origins(pod, life).await;
+    let (written, restored) = origins(pod, life).await?;
     let began = (pod.world.now)();
     let mut record =
         LineRecord { owner: owner.clone(), number: lines.next_number(), life: life.clone(), began, parent: restored };
@@ -116,11 +123,18 @@ async fn compare(
 }
 
 /// What the reports on the volumes say: the line that they were backed up to last, and one that they were restored from.
-async fn origins(pod: &Pod, life: &str) -> (Option<Parent>, Option<Parent>) {
-    let asked = pod.order.instances.iter().map(|at| timeout(ASKED, pod.ask(at, reports::ALL, reports::read)));
+/// The primary has to answer. A secondary that is down must not stop the backups.
+async fn origins(pod: &Pod, life: &str) -> Result<(Option<Parent>, Option<Parent>), Trouble> {
+    let (primary, _) = pod.primary().await?;
+    let own = match pod.ask(primary, reports::ALL, reports::read).await {
+        Err(trouble) if trouble.is(&[NO_TABLE]) => BTreeMap::new(),
+        answer => answer?,
+    };
+    let others = pod.order.instances.iter().filter(|at| *at != primary);
+    let asked = others.map(|at| timeout(ASKED, pod.ask(at, reports::ALL, reports::read)));
     let mut written = Vec::new();
     let mut restored = Vec::new();
-    for report in join_all(asked).await.into_iter().flatten().flatten().flat_map(BTreeMap::into_values) {
+    for report in join_all(asked).await.into_iter().flatten().flatten().chain([own]).flat_map(BTreeMap::into_values) {
         match report {
             Report::Protection(report) if report.place == pod.order.store.place() && report.to.is_some() => {
                 written.push(Parent { line: report.line.unwrap_or_else(|| life.into()), at: report.to });
@@ -130,7 +144,7 @@ async fn origins(pod: &Pod, life: &str) -> (Option<Parent>, Option<Parent>) {
         }
     }
     let latest = |all: Vec<Parent>| all.into_iter().max_by_key(|parent| parent.at);
-    (latest(written), latest(restored))
+    Ok((latest(written), latest(restored)))
 }
 
 /// Drops the credentials for other lines. Nothing renews their keys, and a restore from such a line would use them.

@@ -24,7 +24,7 @@ pub type History = Vec<(String, Option<Timestamp>)>;
 pub struct Lines(BTreeMap<String, Line>);
 
 impl Lines {
-    fn entry(&mut self, name: &str) -> &mut Line {
+    pub fn entry(&mut self, name: &str) -> &mut Line {
         self.0.entry(name.into()).or_insert_with(|| Line { name: name.into(), ..Line::default() })
     }
 
@@ -95,11 +95,17 @@ impl Lines {
         all.retain(|line| line.written.is_some());
         if all.iter().any(|line| is_here(line)) {
             all.retain(|line| is_here(line) || line.record.is_none());
+        } else if self.0.values().any(is_here) && all.iter().any(|line| line.record.is_some()) {
+            return Err(format!(
+                "the lines of namespace {} have no backups left; to restore another group's data, set restoreFrom.line to one of {}",
+                owner.namespace,
+                listed(&all)
+            ));
         }
-        // A line without a record may be ours. That somebody else has made a copy of it does not end it.
-        let is_copy =
-            |later: &Line, earlier: &Line| earlier.record.is_none() && !is_here(later) && later.parent().is_some();
-        match last_of(&all, |later, earlier| follows(later, earlier) && !is_copy(later, earlier)).as_slice() {
+        // A line without a record may be ours. That another namespace has begun one since does not end it.
+        let is_foreign =
+            |later: &Line, earlier: &Line| earlier.record.is_none() && later.record.is_some() && !is_here(later);
+        match last_of(&all, |later, earlier| follows(later, earlier) && !is_foreign(later, earlier)).as_slice() {
             [] => Ok(None),
             [one] => Ok(Some(one)),
             several => Err(format!(

@@ -15,7 +15,7 @@ use quorate_policy::{
 };
 use std::time::Duration;
 
-/// Name, owner as `namespace/uid` (empty: it has no record), first and last backup, and parent.
+/// Name, owner as `namespace/uid` (empty: it has no record), first and last backup (0: it has none), and parent.
 type Row = (&'static str, &'static str, i64, i64, &'static str);
 
 fn owner(text: &str) -> Option<Owner> {
@@ -31,7 +31,9 @@ fn add(lines: &mut Lines, name: &str, receipts: &[Receipt]) {
 fn lines(rows: &[Row]) -> Lines {
     let mut lines = Lines::default();
     for (name, whose, first, last, parent) in rows {
-        add(&mut lines, name, &[full(*first, 5), log(*last, 1, 10)]);
+        if *last > 0 {
+            add(&mut lines, name, &[full(*first, 5), log(*last, 1, 10)]);
+        }
         let Some(owner) = owner(whose) else { continue };
         let parent = (!parent.is_empty()).then(|| Parent { line: parent.to_string(), at: Some(at(first - 50)) });
         lines.add_record(
@@ -75,6 +77,9 @@ fn a_restore_reads_its_own_history_or_refuses() {
         (&[UNRECORDED, ("s", "", 300, 900, "")], "prod/9", "refused"),
         (&[UNRECORDED, STAGING], "prod/9", "refused"),
         (&[UNRECORDED, ("s", "staging/2", 600, 900, "p")], "prod/9", "refused"),
+        (&[UNRECORDED, ("s", "staging/2", 600, 900, "")], "prod/9", "refused"),
+        // A lifecycle rule has deleted production's backups.
+        (&[("p", "prod/1", 100, 0, ""), STAGING], "prod/9", "refused"),
         (&[UNRECORDED, ("q", "prod/4", 600, 700, "p")], "prod/9", "q p"),
     ];
     for (rows, asker, expected) in table {

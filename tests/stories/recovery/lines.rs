@@ -69,6 +69,18 @@ async fn lines_without_a_record_that_lived_side_by_side_are_listed_until_one_is_
     assert_eq!(rows_in(&stage, "orders").await, rows);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_line_whose_record_cannot_be_read_is_left_alone() {
+    let (stage, bucket) = protected(setup(5_306)).await;
+    let record = bucket.keys().into_iter().find(|key| key.contains("/lines/")).unwrap();
+    bucket.put(&record, "{");
+    restart_backup_pod(&stage);
+    stage.pass(SAVED * 3).await;
+    assert_eq!(bucket.get(&record).unwrap(), "{");
+    events(&stage, "NewLine").await;
+    says(&stage, "Recoverable", "Continuous", 90).await;
+}
+
 async fn goes_back_to_a_snapshot(seed: u64, is_applied_again: bool, failovers: &[&str]) {
     let (stage, bucket) = protected(setup(seed)).await;
     write(&stage, 1).await;
