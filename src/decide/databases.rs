@@ -198,9 +198,8 @@ pub fn not_online(view: &View<'_>) -> Option<String> {
 /// Whether other replicas may be sent to the primary. After a change of roles, the primary recovers its databases
 /// first. If one does not come online, the other replicas wait for it for 30 s at most.
 pub fn may_be_followed(view: &View<'_>) -> bool {
-    let promoted = view.record.times.promoted.map(|moment| view.observation.at.saturating_sub(moment));
-    let age = promoted.unwrap_or(view.observation.promoted_for.as_millis() as i64);
-    not_online(view).is_none() || age >= YOUNG.as_millis() as i64
+    let is_young = view.record.times.promoted.map_or(view.observation.promoted_for < YOUNG, |at| view.is_young(at));
+    not_online(view).is_none() || !is_young
 }
 
 /// Whether a member follows the primary but lacks a copy of a database, and no copy is on its way.

@@ -3,7 +3,7 @@
 use super::{
     election::{Election, Leadership, OldPrimary, Phase, Process},
     observation::{Facts, GroupFacts, Observation, Probe},
-    timing::{LATE, NODE_LOST},
+    timing::{LATE, NODE_LOST, YOUNG},
 };
 use crate::model::{Mode, ReplicaName, Role, SequenceNumber, quorum, update::UpdateMode, version::parts};
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,6 +28,13 @@ pub fn primary_is_lost(observation: &Observation) -> bool {
 }
 
 impl<'a> View<'a> {
+    /// Whether a primary that was promoted at this moment is younger than [`YOUNG`]. The clock may have been set back since.
+    pub fn is_young(&self, promoted: i64) -> bool {
+        let observation = self.observation;
+        let watched = if self.record.is_settled() { observation.election_age } else { observation.promoted_for };
+        watched < YOUNG && observation.at.saturating_sub(promoted) < YOUNG.as_millis() as i64
+    }
+
     pub fn voters(&self) -> u32 {
         self.voter_names().len() as u32
     }

@@ -9,7 +9,6 @@ use super::{
     fence, health,
     observation::{Facts, GroupFacts, Replica},
     setup,
-    timing::YOUNG,
 };
 use crate::model::{Mode, ReplicaName, Role};
 use std::{collections::BTreeSet, time::Duration};
@@ -178,8 +177,7 @@ fn may_call(view: &View<'_>, name: &ReplicaName, facts: &Facts) -> bool {
     let restarted =
         facts.stored.promoted_before || won_election(name, facts).is_some_and(|election| is_restarted(election, facts));
     let times = &view.record.times;
-    let promoted = times.promoted.or(times.elected).map(|moment| view.observation.at.saturating_sub(moment));
-    !restarted || promoted.is_none_or(|age| age >= YOUNG.as_millis() as i64)
+    !restarted || times.promoted.or(times.elected).is_none_or(|moment| !view.is_young(moment))
 }
 
 /// The step that starts a stopped endpoint, or that admits partners which are denied without need. Partners that may be

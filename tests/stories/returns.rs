@@ -1,6 +1,8 @@
 //! How replicas return to the group (docs/design/promotion.md, section 6).
 
 use crate::stage::{Setup, Stage, clients::direct, in_a_world_of_its_own, seconds, with_an_engine};
+use crate::twins::regions::Regions;
+use futures::future::join_all;
 use standin::faults::FailoverEngine;
 use std::time::Duration;
 
@@ -14,10 +16,13 @@ async fn promises_in_vain(stage: &Stage, pod: &str) {
     for other in stage.replicas().iter().filter(|other| *other != pod) {
         stage.cut(pod, other);
     }
-    let by_hand = "USE master;
+    let by_hand = format!(
+        "USE master;
         EXEC sp_set_session_context @key = N'external_cluster', @value = N'yes';
-        ALTER AVAILABILITY GROUP [orders] FAILOVER;";
-    let accepted = stage.connection("person", &direct(pod)).run(by_hand).await;
+        ALTER AVAILABILITY GROUP [{}] FAILOVER;",
+        stage.name()
+    );
+    let accepted = stage.connection(&format!("person-{}", stage.name()), &direct(pod)).in_master().run(&by_hand).await;
     stage.check(accepted.is_ok(), &format!("{accepted:?}"));
     // The replica asks for promises, and gives up after 45 s.
     stage.pass(seconds(50)).await;
@@ -44,6 +49,35 @@ async fn a_secondary_that_no_other_cure_brings_back_joins_the_group_again_while_
     stage.check(gap < seconds(2), &format!("writes stopped for {gap:?}"));
     stage.ends_well(seconds(60), vec![client]).await;
     assert_eq!((stage.primary(), &stage.election()["epoch"]), ("orders-0".into(), &epoch));
+}
+
+#[tokio::test(start_paused = true)]
+async fn secondaries_of_twins_join_their_groups_again_and_get_the_link_back() {
+    let regions = Regions::linked(Setup::new(89).engine(FailoverEngine::MajorityBeforePromotion), "Asynchronous").await;
+    let both = [&regions.east, &regions.west];
+    let second = |stage: &Stage| format!("{}-1", stage.name());
+    join_all(both.map(async |stage| promises_in_vain(stage, &second(stage)).await)).await;
+    regions.until("they leave", 400, || both.iter().all(|it| !it.events("RejoiningFromScratch").is_empty())).await;
+    regions.follows(&regions.west).await;
+    for stage in both {
+        stage.ask("move", &second(stage));
+        regions.succeeds(stage, "move").await;
+    }
+    let writers = regions.writers();
+    regions.takes_writes(&regions.east).await;
+    regions.follows(&regions.west).await;
+    regions.nothing_is_lost(writers).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_former_primary_returns_although_the_clock_was_set_back() {
+    let stage = Stage::ready(Setup::new(90)).await;
+    stage.kill("orders-0");
+    stage
+        .until("a new primary", seconds(30), |stage| ["orders-1", "orders-2"].contains(&stage.routed().as_str()))
+        .await;
+    stage.clock_ahead.store(-3_600, std::sync::atomic::Ordering::Relaxed);
+    stage.becomes_ready_within(seconds(60)).await;
 }
 
 /// All replicas lose power at once, and come back one after another.

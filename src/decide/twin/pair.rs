@@ -250,7 +250,8 @@ impl<'a> Pair<'a> {
 
     /// Whether the present state has lasted this long.
     pub fn has_lasted(&self, time: Duration) -> bool {
-        self.observation.at.saturating_sub(self.record.since) >= time.as_millis() as i64
+        // A clock that was set back must not prolong a wait, least of all one behind a fence.
+        u128::from(self.observation.at.abs_diff(self.record.since)) >= time.as_millis()
     }
 
     pub fn to(&self, state: State) -> Record {

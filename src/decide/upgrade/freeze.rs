@@ -71,7 +71,7 @@ pub fn fence(view: &View<'_>) -> Plan {
         };
     }
     let drained =
-        view.observation.at.saturating_sub(view.record.since) >= view.observation.desired.drain.as_millis() as i64;
+        u128::from(view.observation.at.abs_diff(view.record.since)) >= view.observation.desired.drain.as_millis();
     let open = foreign.values().filter(|session| session.transactions > 0).count();
     // An idle session is ended at once, since it could begin to write at any moment. Only open transactions get time to end.
     let goes = |session: &Session| !session.rolling_back && (drained || session.transactions == 0);

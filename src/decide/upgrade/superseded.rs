@@ -34,7 +34,9 @@ fn successor(observation: &Observation, record: &Record, database: &DatabaseName
         return Successor::Vouched("production has the barrier at which this copy was cut off");
     }
     let began = record.since - record.took.iter().map(|(_, took)| took).sum::<i64>();
-    let is_unbroken = production.answering().any(|(_, facts)| facts.server.uptime >= Some(observation.at - began));
+    // A clock that was set back would make any uptime long enough.
+    let is_unbroken = observation.at >= record.since
+        && production.answering().any(|(_, facts)| facts.server.uptime >= Some(observation.at - began));
     Successor::At { position, is_unbroken }
 }
 

@@ -6,7 +6,7 @@
 use super::{
     Batch, Context, Login,
     name::{LINK, PARTNER},
-    role::{endpoint_state, epoch_not_newer, in_turn, note, refuse_unless, store_settled},
+    role::{drop_all, endpoint_state, epoch_not_newer, in_turn, note, refuse_unless, store_settled},
     setup, twin,
 };
 use crate::{
@@ -53,17 +53,6 @@ pub(super) fn leave_original(replica: &ReplicaName, record: &Election, context: 
             format!("DROP AVAILABILITY GROUP {};", group.quoted()),
         ]),
     ]
-}
-
-/// Drops the objects `o` of a view.
-fn drop_all(kind: &str, from: &str) -> String {
-    format!(
-        "\
-DECLARE @drop nvarchar(max) = (
-    SELECT STRING_AGG(CAST(N'DROP {kind} ' + QUOTENAME(o.name) + N';' AS nvarchar(max)), N' ')
-    FROM {from});
-IF @drop IS NOT NULL EXEC (@drop);"
-    )
 }
 
 /// Recovery redoes the log, which may take as long as it does when an instance starts.

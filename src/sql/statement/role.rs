@@ -103,14 +103,20 @@ pub(super) fn follow_early(epoch: u64, context: &Context<'_>) -> Batch {
 }
 
 /// Checks epoch, role and connection, then sends OFFLINE and DROP AVAILABILITY GROUP. The replica loses its copy of the
-/// configuration and keeps its databases.
+/// configuration and keeps its databases. Its copies of the group's links go first, and come back when it joins.
 pub(super) fn leave(epoch: u64, primary: &ReplicaName, context: &Context<'_>) -> Batch {
     let group = &context.group.name;
     let serves = format!("rs.role = {}", Role::Primary.number());
+    let links = format!(
+        "sys.availability_groups AS o JOIN sys.availability_replicas AS r ON r.group_id = o.group_id
+    WHERE o.is_distributed = 1 AND r.replica_server_name = {}",
+        group.literal()
+    );
     let lines = [
         epoch_not_newer(group, epoch),
         refuse_if(&is_here(group, &serves), guard::CHANGED, "it is primary"),
         not_connected_to(group, primary),
+        drop_all("AVAILABILITY GROUP", &links),
         format!("ALTER AVAILABILITY GROUP {} OFFLINE;", group.quoted()),
         format!("DROP AVAILABILITY GROUP {};", group.quoted()),
     ];
@@ -304,5 +310,16 @@ BEGIN CATCH
 END CATCH;",
         guard::BUSY,
         indented(lines)
+    )
+}
+
+/// Drops the objects `o` of a view.
+pub(super) fn drop_all(kind: &str, from: &str) -> String {
+    format!(
+        "\
+DECLARE @drop nvarchar(max) = (
+    SELECT STRING_AGG(CAST(N'DROP {kind} ' + QUOTENAME(o.name) + N';' AS nvarchar(max)), N' ')
+    FROM {from});
+IF @drop IS NOT NULL EXEC (@drop);"
     )
 }
