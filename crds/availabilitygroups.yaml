@@ -4142,6 +4142,11 @@ spec:
                           discards:
                             description: Whether a user allowed this group to discard what only it has.
                             type: boolean
+                          diverged:
+                            description: >-
+                              Whether the link had stopped because the two logs differ. The new leader
+                              replaces it.
+                            type: boolean
                           forced:
                             description: Whether a user accepted the loss of data.
                             type: boolean

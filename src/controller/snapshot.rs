@@ -27,6 +27,8 @@ pub struct Snapshot {
     pub request: Option<Failover>,
     /// The oldest one that asks for another leader of the twins. A forced one comes first.
     pub leader_request: Option<Failover>,
+    /// Those that have succeeded.
+    pub carried_out: Vec<Failover>,
     /// The `Backup` objects that are not finished, the oldest first, and those that were taken.
     pub backups: Vec<Backup>,
 }
@@ -45,6 +47,7 @@ impl Snapshot {
             twin: service(resources::twin_service(group)),
             request: oldest_request(stores, group, false),
             leader_request: oldest_request(stores, group, true),
+            carried_out: carried_out(stores, group),
             backups: backups(stores, group),
         }
     }
@@ -93,6 +96,13 @@ fn oldest_request(stores: &Stores, group: &Group, for_leader: bool) -> Option<Fa
     });
     let waits = |request: &Failover| for_leader && request.spec.mode == FailoverRequestMode::Planned;
     ours.min_by_key(|request| (waits(request), &request.metadata.creation_timestamp, &request.metadata.name)).cloned()
+}
+
+fn carried_out(stores: &Stores, group: &Group) -> Vec<Failover> {
+    let is_ours = |it: &Failover| it.spec.leader.is_some() && it.spec.availability_group == group.name.as_str();
+    let found = stores.failovers.within(&group.namespace, |guarded| guarded.0.as_ref().is_ok_and(is_ours));
+    let found = found.iter().filter_map(|guarded| guarded.0.as_ref().ok());
+    found.filter(|request| request.succeeded() == Some(true)).cloned().collect()
 }
 
 /// The `Backup` objects of a group that are not finished, the oldest first.

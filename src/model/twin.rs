@@ -169,6 +169,9 @@ pub struct Change {
     /// Whether a user allowed this group to discard what only it has.
     #[serde(default)]
     pub discards: bool,
+    /// Whether the link had stopped because the two logs differ. The new leader replaces it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub diverged: bool,
     /// The last commit of each database when the leader changed.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(with = "BTreeMap<String, Commit>")]

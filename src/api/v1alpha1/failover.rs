@@ -107,7 +107,12 @@ pub struct FailoverStatus {
 impl Failover {
     /// Whether the request has ended, successfully or not. It is never carried out again.
     pub fn finished(&self) -> bool {
-        self.status.as_ref().and_then(|status| holds(find(&status.conditions, ConditionType::Succeeded)?)).is_some()
+        self.succeeded().is_some()
+    }
+
+    /// `None`: it has not ended.
+    pub fn succeeded(&self) -> Option<bool> {
+        holds(find(&self.status.as_ref()?.conditions, ConditionType::Succeeded)?)
     }
 
     /// Seconds after which the request is given up if it could not begin.

@@ -102,6 +102,7 @@ pub async fn observe(
 ) {
     let Pass { shared, snapshot, instances: Instances { group, .. }, .. } = pass;
     observation.twin.request = snapshot.leader_request.as_ref().and_then(|request| request_of(request, shared.wall()));
+    observation.twin.carried_out = snapshot.carried_out.iter().filter_map(|it| request_of(it, shared.wall())).collect();
     if twin::is_involved(observation) {
         return known.get_or_insert_default().observe(pass, observation, failures).await;
     }

@@ -216,7 +216,9 @@ fn taken_over(pair: &Pair<'_>) -> Option<Record> {
     let change = record.change.clone().map(|change| Change { commits: commits(change.commits), ..change });
     // With `Required` the databases open only when the twin follows.
     let is_open = record.required || pair.databases().all(is_writable);
-    (pair.link().is_none_or(is_set) && is_open).then(|| Record { change, ..pair.to(State::Leading) })
+    let diverged = change.as_ref().is_some_and(|change| change.diverged);
+    let leading = Record { change, ..pair.to(State::Leading) };
+    (pair.link().is_none_or(is_set) && is_open).then(|| if diverged { leading.with_new_link() } else { leading })
 }
 
 /// A former leader follows only after a `Failover` here, because a twin that lies must not be able to destroy its data. If

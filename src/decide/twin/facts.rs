@@ -40,6 +40,9 @@ pub struct Facts {
     pub in_sync_at: BTreeMap<DatabaseName, i64>,
     /// The `Failover` with `spec.leader` that is served now.
     pub request: Option<Request>,
+    /// Those that have succeeded.
+    #[serde(default)]
+    pub carried_out: Vec<Request>,
     /// What the upgrades that have this group as production report to those of the twin.
     #[serde(default)]
     pub upgrades: ProgressByName,

@@ -187,6 +187,7 @@ fn next(view: &View<'_>, verdict: Option<&Verdict>) -> Option<Record> {
     };
     let pair = Pair::of(view);
     let next = pair.and_then(|pair| eras::heard(&pair).or_else(asked).or_else(|| eras::next(&pair)));
+    let next = next.or_else(|| requests::remember_older(&pair?));
     let serial = pair.map_or(0, |pair| pair.record.serial).saturating_add(1);
     Some(Record { serial, ..next.or_else(|| eras::first(view))? })
 }

@@ -6,6 +6,7 @@ use super::{
     facts::Request,
     lag,
     pair::{self, Pair},
+    steps::has_diverged,
 };
 use crate::{
     decide::{
@@ -45,11 +46,24 @@ fn not_now(request: &Request, why: String) -> Verdict {
     if request.age < PATIENCE { Verdict::Wait(why) } else { illegal(why) }
 }
 
+fn key(Request { name, leader, forced, expected_era, discards, .. }: &Request) -> String {
+    hash(&format!("{name} {leader} {forced} {} {discards}", expected_era.unwrap_or_default()))
+}
+
+/// The record with a request that only its object remembers, because an operator of format 2 has carried it out.
+pub fn remember_older(pair: &Pair<'_>) -> Option<Record> {
+    let record = Some(pair.record).filter(|it| it.served.len() < REMEMBERED && !it.state.is_changing())?;
+    let is_new = |request: &&Request| !record.served.iter().any(|entry| entry.starts_with(&key(request)));
+    let request = pair.observation.twin.carried_out.iter().find(is_new)?;
+    let served = record.served.iter().cloned().chain([format!("{} {}", key(request), request.uid)]).collect();
+    Some(Record { served, ..record.clone() })
+}
+
 /// A request that was carried out is recorded before it is answered. Git or a restore of the namespace may create it again.
 pub fn judge(view: &View<'_>, request: &Request) -> Verdict {
     let Some(record) = view.record.twin.as_deref() else { return verdict(view, request) };
-    let Request { name, leader, forced, expected_era, discards, uid, .. } = request;
-    let key = hash(&format!("{name} {leader} {forced} {} {discards}", expected_era.unwrap_or_default()));
+    let uid = &request.uid;
+    let key = key(request);
     let served = record.served.iter().find_map(|entry| entry.strip_prefix(&key));
     if served.is_some_and(|first| first.trim() != uid) {
         let message = "a Failover with this name and spec was carried out before, so nothing was done; to do it again, choose another name";
@@ -209,7 +223,8 @@ fn take(pair: &Pair<'_>, request: &Request) -> Verdict {
         ));
     }
     let commits = pair.own().map(|own| own.commits.clone()).unwrap_or_default();
-    let change = Some(Change { note: lag::evidence(pair).join("; "), commits, ..change });
+    let diverged = pair.own().is_some_and(has_diverged);
+    let change = Some(Change { note: lag::evidence(pair).join("; "), commits, diverged, ..change });
     Verdict::Begin(Record { link: link.unwrap_or(record.link), resumes: true, change, ..next })
 }
 

@@ -98,7 +98,7 @@ pub fn heartbeat(observation: &Observation) -> Option<Heartbeat> {
         unbroken_since: superseded::unbroken_since(&pair),
         barriers: pair.databases().filter_map(barrier).collect(),
         link: pair.link().map(|_| pair.record.link),
-        diverged: suspended(own, "SUSPEND_FROM_REVALIDATION").next().is_some() || copies::is_stuck(&pair),
+        diverged: has_diverged(own) || copies::is_stuck(&pair),
         heard: pair.theirs().map_or(0, |theirs| theirs.serial),
         imported: pair::reading(observation)
             .filter(|it| trusts_all(observation, &it.row))
@@ -125,6 +125,11 @@ pub fn holds_rotation(view: &View<'_>) -> Option<String> {
     let has_all = imported.is_some() && imported == row(view).as_ref().map(certificates);
     (!has_all)
         .then(|| format!("; waiting for {} to import the present ones, see condition TwinFollows", pair.record.twin))
+}
+
+/// Whether SQL Server has stopped a copy, because it has log that the other side lacks.
+pub fn has_diverged(own: &Instance) -> bool {
+    suspended(own, "SUSPEND_FROM_REVALIDATION").next().is_some()
 }
 
 fn suspended<'a>(own: &'a Instance, reason: &'a str) -> impl Iterator<Item = &'a DatabaseName> {

@@ -319,7 +319,14 @@ async fn a_follower_keeps_its_rows_when_its_leader_goes_back_to_a_snapshot_and_w
     regions.force(west, "lead", (WEST, 1), false);
     regions.succeeds(west, "lead").await;
     regions.until("it serves", 120, || west.is_ready()).await;
+    regions.power_on(east);
+    regions.until("it asks a person", 200, || has(east, "Stalled", "True", "Superseded")).await;
+    regions.force(east, "follow", (WEST, 1), true);
+    regions.follows(east).await;
     assert_eq!(regions.rows_on(west, &west.primary()).await, rows);
+    let writers = regions.writers();
+    regions.takes_writes(west).await;
+    regions.nothing_is_lost(writers).await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -38,6 +38,16 @@ async fn the_lead_goes_to_the_twin_and_back_within_seconds_and_nothing_is_lost()
         println!("no writes for {:?}", first - last);
         regions.check(first - last < seconds(12), &format!("no writes for {:?}", first - last));
     }
+    // Format 2 kept no record of a request that it had carried out.
+    east.crash(&operator(east)).await;
+    regions.hand_over(east, "old");
+    let done = east.plane.api.all("failovers", "shop").into_iter().find(|it| it["metadata"]["name"] != "old").unwrap();
+    east.plane.api.change("operator", "failovers", "shop", "old", |it| it["status"] = done["status"].clone());
+    east.start(&operator(east));
+    east.pass(seconds(30)).await;
+    east.plane.api.remove("git", "failovers", "shop", "old", None);
+    regions.hand_over(east, "old");
+    assert!(regions.answer(east, "old").await.1.contains("was carried out before"));
     assert_eq!(record(west)["link"], 1, "no database was copied again");
     regions.nothing_is_lost(writers).await;
 }
