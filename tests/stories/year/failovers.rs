@@ -5,11 +5,12 @@ use crate::{
     histories::Play,
     stage::{Stage, ledger::Told, seconds},
 };
-use std::sync::atomic::Ordering;
+use standin::faults::Switches;
+use std::{sync::atomic::Ordering, time::Duration};
 
 impl Year<'_> {
-    /// One after another, under a writer.
-    pub(super) async fn failovers(&mut self, how_many: usize) {
+    /// One after another, under a writer. Three in `among` are unplanned.
+    pub(super) async fn failovers(&mut self, how_many: usize, among: u64) {
         let stage = self.stage;
         let writer = stage.client(self.next(), seconds(1));
         for _ in 0..how_many {
@@ -20,7 +21,7 @@ impl Year<'_> {
             // The kubelet would wait ever longer before it restarts the same container.
             let has_restarted = pod["status"]["containerStatuses"][0]["restartCount"] != 0;
             let request = format!("move-{}", self.next());
-            let kind = self.random.below(8);
+            let kind = self.random.below(among);
             match kind {
                 0 => stage.freeze(&primary),
                 1..3 if has_restarted => drop(stage.plane.api.remove("fault", "pods", "shop", &primary, Some(0))),
@@ -37,6 +38,26 @@ impl Year<'_> {
             self.finish_requests().await;
         }
         writer.stop().await;
+    }
+
+    /// The same with an engine whose roles change within moments. The operator probes ten times a second while it waits for
+    /// that, so these cost a fraction of the processor time.
+    pub(super) async fn quick_failovers(&mut self, how_many: usize) {
+        let faults = self.stage.host.faults();
+        let usual = Switches::clone(&faults.get());
+        let moments = (Duration::ZERO, Duration::from_millis(200));
+        faults.set(|switches| {
+            switches.role_delay = Duration::from_millis(20);
+            switches.failover_takes = moments;
+            switches.connects_after = moments;
+            switches.role_statements_take = Default::default();
+            switches.recovers_in = Duration::ZERO;
+            switches.set_role_after_offline = Duration::ZERO;
+        });
+        let before = self.stage.ledger.primaries();
+        self.failovers(how_many, 15).await;
+        self.count("failovers that were quick", self.stage.ledger.primaries() - before);
+        faults.set(|switches| *switches = usual);
     }
 
     fn secondary(&mut self) -> String {
@@ -69,7 +90,7 @@ impl Year<'_> {
             stage.clock_ahead.store(operators, Ordering::Relaxed);
         };
         set(*self.random.pick(&[-40, 40]), *self.random.pick(&[-3_600, 0, 3_600]));
-        self.failovers(3).await;
+        self.failovers(3, 6).await;
         set(0, 0);
         stage.pass(seconds(40)).await;
     }
@@ -94,20 +115,5 @@ impl Year<'_> {
         let rows = stage.rows_of(&target).await;
         stage.ledger.compare(&target, &safe, &rows);
         stage.ledger.accept_loss(&rows);
-    }
-
-    pub(super) async fn hand_over(&mut self) {
-        let twins = self.twins.unwrap();
-        let request = format!("lead-{}", self.next());
-        let writer = self.stage.client(self.next(), seconds(1));
-        twins.hand_over(self.stage, &request);
-        twins.succeeds(self.stage, &request).await;
-        writer.stop().await;
-        self.stage.plane.api.remove("person", "failovers", "shop", &request, None);
-        self.stage = twins.other(self.stage);
-        self.stage.ledger.begins_again();
-        // Each twin has its own backups and requests.
-        self.moments.clear();
-        self.git.clear();
     }
 }

@@ -9,6 +9,7 @@
 mod failovers;
 mod people;
 mod restores;
+mod twins;
 
 use crate::{
     histories, recovery,
@@ -30,13 +31,14 @@ use std::{
 /// The seeds of an ordinary run.
 const USUAL: [u64; 1] = [1];
 /// The number of events in a year.
-const EVENTS: usize = 8;
+const EVENTS: usize = 16;
 /// The longest time for anything that has to happen.
 const BOUND: Duration = Duration::from_secs(600);
 
 #[derive(Clone, Copy, Debug)]
 enum Event {
     Failovers,
+    QuickFailovers,
     Faults,
     ClocksJump,
     RestoreMoment,
@@ -52,6 +54,9 @@ enum Event {
     NamespaceGoesBack,
     Disaster,
     HandOver,
+    RegionLost,
+    LeaderGoesBack,
+    FollowerGoesBack,
 }
 
 /// How often each thing has happened.
@@ -66,6 +71,7 @@ struct Year<'a> {
     /// The last number that a client, a request, a database or a namespace has got.
     serial: i64,
     snapshot: Option<Snapshot>,
+    follower_snapshot: Option<Snapshot>,
     clone: Option<Stage>,
     /// Moments that are in the backups, each with its rows.
     moments: Vec<(String, BTreeSet<i64>)>,
@@ -117,6 +123,7 @@ impl<'a> Year<'a> {
             random,
             serial,
             snapshot: None,
+            follower_snapshot: None,
             clone: None,
             moments: vec![],
             git: vec![],
@@ -139,12 +146,14 @@ impl<'a> Year<'a> {
 
     fn draw(&mut self) -> Event {
         use Event::*;
-        let mut events =
-            vec![Failovers, Failovers, Failovers, Faults, Faults, ClocksJump, RestoreMoment, RestoreMoment];
+        let mut events = vec![Failovers, Faults, Faults, ClocksJump, RestoreMoment, RestoreMoment, RestoreMoment];
         events.extend([Clone, ApplyAgain, RequestsAgain, SecretVanishes, OperatorUpdate, CreateDatabase]);
         match self.twins {
-            Some(_) => events.extend([HandOver; 3]),
+            Some(_) => {
+                events.extend([HandOver, HandOver, RegionLost, LeaderGoesBack, FollowerGoesBack, QuickFailovers])
+            }
             None => {
+                events.extend([QuickFailovers; 5]);
                 events.extend([RemoveDatabase, ForcedFailover, VolumesGoBack, NamespaceGoesBack, Disaster, Disaster])
             }
         }
@@ -155,7 +164,8 @@ impl<'a> Year<'a> {
         self.stage.plane.history.note("year", format!("{event:?}"));
         self.count(&format!("{event:?}"), 1);
         match event {
-            Event::Failovers => self.failovers(20).await,
+            Event::Failovers => self.failovers(3, 4).await,
+            Event::QuickFailovers => self.quick_failovers(30).await,
             Event::Faults => self.faults().await,
             Event::ClocksJump => self.clocks_jump().await,
             Event::RestoreMoment => self.restore_moment().await,
@@ -171,6 +181,9 @@ impl<'a> Year<'a> {
             Event::NamespaceGoesBack => self.namespace_goes_back().await,
             Event::Disaster => self.disaster().await,
             Event::HandOver => self.hand_over().await,
+            Event::RegionLost => self.region_lost().await,
+            Event::LeaderGoesBack => self.leader_goes_back().await,
+            Event::FollowerGoesBack => self.follower_goes_back().await,
         }
     }
 

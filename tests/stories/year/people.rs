@@ -89,7 +89,7 @@ impl Year<'_> {
         let primary = stage.primary();
         run(stage, &format!("CREATE DATABASE [{name}];")).await;
         wait(stage, "a warning", |stage| stage.events("DatabaseNotInGroup").concat().contains(&name)).await;
-        self.failovers(2).await;
+        self.failovers(2, 6).await;
         wait(stage, "it is Ready", Stage::is_ready).await;
         let answer = stage.connection("dba", &direct(&primary)).in_master().run(&format!("USE [{name}];")).await;
         stage.check(answer.is_ok(), &format!("{name} on {primary}: {answer:?}"));
