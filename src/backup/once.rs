@@ -42,6 +42,7 @@ pub(super) async fn run(pod: &Pod, keep_days: Option<u32>) -> Result<Outcome, Tr
     // The moment was rounded up. What a user does after seeing the Job end must lie behind it.
     sleep(Duration::from_millis(1100)).await;
     Ok(Outcome::Done(Done {
+        dropped: None,
         moment,
         bytes: taken.iter().map(|(_, receipt, _)| receipt.bytes).sum(),
         seconds,

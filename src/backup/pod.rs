@@ -46,6 +46,8 @@ pub struct World {
 pub(super) struct Pod {
     pub order: Order,
     pub world: World,
+    /// A sentence about each database that this pod has dropped.
+    pub dropped: Mutex<Vec<String>>,
     servers: Servers,
     bucket: Mutex<Option<(Access, Arc<Bucket>)>>,
 }
@@ -55,6 +57,7 @@ impl Pod {
         Self {
             servers: Servers::new(world.dialer.clone()).closing_after_errors(),
             bucket: Mutex::default(),
+            dropped: Mutex::default(),
             order,
             world,
         }

@@ -40,6 +40,16 @@ pub(super) struct Work<'a> {
 const LAST_ROUND: Duration = Duration::from_secs(10);
 
 pub(super) async fn run(pod: &Pod, order: &Restore) -> Result<Outcome, Trouble> {
+    let ended = rounds(pod, order).await;
+    let dropped = Some(format!("{:.900}", pod.dropped.lock().join("; "))).filter(|dropped| !dropped.is_empty());
+    match (ended, dropped) {
+        (Ok(Outcome::Done(done)), dropped) => Ok(Outcome::Done(Done { dropped, ..done })),
+        (Err(trouble), Some(dropped)) => Err(Trouble { message: format!("{}; {dropped}", trouble.message), ..trouble }),
+        (ended, _) => ended,
+    }
+}
+
+async fn rounds(pod: &Pod, order: &Restore) -> Result<Outcome, Trouble> {
     let mut before = Duration::MAX;
     loop {
         let began = Instant::now();
@@ -123,7 +133,7 @@ impl<'a> Work<'a> {
         }?;
         self.is_primary(at).await?;
         let others = self.pod.order.instances.iter().filter(|other| *other != at);
-        join_all(others.map(|other| self.discard(other))).await;
+        join_all(others.map(|other| self.discard_all(other))).await;
         Ok(())
     }
 
@@ -132,12 +142,27 @@ impl<'a> Work<'a> {
     }
 
     /// Drops the half-restored copies on a former primary. They would be in the way of seeding.
-    async fn discard(&self, at: &Instance) {
-        let batch: Vec<_> =
-            [TABLE.into()].into_iter().chain(self.replays.iter().map(|it| restore::discard(&it.name))).collect();
-        if let Err(trouble) = self.pod.execute(at, &batch.join("\n")).await {
+    async fn discard_all(&self, at: &Instance) {
+        let all = async {
+            self.pod.execute(at, TABLE).await?;
+            for replay in &self.replays {
+                self.discard(at, &replay.name, "the restore was finished on the new primary").await?;
+            }
+            Ok::<_, Trouble>(())
+        };
+        if let Err(trouble) = all.await {
             self.pod.say(format!("if {} has a half-restored copy, it stays: {}", at.host, trouble.message));
         }
+    }
+
+    async fn discard(&self, at: &Instance, name: &DatabaseName, why: &str) -> Result<(), Trouble> {
+        if self.pod.execute(at, &restore::discard(name)).await?.iter().any(|rows| !rows.is_empty()) {
+            let replica = at.host.split('.').next().unwrap_or_default();
+            let sentence = format!("dropped the half-restored {name} on {replica}, which only held backups: {why}");
+            self.pod.say(&sentence);
+            self.pod.dropped.lock().push(sentence);
+        }
+        Ok(())
     }
 
     /// Brings every database online on this instance. `in_group`: only as long as it is the primary.
@@ -231,7 +256,7 @@ impl<'a> Work<'a> {
             replay.set_progress("waiting");
             // A copy that cannot go on must be gone before its row names this plan.
             if *done == 0 && !replay.goes_on && site.databases.contains_key(&replay.name) {
-                pod.execute(at, &restore::discard(&replay.name)).await?;
+                self.discard(at, &replay.name, "this restore needs other ones").await?;
             }
         }
         let work = async {
@@ -279,7 +304,7 @@ impl<'a> Work<'a> {
     ) -> Result<(), Trouble> {
         match ended {
             Err(trouble) if (done > 0 || replay.goes_on) && !trouble.passes && trouble.cause.is_none() => {
-                self.pod.execute(at, &restore::discard(&replay.name)).await?;
+                self.discard(at, &replay.name, "SQL Server refused to go on with it").await?;
                 // Log backups alone make no database. The next Job has another plan.
                 Err(Trouble { passes: !replay.goes_on, ..trouble })
             }

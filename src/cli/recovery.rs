@@ -168,14 +168,32 @@ pub async fn restore(session: Session, wanted: Wanted) -> Result<String, String>
             return ControlFlow::Break(Ok(wrapped("", &done)));
         }
         match message(ConditionType::Stalled) {
-            Some(why) => ControlFlow::Break(Err(format!(
-                "{why}. Quorate tries again each minute, so a moment of the last {} s comes by itself; to give up, take {into} out of spec.databases",
-                interval.unwrap_or(300)
-            ))),
+            Some(why) => ControlFlow::Break(Err(why)),
             None => ControlFlow::Continue(message(ConditionType::Reconciling).unwrap_or_default()),
         }
     };
-    follow(&session, &name, check).await
+    let why = match follow(&session, &name, check).await {
+        Ok(done) => return Ok(done),
+        Err(why) => why,
+    };
+    let mut group: AvailabilityGroup = session.find(&name).await?;
+    if at.is_some_and(|at| is_too_early(&group, at)) {
+        group.spec.databases.retain(|listed| listed.name != into);
+        change(&session, &group, json!({ "databases": group.spec.databases })).await?;
+        return Err(format!("{why}. {into} was taken out of spec.databases again"));
+    }
+    Err(format!(
+        "{why}. Quorate tries again each minute, so a moment of the last {} s comes by itself; to give up, take {into} out of spec.databases",
+        interval.unwrap_or(300)
+    ))
+}
+
+/// Whether a restore has failed for a moment that no later backup can bring. It would keep the group `Stalled`.
+fn is_too_early(group: &AvailabilityGroup, at: Timestamp) -> bool {
+    let Some(status) = &group.status else { return false };
+    let first = status.backup.as_ref().and_then(|backup| backup.recoverable_from.as_ref());
+    first.is_some_and(|first| at < first.0)
+        && condition(status, ConditionType::Stalled).is_some_and(|it| it.reason == Reason::BackupMissing.as_str())
 }
 
 /// A group like this one that begins from its backups. It has neither the addresses and certificates of the old one, nor its twin.

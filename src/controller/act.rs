@@ -11,9 +11,9 @@ use super::{
     writes::Writes,
 };
 use crate::{
-    decide::{self, Observation, Plan, Reason, Step, observation::Failing},
+    decide::{self, Observation, Plan, Reason, Step, observation::Failing, protection::restore},
     k8s,
-    model::{ReplicaName, Writers},
+    model::{ReplicaName, Writers, protection::JobKind},
     resources,
     sql::{
         Batch, Context, Error,
@@ -180,7 +180,13 @@ impl Executor for Actor<'_> {
         match step {
             Step::KeepCertificate { .. } => self.state.credentials.forget_endpoint_certificates(),
             Step::StartJob(job) => self.state.protection.forget(job.kind, &answer),
-            Step::DeleteJob(kind) => self.state.protection.forget(*kind, &answer),
+            Step::DeleteJob(kind) => {
+                let done = restore::done(self.observation).filter(|_| *kind == JobKind::Restore && answer.is_ok());
+                if let Some(dropped) = done.and_then(|done| done.dropped.as_ref()) {
+                    self.writes.announce(Reason::CopyDropped, dropped);
+                }
+                self.state.protection.forget(*kind, &answer);
+            }
             Step::Route(to) if answer.is_ok() => self.routed.clone_from(to),
             Step::CheckImage(replica) => {
                 let node = self.observation.replicas.get(replica).and_then(|replica| replica.pod.node.as_ref());

@@ -8,6 +8,7 @@ mod background;
 mod backoff;
 mod checks;
 mod credentials;
+mod deleted;
 mod diagnostics;
 mod events;
 mod execute;

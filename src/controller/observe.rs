@@ -3,6 +3,7 @@
 use super::{
     act,
     credentials::Urgency,
+    deleted,
     failures::Failures,
     instances::Instances,
     nodes,
@@ -81,7 +82,10 @@ pub async fn observe(shared: &Shared, key: &Key, state: &mut State) -> Result<Ob
 
 /// The object as the watch has delivered it, if this process may work on it.
 async fn object(shared: &Shared, key: &Key, state: &mut State) -> Result<AvailabilityGroup, Undecided> {
-    let guarded = shared.stores.group(key).ok_or(Undecided::Gone)?;
+    let Some(guarded) = shared.stores.group(key) else {
+        deleted::report(shared, state.spec.group());
+        return Err(Undecided::Gone);
+    };
     if let Some(too_new) = shared.stores.groups.get(&key.0, &key.1).and_then(|group| group.too_new) {
         publish::too_new(shared, &guarded, too_new, &mut state.errors).await;
         return Err(Undecided::Retry(AGAIN));
@@ -94,6 +98,7 @@ async fn object(shared: &Shared, key: &Key, state: &mut State) -> Result<Availab
         |object: &AvailabilityGroup| object.metadata.deletion_timestamp.is_none() && shared.permits.permit().is_some();
     let object = guarded.0.ok().filter(may).ok_or(Undecided::Retry(AGAIN))?;
     if state.uid != object.metadata.uid {
+        deleted::report(shared, state.spec.group());
         *state = State { uid: object.metadata.uid.clone(), failures: Failures::new(&key.1), ..State::default() };
     }
     Ok(object)

@@ -263,6 +263,10 @@ reasons! {
         "A copy of a database is superseded, and in the way of a new one.",
         "Drops it. The event says why it may.",
         "Nothing.";
+    VolumesDeleted: Note,
+        "The group was deleted with `storage.deletionPolicy: Delete`.",
+        "Names the claims and Secrets that Kubernetes deletes with it. Backups stay.",
+        "Nothing.";
     Restoring: Note,
         "Databases are being made from backups.",
         "Runs Job `<name>-restore`, then adds the databases to the group.",

@@ -13,7 +13,7 @@ use super::{
 use crate::model::{DatabaseName, ReplicaName, position::Position};
 
 /// A copy cannot join: it is not recovered far enough, not rolled forward far enough, or lacks log.
-const CANNOT_JOIN: [&str; 3] = ["error 1408", "error 1412", "error 1478"];
+const CANNOT_JOIN: [&str; 3] = ["error 1408:", "error 1412:", "error 1478:"];
 
 fn secondaries<'a>(view: &View<'a>) -> impl Iterator<Item = (&'a ReplicaName, &'a Replica)> {
     let primary = view.record.primary();
@@ -96,7 +96,7 @@ pub fn steps(view: &View<'_>) -> Vec<Step> {
             }
             let join = Step::JoinOldCopy { replica: replica.clone(), database: name.clone(), id: id.clone() };
             let failure = observation.failing.iter().find(|it| it.of == replica.as_str() && it.step == join.title());
-            let successor = match failure.is_some_and(|it| CANNOT_JOIN.iter().any(|error| it.why.contains(error))) {
+            let successor = match failure.is_some_and(|it| CANNOT_JOIN.iter().any(|error| it.why.starts_with(error))) {
                 true => Successor::Vouched(
                     "a person has removed the database and added it again, and this copy cannot join it",
                 ),

@@ -72,6 +72,11 @@ impl Kube {
         object.apply(manager::OBJECTS, &added).await
     }
 
+    /// Whether an object is gone, or on its way.
+    pub async fn is_deleted(&self, object: &Value) -> Result<bool, Error> {
+        Ok(self.of_manifest(object).json().await?.is_none_or(|live| is_being_deleted(&live)))
+    }
+
     /// Deletes an object of the group that is no longer wanted. An object that does not belong to the group stays.
     pub async fn remove(&self, unwanted: &Value) -> Result<(), Error> {
         let object = self.of_manifest(unwanted);

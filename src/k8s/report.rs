@@ -116,7 +116,14 @@ impl Kube {
     }
 
     /// Publishes an event in the background. If it is lost, nothing else is affected.
-    pub fn announce(&self, about: &impl Kind, at: Timestamp, warning: bool, reason: &str, note: &str) {
+    pub fn announce(
+        &self,
+        about: &impl kube::Resource<DynamicType = ()>,
+        at: Timestamp,
+        warning: bool,
+        reason: &str,
+        note: &str,
+    ) {
         let id = format!("{:x}.{}", at.as_millisecond(), EVENTS.fetch_add(1, Ordering::Relaxed));
         let namespace = about.namespace().unwrap_or_default();
         let api: Api<Event> = Api::namespaced(self.client.clone(), &namespace);

@@ -276,6 +276,8 @@ pub struct Done {
     /// For a backup: its [`Store::place`], and the number of its databases.
     pub place: Option<String>,
     pub databases: Option<u32>,
+    /// For a restore: the half-restored copies that it has dropped, and why.
+    pub dropped: Option<String>,
 }
 
 /// A number of bytes for people: "212 GB", "1.5 MB".

@@ -86,3 +86,12 @@ async fn the_claim_outlives_the_last_asynchronous_replica_also_where_volumes_go_
     stage.pass(seconds(10)).await;
     assert_eq!(count("persistentvolumeclaims"), 4);
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_event_names_the_claims_and_secrets_that_go_with_a_group() {
+    let stage = Stage::ready(Setup::new(5_313).spec(|spec| spec["storage"]["deletionPolicy"] = "Delete".into())).await;
+    stage.delete_group().await;
+    stage.pass(seconds(10)).await;
+    let events = stage.events("VolumesDeleted");
+    assert!(events.len() == 1 && events[0].contains("claim data-orders-2, Secret orders-operator"), "{events:?}");
+}

@@ -144,10 +144,10 @@ pub fn own(database: &DatabaseName, owner: &str) -> String {
     format!("ALTER AUTHORIZATION ON DATABASE::{} TO {};", database.quoted(), bracket(owner))
 }
 
-/// Drops a half-restored copy. Its mark stays as long as it does.
+/// Drops a half-restored copy. Its mark stays as long as it does. The answer has a row if there was one.
 pub fn discard(database: &DatabaseName) -> String {
     format!(
-        "IF {}\n    DROP DATABASE {};\nIF DB_ID({}) IS NULL\n    DELETE {};",
+        "IF {}\nBEGIN\n    DROP DATABASE {};\n    SELECT 1 AS dropped;\nEND;\nIF DB_ID({}) IS NULL\n    DELETE {};",
         is_half_restored(database),
         database.quoted(),
         database.literal(),

@@ -43,6 +43,7 @@ async fn a_lost_table_comes_back_beside_the_living_database() {
     assert!(ask("ORDERS").await.unwrap_err().contains("nothing is overwritten"));
     let too_early = Wanted { at: Some(jiff::Timestamp::UNIX_EPOCH), ..wanted("before") };
     assert!(restore(person(&stage), too_early).await.unwrap_err().contains("its backups begin at"));
+    stage.until("the slip is taken back", seconds(20), Stage::is_ready).await;
     let told = tokio::time::timeout(seconds(120), ask("before")).await;
     stage.check(matches!(told, Ok(Ok(_))), &format!("{told:?}"));
     stage.until("on every replica", seconds(60), has_arrived).await;
@@ -177,6 +178,7 @@ async fn a_restore_tells_how_far_it_is_and_follows_a_failover() {
     stage.until("on every replica", seconds(500), has_arrived).await;
     stage
         .check(stage.primary() == "orders-1" && rows_in(&stage, "before").await == rows, "restored on the new primary");
+    assert!(events(&stage, "CopyDropped").await[0].contains("half-restored before on orders-0"));
 }
 
 #[tokio::test(start_paused = true)]
