@@ -6,6 +6,7 @@
 #![allow(clippy::indexing_slicing, clippy::panic, clippy::unwrap_used)]
 
 mod backup;
+mod clones;
 mod ground;
 mod group;
 mod install;
