@@ -8,7 +8,7 @@ use super::{
     observation::{GroupFacts, Request},
     opening::open_election,
     reason::Severity,
-    timing::{PATIENCE, POLL, WATCH},
+    timing::{CANDIDATE_SILENT, PATIENCE, POLL, WATCH},
     voters::{counted, elect, to_count},
 };
 use crate::model::{DatabaseName, Mode, ReplicaName, SequenceNumber};
@@ -43,6 +43,11 @@ pub fn override_plan(view: &View<'_>, plan: Plan) -> Plan {
     let waits = [Reason::PrimaryUnreachable, Reason::CannotConnect].contains(&plan.reason)
         || plan.reason == Reason::PrimaryUnhealthy && !plan.steps().any(|step| matches!(step, Step::Record(_)));
     if !waits && plan.reason.severity() != Severity::Blocked {
+        return plan;
+    }
+    // A refusal is final, and a busy target misses a probe now and then.
+    let target = request.target.as_ref().and_then(|name| view.observation.replicas.get(name));
+    if target.is_some_and(|target| target.facts().is_none() && target.silent_for < CANDIDATE_SILENT) {
         return plan;
     }
     match illegal(view, request) {

@@ -147,6 +147,18 @@ fn a_request_that_is_not_legal_is_refused_with_its_reason_and_nothing_is_opened(
 }
 
 #[test]
+fn a_target_that_misses_a_probe_is_waited_for() {
+    let mut world = survivor();
+    world.request = Some(forced(&world, "orders-1"));
+    world.instance("orders-1").unreachable = true;
+    world.pass();
+    world.answers.retain(|(_, finished, _)| finished.is_some());
+    world.instance("orders-1").unreachable = false;
+    let (has_succeeded, message) = answered(&mut world);
+    assert!(has_succeeded, "{message}");
+}
+
+#[test]
 fn nothing_is_forced_beside_a_primary_that_lives() {
     let mut world = three();
     world.request = Some(forced(&world, "orders-1"));
