@@ -42,7 +42,7 @@ impl Year<'_> {
 
     /// The same with an engine whose roles change within moments. The operator probes ten times a second while it waits for
     /// that, so these cost a fraction of the processor time.
-    pub(super) async fn quick_failovers(&mut self, how_many: usize) {
+    pub(super) async fn quick_failovers(&mut self, how_many: usize, among: u64) {
         let faults = self.stage.host.faults();
         let usual = Switches::clone(&faults.get());
         let moments = (Duration::ZERO, Duration::from_millis(200));
@@ -55,7 +55,7 @@ impl Year<'_> {
             switches.set_role_after_offline = Duration::ZERO;
         });
         let before = self.stage.ledger.primaries();
-        self.failovers(how_many, 15).await;
+        self.failovers(how_many, among).await;
         self.count("failovers that were quick", self.stage.ledger.primaries() - before);
         faults.set(|switches| *switches = usual);
     }

@@ -30,6 +30,8 @@ use std::{
 
 /// The seeds of an ordinary run.
 const USUAL: [u64; 1] = [1];
+/// From this seed on, a year has several times as many planned failovers and restores.
+const BUSY: u64 = 1000;
 /// The number of events in a year.
 const EVENTS: usize = 16;
 /// The longest time for anything that has to happen.
@@ -68,6 +70,7 @@ struct Year<'a> {
     twins: Option<&'a Regions>,
     bucket: Bucket,
     random: Random,
+    is_busy: bool,
     /// The last number that a client, a request, a database or a namespace has got.
     serial: i64,
     snapshot: Option<Snapshot>,
@@ -113,7 +116,7 @@ async fn audit(stage: &Stage, client: i64) {
 }
 
 impl<'a> Year<'a> {
-    fn new(stage: &'a Stage, twins: Option<&'a Regions>, bucket: Bucket, random: Random) -> Self {
+    fn new(stage: &'a Stage, twins: Option<&'a Regions>, bucket: Bucket, random: Random, seed: u64) -> Self {
         // Recordings have rows of the first clients.
         let serial = 10;
         Self {
@@ -121,6 +124,7 @@ impl<'a> Year<'a> {
             twins,
             bucket,
             random,
+            is_busy: seed >= BUSY,
             serial,
             snapshot: None,
             follower_snapshot: None,
@@ -165,9 +169,15 @@ impl<'a> Year<'a> {
         self.count(&format!("{event:?}"), 1);
         match event {
             Event::Failovers => self.failovers(3, 4).await,
-            Event::QuickFailovers => self.quick_failovers(30).await,
+            Event::QuickFailovers if self.is_busy => self.quick_failovers(120, 60).await,
+            Event::QuickFailovers => self.quick_failovers(30, 15).await,
             Event::Faults => self.faults().await,
             Event::ClocksJump => self.clocks_jump().await,
+            Event::RestoreMoment if self.is_busy => {
+                for _ in 0..6 {
+                    self.restore_moment().await;
+                }
+            }
             Event::RestoreMoment => self.restore_moment().await,
             Event::Clone => self.make_clone().await,
             Event::ApplyAgain => self.apply_again().await,
@@ -241,7 +251,7 @@ async fn year(seed: u64) -> Counts {
     let mut random = Random::new(seed).fork("year");
     let setup = setup(seed, &mut random);
     if seed % 5 == 3 {
-        return Box::pin(with_twin(setup, random)).await;
+        return Box::pin(with_twin(setup, random, seed)).await;
     }
     let wanted = setup.desired["spec"].clone();
     let stage = match seed % 5 {
@@ -251,7 +261,7 @@ async fn year(seed: u64) -> Counts {
     let bucket = recovery::open_bucket(&stage);
     stage.start("operator");
     stage.change(|spec| *spec = wanted);
-    let mut year = Year::new(&stage, None, bucket, random);
+    let mut year = Year::new(&stage, None, bucket, random, seed);
     Box::pin(year.live()).await;
     if seed % 5 == 4 {
         Box::pin(year.upgrade()).await;
@@ -259,14 +269,14 @@ async fn year(seed: u64) -> Counts {
     year.counts
 }
 
-async fn with_twin(setup: Setup, random: Random) -> Counts {
+async fn with_twin(setup: Setup, random: Random, seed: u64) -> Counts {
     let mut twins = Regions::empty(setup, "Asynchronous");
     twins.west.ledger = twins.east.ledger.clone();
     let bucket = recovery::open_bucket(&twins.east);
     recovery::give_secret(&twins.west, Bucket::KEY, bucket.ca_pem());
     twins.start();
     twins.introduce().await;
-    let mut year = Year::new(&twins.east, Some(&twins), bucket, random);
+    let mut year = Year::new(&twins.east, Some(&twins), bucket, random, seed);
     year.live().await;
     year.counts
 }
