@@ -24,6 +24,8 @@ mod screen;
 #[cfg(unix)]
 mod script;
 pub mod sql;
+#[cfg(unix)]
+mod stage;
 pub mod status;
 pub mod twin;
 pub mod why;
@@ -70,6 +72,10 @@ enum Command {
     /// Run the T-SQL of a staged upgrade on its stage (in a Job)
     #[cfg(unix)]
     Script(script::Arguments),
+    /// What runs in the pods of a staged upgrade beside its script
+    #[cfg(unix)]
+    #[command(subcommand, hide = true)]
+    Stage(stage::Command),
     /// Back up or restore as $QUORATE_ORDER says (in the backup pod, or in a Job)
     #[cfg(unix)]
     Pod { verb: pod::Verb },
@@ -97,6 +103,8 @@ impl Cli {
             }
             #[cfg(unix)]
             Command::Script(arguments) => script::run(&arguments),
+            #[cfg(unix)]
+            Command::Stage(command) => stage::run(command),
             #[cfg(unix)]
             Command::Pod { verb } => pod::run(verb),
         }

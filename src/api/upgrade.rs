@@ -1,7 +1,7 @@
 //! Converts `status.upgrade` of a group from and to the model, and finds out who approved an upgrade.
 
 use super::{RollingUpgrade, v1alpha1::status::Upgrade};
-use crate::model::{ActiveUpgrade, Fence, FenceState, LoginName, ReplicaName};
+use crate::model::{ActiveUpgrade, Fence, FenceState, LoginName, ReplicaName, stage_fence::StageFence};
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 use serde_json::{Value, json};
 
@@ -12,7 +12,12 @@ pub fn upgrade_to_merge(upgrade: Option<&ActiveUpgrade>) -> Value {
         let until = Timestamp::from_second(fence.until).ok().filter(|_| fence.state == FenceState::On);
         json!({ "state": fence.state, "until": until.map(Time), "allowedLogins": fence.allowed })
     });
+    let stage_fence = upgrade.stage_fence.as_ref().map(|fence| {
+        let until = Timestamp::from_second(fence.until).ok().filter(|_| fence.state.admits_clients());
+        json!({ "state": fence.state, "until": until.map(Time), "allowedLogins": fence.allowed })
+    });
     json!({
+        "stageFence": stage_fence,
         "name": upgrade.name, "namespace": upgrade.namespace, "uid": upgrade.uid, "slot": upgrade.slot, "fence": fence,
         "switched": upgrade.switched.then_some(true), "lent": upgrade.lent, "emptying": upgrade.emptying.then_some(true),
     })
@@ -28,6 +33,11 @@ pub fn upgrade_from_status(upgrade: &Upgrade) -> ActiveUpgrade {
         switched: upgrade.switched,
         emptying: upgrade.emptying,
         lent: upgrade.lent.as_ref().and_then(|name| ReplicaName::new(name).ok()),
+        stage_fence: upgrade.stage_fence.as_ref().map(|fence| StageFence {
+            state: fence.state,
+            until: fence.until.as_ref().map_or(0, |time| time.0.as_second()),
+            allowed: fence.allowed_logins.iter().filter_map(|login| LoginName::new(login).ok()).collect(),
+        }),
         fence: upgrade.fence.as_ref().map(|fence| Fence {
             state: fence.state,
             until: fence.until.as_ref().map_or(0, |time| time.0.as_second()),
@@ -50,7 +60,7 @@ pub fn approver(object: &RollingUpgrade) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::Slot;
+    use crate::model::{Slot, stage_fence::StageState};
 
     #[test]
     fn the_manager_that_wrote_the_approvals_last_is_the_one_who_approved() {
@@ -94,6 +104,7 @@ mod tests {
                     namespace: "shop".into(),
                     uid: "1".into(),
                     slot,
+                    stage_fence: Some(StageFence { state: StageState::Open, until: 1_800_000_000, allowed: [].into() }),
                     fence: Some(Fence { state, until, allowed }),
                 };
                 let status = serde_json::from_value(upgrade_to_merge(Some(&upgrade))).unwrap();

@@ -11,6 +11,7 @@ use crate::sql::{
 use std::{
     fs, io,
     path::{Path, PathBuf},
+    sync::Arc,
     time::Duration,
 };
 
@@ -52,6 +53,9 @@ pub struct Arguments {
     /// Distributed availability group that may exist on the instance
     #[arg(long, value_name = "NAME")]
     link: Vec<String>,
+    /// First wait until the operator has promoted the stage, in a session with this ID
+    #[arg(long, value_name = "ID")]
+    wait: Option<String>,
     /// Time limit for the whole script, in seconds
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(1..))]
     timeout: u32,
@@ -73,7 +77,13 @@ fn word(text: &str) -> Result<String, String> {
 pub fn run(arguments: &Arguments) -> Exit {
     let (exit, words) = match prepared(arguments) {
         Ok((script, order)) => {
-            match job::operated(async |stop| script::run(&Tcp, &script, &order, stop, &mut say).await) {
+            let ended = job::operated(async |stop| {
+                if let Some(id) = &arguments.wait {
+                    script::wait(Arc::new(Tcp), order.target(), id, stop.clone(), &mut say).await?;
+                }
+                script::run(&Tcp, &script, &order, stop, &mut say).await
+            });
+            match ended {
                 Ok(slowest) => (Exit::Done, slowest),
                 Err(why) => (Exit::Failed, why),
             }

@@ -9,10 +9,9 @@ use crate::{
         AvailabilityGroup,
         v1alpha1::status::{FenceStatus, ReplicaStatus},
     },
-    controller::password_on,
     decide::Reason,
     resources,
-    sql::{Secret, statement::name},
+    sql::{Secret, password_on, statement::name},
 };
 use k8s_openapi::{api::core::v1, jiff::Timestamp};
 use kube::ResourceExt as _;

@@ -1,7 +1,7 @@
 //! Reads the Secrets of a group. To log in, the operator needs only its own passwords, and an authority that it trusts.
 
 use super::{
-    instances::{Access, password_on},
+    instances::Access,
     pod::WatchedPod,
     tls::{self, BEGIN, CA, CHAIN, KEY},
     trust::{Held, Trust},
@@ -10,7 +10,7 @@ use crate::{
     k8s::{Data, Error, Kube, text},
     model::{Group, ReplicaName, backup::LOGIN, name::hash},
     resources,
-    sql::Secret,
+    sql::{Secret, password_on},
 };
 use jiff::Timestamp;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};

@@ -3,7 +3,7 @@
 use super::{
     execute::{self, Answer, Done, Ended, Executor, PATIENCE, Running, describe_step, late_answers},
     in_flight::shows_early,
-    instances::{Instances, password_on},
+    instances::Instances,
     shared::Shared,
     state::State,
     update,
@@ -18,7 +18,7 @@ use crate::{
     sql::{
         Batch, Context, Error,
         error::{COMMIT_QUORUM, guard},
-        statement,
+        password_on, statement,
     },
 };
 use futures::future::join_all;
@@ -138,7 +138,8 @@ impl Executor for Actor<'_> {
     }
 
     fn is_due(&self, step: &Step) -> bool {
-        let Some(replica) = step.instance() else { return true };
+        // No probe shows sessions, and those of a stage have to end right after its trigger was set.
+        let Some(replica) = step.instance().filter(|_| !matches!(step, Step::EndWriters { .. })) else { return true };
         // The last full probe of a busy instance may be older than the last statement that it got. The operator must not
         // repeat that statement because of outdated facts.
         let is_outdated = !shows_early(step) && self.state.probes.is_outdated(replica);

@@ -6,12 +6,11 @@ use crate::{
     sql::{
         Answer, Batch, Error, Login, Secret, Servers, Target,
         error::LOGON_TRIGGER,
-        hex,
+        password_on,
         statement::{PROGRAM, name},
     },
     telemetry::Health,
 };
-use sha2::{Digest, Sha256};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -60,12 +59,6 @@ impl Access {
         let shared = has_format_1.then(|| (login.name(), secret.clone()));
         shared.into_iter().chain([derived(secret)]).collect()
     }
-}
-
-/// Derives the password of a login of Quorate on one instance from a value of the group's Secret. It differs on each
-/// instance, so an attacker who reads it on one cannot log in to another.
-pub fn password_on(replica: &str, secret: &Secret) -> Secret {
-    Secret::new(hex(&Sha256::digest(format!("{}/{replica}", secret.reveal()))))
 }
 
 /// A batch that only reads, with the time limit of a probe.

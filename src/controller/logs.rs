@@ -21,7 +21,7 @@ pub async fn read(
     let mut logs = Logs::new();
     for (database, &since) in commits {
         let Some(until) = facts.last_commit(database).filter(|last| *last != since) else { continue };
-        let unread = |why| LogFacts { since, since_at: None, until, writes: Writes::Unread(why) };
+        let unread = |why| LogFacts { since, since_at: None, written_at: None, until, writes: Writes::Unread(why) };
         let still_holds = |log: &&LogFacts| match log.writes {
             Writes::Last { .. } => log.until <= until,
             Writes::None | Writes::Gone => log.until == until,

@@ -60,7 +60,6 @@ mod writes;
 
 /// Generates the RSA key of a certificate.
 pub use crate::resources::new_key;
-pub use instances::password_on;
 pub use trust::Trust;
 
 use crate::{

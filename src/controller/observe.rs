@@ -68,7 +68,7 @@ pub async fn observe(shared: &Shared, key: &Key, state: &mut State) -> Result<Ob
     }
     state.update.images().ask(&shared.kube, &group).await;
     state.update.placements().ask(&shared.kube, &group).await;
-    if let Err(error) = state.upgrade.ask(&shared.kube, stored::upgrade_of(&object)).await {
+    if let Err(error) = state.upgrade.ask(shared, stored::upgrade_of(&object)).await {
         state.errors.failed(shared, &object, UNREAD, &error);
     }
     // A group that is not at rest will need [`reread`]. Its object is read while the probes run.

@@ -42,7 +42,9 @@ impl Rest {
         may_fail_over: bool,
     ) -> Option<Self> {
         let is_at_rest = plan.reason.is_rest() && !done.changed && !done.failed && plan.waves.is_empty();
-        let primary = observation.record.as_ref().filter(|_| is_at_rest)?.primary().clone();
+        // A stage has to notice soon if its upgrade is deleted.
+        let is_fenced = observation.upgrade.as_ref().is_some_and(|upgrade| upgrade.stage_fence.is_some());
+        let primary = observation.record.as_ref().filter(|_| is_at_rest && !is_fenced)?.primary().clone();
         let is_calm = may_fail_over && observation.failing.is_empty() && observation.upgrade.is_none();
         let expected = probe::watched(observation.facts(&primary)?)?;
         Some(Self { instances, primary, expected, longest: if is_calm { AT_REST } else { WATCHFUL } })

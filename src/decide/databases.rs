@@ -8,7 +8,7 @@ use super::{
     removed,
     timing::{INCOMPLETE, YOUNG},
 };
-use crate::model::{DatabaseName, Mode, ReplicaName};
+use crate::model::{DatabaseName, Mode, ReplicaName, Slot};
 
 /// Managed databases that were in the group before and are gone from the primary. A user has to decide about them. The
 /// operator never replaces one by an empty database.
@@ -105,6 +105,10 @@ fn left_behind_in_words(view: &View<'_>) -> Option<String> {
     let left = copies(view).filter(|(_, _, copy)| copy.left_behind);
     let left =
         list(left.map(|(name, database, copy)| format!("{database} on {name} (its log ends at {})", end(copy))))?;
+    if view.record.cause.forced.is_none() && view.observation.upgrade.as_ref().is_some_and(|it| it.slot == Slot::Stage)
+    {
+        return Some(format!("the promotion of the stage has suspended {left}; its RollingUpgrade resumes them"));
+    }
     let remedy = if view.record.may_discard() {
         "it is being resumed"
     } else {

@@ -11,7 +11,11 @@ use super::{
     observation::Facts,
     twin,
 };
-use crate::model::{DatabaseName, Fence, FenceState, ReplicaName, Slot, Writers, upgrade::TRIGGER};
+use crate::model::{
+    DatabaseName, Fence, FenceState, ReplicaName, Slot, Writers,
+    stage_fence::{StageFence, StageState},
+    upgrade::TRIGGER,
+};
 use std::collections::BTreeSet;
 
 /// Where Service `-rw` has to lead.
@@ -29,10 +33,11 @@ pub fn is_closed(observation: &Observation) -> bool {
 }
 
 /// Whether the primary still has the trigger of an upgrade whose users write to another group now, although the object
-/// does not know about it. This happens when the object was deleted and applied again. Only a user may let writers back
-/// into the old version.
+/// does not know about it: it was applied again, or it was the stage of a deleted upgrade. Only a user may let writers back
+/// into its databases.
 fn outlived(observation: &Observation) -> bool {
-    let trigger = observation.primary().and_then(|facts| facts.fence.as_ref());
+    let trigger =
+        observation.primary().filter(|facts| !facts.databases.is_empty()).and_then(|facts| facts.fence.as_ref());
     observation.upgrade.is_none() && trigger.is_some_and(|trigger| trigger.lasts && trigger.enabled)
 }
 
@@ -52,6 +57,12 @@ pub fn in_words(observation: &Observation) -> Option<String> {
         ));
     }
     let upgrade = observation.upgrade.as_ref().filter(|_| is_closed(observation))?;
+    if given_up(observation).is_some() {
+        return Some(format!(
+            "RollingUpgrade {} went back, and keeps its stage read-only until another attempt",
+            upgrade.name
+        ));
+    }
     let until = match upgrade.fence.as_ref()? {
         Fence { state: FenceState::Kept, .. } => "for good, since its users write elsewhere".to_string(),
         fence => format!("until {} at the latest", utc(fence.until)),
@@ -61,11 +72,28 @@ pub fn in_words(observation: &Observation) -> Option<String> {
 
 /// The fence that should exist now. `None`: there should be none.
 fn wanted(observation: &Observation) -> Option<Fence> {
-    twin::fence(observation).or_else(|| {
+    twin::fence(observation).or_else(|| given_up(observation)).or_else(|| {
         let fence = observation.upgrade.as_ref()?.fence.as_ref()?;
         let kept = fence.state == FenceState::Kept;
         (fence.state != FenceState::Lifted && (kept || !observation.upgrade_gone)).then(|| fence.clone())
     })
+}
+
+/// The fence of a stage whose upgrade went back, or was deleted.
+fn given_up(observation: &Observation) -> Option<Fence> {
+    let fence = observation.upgrade.as_ref().filter(|upgrade| upgrade.lent.is_none())?.stage_fence.as_ref()?;
+    (fence.state == StageState::ReadOnly || observation.upgrade_gone).then(|| Fence {
+        state: FenceState::Kept,
+        until: 0,
+        allowed: fence.allowed.clone(),
+    })
+}
+
+/// The fence that a replica of a stage needs while its upgrade runs.
+fn of_stage<'a>(observation: &'a Observation, replica: &ReplicaName) -> Option<&'a StageFence> {
+    let upgrade =
+        observation.upgrade.as_ref().filter(|upgrade| upgrade.lent.as_ref().is_none_or(|lent| lent == replica))?;
+    upgrade.stage_fence.as_ref().filter(|_| !observation.upgrade_gone && wanted(observation).is_none())
 }
 
 /// Shuts writers out of a former leader that has no primary at present. Its next one would take them at once.
@@ -103,13 +131,17 @@ pub fn work(view: &View<'_>) -> Work {
         return orphans(view);
     }
     let databases = databases(view);
-    let differing = replicas(view).into_iter().filter(|(_, facts)| differs(facts, wanted, &databases));
-    for (name, _) in differing {
-        let step = Step::SetFence {
-            replica: name.clone(),
-            fence: wanted.cloned(),
-            open: wanted.is_some_and(|fence| !fence.is_closed(observation.at / 1_000)),
-            databases: databases.clone(),
+    for (name, facts) in replicas(view) {
+        let step = match of_stage(observation, name) {
+            Some(fence) if facts.fence.as_ref().is_some_and(|it| it.enabled && it.mark == fence.mark()) => continue,
+            Some(fence) => Step::SetStageFence { replica: name.clone(), fence: fence.clone() },
+            None if !differs(facts, wanted, &databases) => continue,
+            None => Step::SetFence {
+                replica: name.clone(),
+                fence: wanted.cloned(),
+                open: wanted.is_some_and(|fence| !fence.is_closed(observation.at / 1_000)),
+                databases: databases.clone(),
+            },
         };
         match (name == primary, is_closed(observation)) {
             (true, true) => work.after_route.push(step),
@@ -118,6 +150,14 @@ pub fn work(view: &View<'_>) -> Work {
         }
     }
     let Some(upgrade) = &observation.upgrade else { return work };
+    if given_up(observation).is_some() {
+        // A replica that is away has to get the trigger, too.
+        let all_answer = observation.wanted().all(|(_, replica)| replica.facts().is_some());
+        let is_over = observation.upgrade_gone && all_answer && work.after_route.is_empty() && work.beside.is_empty();
+        let ends = (is_over || !work.after_route.is_empty()).then(|| Step::EndWriters { replica: primary.clone() });
+        work.at_last = [Vec::from_iter(ends), Vec::from_iter(is_over.then_some(Step::SetUpgrade(None)))];
+        return work;
+    }
     let is_production = upgrade.slot == Slot::Production && upgrade.namespace == observation.group.namespace;
     if observation.upgrade_gone && is_production && wanted.is_none() {
         work.at_last[0].extend(links(view, &upgrade.uid));

@@ -16,7 +16,9 @@ pub fn add_steps(view: &View<'_>, mut plan: Plan) -> Plan {
     let observation = view.observation;
     // A fence lets no other administrator in than `quorate_admin`, which format 1 lacks.
     let locks_out = |step: &Step| match step {
-        Step::SetFence { replica, fence: Some(_), .. } => has_format_1(observation, replica),
+        Step::SetFence { replica, fence: Some(_), .. } | Step::SetStageFence { replica, .. } => {
+            has_format_1(observation, replica)
+        }
         _ => false,
     };
     plan.waves.iter_mut().for_each(|wave| wave.retain(|step| !locks_out(step)));

@@ -11,6 +11,7 @@ use crate::model::{
     ActiveUpgrade, DatabaseName, Fence, GroupName, LoginName, Mode, ReplicaName, SecondaryConnections, SequenceNumber,
     backup::Outcome,
     protection::{Job, JobKind},
+    stage_fence::StageFence,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -167,6 +168,10 @@ pub enum Step {
         /// The trigger recognizes the primary by its role for these databases.
         databases: BTreeSet<DatabaseName>,
     },
+    /// Create or change the logon trigger of a stage.
+    SetStageFence { replica: ReplicaName, fence: StageFence },
+    /// End the sessions of clients on the primary of a stage that was given up.
+    EndWriters { replica: ReplicaName },
     /// End all client sessions on a former primary, or on a secondary to which Service `-rw` led while a fence was
     /// closed, so that clients connect again through the Services.
     EndSessions { replica: ReplicaName },
@@ -291,6 +296,8 @@ impl Step {
             | Self::EnsureLogin { replica, .. }
             | Self::EnsureUsers { replica, .. }
             | Self::SetFence { replica, .. }
+            | Self::SetStageFence { replica, .. }
+            | Self::EndWriters { replica }
             | Self::DropLink { replica, .. }
             | Self::Twin { replica, .. }
             | Self::EndSessions { replica } => Some(replica),

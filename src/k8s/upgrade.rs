@@ -34,10 +34,19 @@ pub enum JobView {
     Absent,
     /// It has not ended. The value is its pod, or the reason in the words of Kubernetes why it has none.
     Running(Result<Box<Pod>, String>),
-    /// It ended successfully. The values are the termination message of its pod, and the seconds from its creation to its end.
-    Complete(String, i64),
+    /// It ended successfully. The text is the termination message of its pod.
+    Complete(String, Seconds),
     /// It failed. The value is the termination message of its pod, or the message of the Job.
     Failed(String),
+}
+
+/// How long a Job took.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Seconds {
+    /// From its creation to its end.
+    pub whole: i64,
+    /// While its container ran.
+    pub running: Option<i64>,
 }
 
 impl Kube {
@@ -111,13 +120,16 @@ impl Kube {
             }));
         }
         let ends = pods.into_iter().rev().filter_map(|pod| pod.status?.container_statuses).flatten();
-        let words = ends.filter_map(|status| status.state?.terminated?.message);
+        let ends: Vec<_> = ends.filter_map(|status| status.state?.terminated).collect();
+        let running = ends.iter().find_map(|end| end.started_at.as_ref().zip(end.finished_at.as_ref()));
+        let running = running.map(|(started, finished)| finished.0.as_second() - started.0.as_second());
+        let words = ends.into_iter().filter_map(|end| end.message);
         let words = words.map(|words| words.trim().to_string()).find(|words| !words.is_empty());
         let words = words.or_else(|| failed?.message.clone()).unwrap_or_default();
         let ended = is("Complete").and_then(|condition| condition.last_transition_time.as_ref());
         let times = job.metadata.creation_timestamp.as_ref().zip(ended);
-        let seconds = times.map_or(0, |(created, ended)| ended.0.as_second() - created.0.as_second());
-        Ok(if complete { JobView::Complete(words, seconds) } else { JobView::Failed(words) })
+        let whole = times.map_or(0, |(created, ended)| ended.0.as_second() - created.0.as_second());
+        Ok(if complete { JobView::Complete(words, Seconds { whole, running }) } else { JobView::Failed(words) })
     }
 
     /// Some pods with these labels.

@@ -17,6 +17,7 @@ pub mod replica;
 pub mod schedule;
 pub mod sequence;
 mod service;
+pub mod stage_fence;
 pub mod status;
 pub mod twin;
 pub mod update;

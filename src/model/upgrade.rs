@@ -1,6 +1,6 @@
 //! What the spec of a `RollingUpgrade` asks for, and what the upgrade needs from its groups (docs/design/upgrades.md).
 
-use super::{DatabaseName, GroupName, LoginName, ReplicaName, name::hash};
+use super::{DatabaseName, GroupName, LoginName, ReplicaName, name::hash, stage_fence::StageFence};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, time::Duration};
@@ -18,6 +18,8 @@ pub struct ActiveUpgrade {
     pub slot: Slot,
     /// The fence that makes the group read-only. `None`: the group has no fence.
     pub fence: Option<Fence>,
+    /// What keeps applications out of a stage before the switch.
+    pub stage_fence: Option<StageFence>,
     /// Whether users were led to the new version. Only a stage with backups, and groups that follow a twin, get it.
     #[serde(default)]
     pub switched: bool,
@@ -164,7 +166,7 @@ pub struct DesiredUpgrade {
     pub approved: BTreeSet<Approval>,
     /// The user wants to give up the upgrade.
     pub abort: bool,
-    /// The user accepts that an abort after the switch loses everything that was written to the stage since then.
+    /// The user gives up what clients have written on the stage.
     #[serde(default)]
     pub discards: bool,
 }
@@ -224,7 +226,17 @@ impl DesiredUpgrade {
     /// The claim on a group that takes part in this upgrade.
     pub fn claim(&self, slot: Slot, fence: Option<Fence>) -> ActiveUpgrade {
         let Self { name, namespace, uid, .. } = self.clone();
-        ActiveUpgrade { name, namespace, uid, slot, fence, switched: false, lent: None, emptying: false }
+        ActiveUpgrade {
+            name,
+            namespace,
+            uid,
+            slot,
+            fence,
+            stage_fence: None,
+            switched: false,
+            lent: None,
+            emptying: false,
+        }
     }
 
     /// What counts for an attempt that began with this spec, now that the object has another one. With `may_correct`, that
@@ -274,7 +286,21 @@ pub enum Script {
     ),
 }
 
+/// A pod that waits for the stage has this `program_name`, followed by its ID.
+pub const WAITS: &str = "quorate-wait ";
+
 impl Script {
+    /// Whether its pod is started before production becomes read-only. Quorate's init containers need Linux.
+    pub fn starts_early(&self) -> bool {
+        let Self::Job(spec) = self else { return true };
+        let is = |pointer: &str, value: &str| {
+            spec.get("template").and_then(|it| it.pointer(pointer)).is_some_and(|it| it == value)
+        };
+        !is("/metadata/annotations/quorate.dev~1start-early", "false")
+            && !is("/spec/os/name", "windows")
+            && !is("/spec/nodeSelector/kubernetes.io~1os", "windows")
+    }
+
     /// The database in which the spec lets it start.
     pub fn database(&self) -> Option<&DatabaseName> {
         if let Self::Files { database, .. } = self { database.as_ref() } else { None }
@@ -316,6 +342,8 @@ pub struct ScriptOrder {
     pub links: Vec<GroupName>,
     /// For a rehearsal: the replica on which it runs. `None`: it is the real run, on the stage's primary.
     pub lent: Option<ReplicaName>,
+    /// The ID with which the pod waits for the promotion of the stage. `None`: it begins at once.
+    pub waits: Option<String>,
 }
 
 /// A query that checks the stage, and its expected answer.

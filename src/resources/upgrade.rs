@@ -1,5 +1,8 @@
 //! The objects of a staged upgrade: traffic Service, and the Job and Secret of its script. The `RollingUpgrade` owns the last two.
 
+mod early;
+pub mod watchdog;
+
 use super::{
     INSTANCE, OWN_NAMESPACE, PASSWORD, manifest, merged, namespace_variable, owners, read_write_service,
     replicas_service,
@@ -41,12 +44,13 @@ pub struct ScriptRun<'a> {
 }
 
 impl ScriptRun<'_> {
-    fn job(&self, spec: Value) -> Value {
+    /// A Job that waits has no deadline, because Kubernetes would count from its creation.
+    fn job(&self, spec: Value, seconds: u64) -> Value {
+        let spec = if self.order.waits.is_none() { with(spec, "activeDeadlineSeconds", seconds.into()) } else { spec };
         with(bare_job(self.desired, self.attempt, self.order.lent.is_some()), "spec", spec)
     }
 
-    /// Host and port of the instance. The name of `-rw` follows a failover of the stage, but the script's login does not.
-    /// The script therefore fails after a failover, and the upgrade is rolled back.
+    /// Host and port of the instance.
     fn server(&self) -> (String, u16) {
         let stage = self.stage;
         match &self.order.lent {
@@ -148,31 +152,36 @@ pub fn script_job(run: &ScriptRun<'_>, config_map: &str) -> Value {
         ("--timeout", seconds.to_string()),
     ];
     let links = order.links.iter().map(|link| ("--link", link.to_string()));
+    let wait = order.waits.clone().map(|id| ("--wait", id));
     let arguments: Vec<_> = std::iter::once("script".to_string())
-        .chain(flags.into_iter().chain(links).map(|(flag, value)| format!("{flag}={value}")))
+        .chain(flags.into_iter().chain(links).chain(wait).map(|(flag, value)| format!("{flag}={value}")))
         .collect();
-    let container = json!({
-        "name": "script",
-        "image": run.stage.pods.prepare_image,
-        "args": arguments,
-        // This hides the system's certificates, so that the script only trusts the stage's authority.
-        "env": [{ "name": "SSL_CERT_FILE", "value": "/dev/null" }, namespace_variable()],
-        "securityContext": confined(),
-        // The requests are small, so that the pod soon finds a node: production is read-only meanwhile.
-        "resources": { "requests": { "cpu": "10m", "memory": "32Mi" }, "limits": { "cpu": "1", "memory": "128Mi" } },
-        "terminationMessagePolicy": LAST_WORDS,
-        "volumeMounts": [mount("script", SCRIPT), mount("credentials", CREDENTIALS), mount("authorities", AUTHORITIES)],
-    });
+    let mounts = [mount("script", SCRIPT), mount("credentials", CREDENTIALS), mount("authorities", AUTHORITIES)];
+    let container = own_container(run.stage, "script", &arguments, &mounts);
     let volumes =
         [json!({ "name": "script", "configMap": { "name": config_map } }), credentials(run), authorities(run.stage)];
     let pod = json!({ "restartPolicy": "Never", "containers": [container], "volumes": volumes });
     let pod = pod_spec(run.stage, &PodSettings::default(), pod);
     let spec = json!({
         "backoffLimit": 0,
-        "activeDeadlineSeconds": seconds + GRACE,
         "template": { "metadata": { "labels": { UPGRADE: run.desired.name }, "annotations": stays() }, "spec": pod },
     });
-    run.job(spec)
+    run.job(spec, seconds + GRACE)
+}
+
+/// A container with Quorate's program.
+fn own_container(stage: &Group, name: &str, arguments: &[String], mounts: &[Value]) -> Value {
+    json!({
+        "name": name,
+        "image": stage.pods.prepare_image,
+        "args": arguments,
+        // This hides the system's certificates, so that it only trusts the stage's authority.
+        "env": [{ "name": "SSL_CERT_FILE", "value": "/dev/null" }, namespace_variable()],
+        "securityContext": confined(),
+        "resources": { "requests": { "cpu": "10m", "memory": "32Mi" }, "limits": { "cpu": "1", "memory": "128Mi" } },
+        "terminationMessagePolicy": LAST_WORDS,
+        "volumeMounts": mounts,
+    })
 }
 
 /// Annotations that keep Karpenter and Cluster Autoscaler from moving the pod to save nodes. Production is read-only
@@ -189,7 +198,7 @@ pub fn own_job(run: &ScriptRun<'_>, template: &Map<String, Value>) -> Value {
     let mut spec = template.clone();
     spec.remove("ttlSecondsAfterFinished");
     spec.insert("backoffLimit".into(), json!(0));
-    spec.insert("activeDeadlineSeconds".into(), json!(run.desired.script_time.as_secs()));
+    spec.remove("activeDeadlineSeconds");
     let (host, port) = run.server();
     let variables = [
         ("QUORATE_SERVER", format!("{host},{port}")),
@@ -214,8 +223,11 @@ pub fn own_job(run: &ScriptRun<'_>, template: &Map<String, Value>) -> Value {
             add(container, "env", env.clone());
             add(container, "volumeMounts", [mount("credentials", CREDENTIALS), mount("authorities", AUTHORITIES)]);
         }
+        if let Some(id) = &run.order.waits {
+            early::add_waiting(pod, run, id);
+        }
     }
-    run.job(spec)
+    run.job(spec, run.desired.script_time.as_secs())
 }
 
 /// Adds items to a list of a template, and creates the list if it is missing.

@@ -12,7 +12,7 @@ use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
 
 /// The user and the group of SQL Server's image, and of Quorate's own.
-const USER: i64 = 10_001;
+pub(super) const USER: i64 = 10_001;
 /// Seconds that a pod has to stop. A switchover and a clean shutdown fit into them.
 const GRACE: i64 = 120;
 /// Seconds between the deletion of a pod and SIGTERM. In this time the primary role moves to another replica, which

@@ -2,6 +2,7 @@
 //! conditions, errors sorted by what the caller may do next, and the runner of upgrade scripts.
 
 pub mod backup;
+mod catalog;
 pub mod connect;
 pub mod error;
 mod facts;
@@ -13,11 +14,12 @@ mod secret;
 pub mod statement;
 pub mod twin;
 pub mod upgrade;
+pub mod watchdog;
 
 pub use connect::{Dial, Servers, Target, Tcp};
 pub use error::Error;
 pub use limits::{Duplex, Stream};
-pub use secret::Secret;
+pub use secret::{Secret, password_on};
 pub use statement::{Batch, Context, Login};
 
 /// The rows of an answer, one list per result set.

@@ -4,7 +4,7 @@
 //! the operator's tables. Views: sys.availability_groups, sys.availability_replicas, sys.dm_hadr_* (SQL Server docs).
 
 use super::{
-    Error,
+    Error, catalog,
     facts::{self, Cells},
     statement::{backup_login::IS_COMPLETE, clone::other_url, name, role::has_column},
 };
@@ -244,14 +244,14 @@ WHERE g.name = {group};"
 }
 
 /// Reads the users of one database and their roles. It runs inside that database and apart from the probe, because the
-/// database may be locked.
+/// database may be locked. The row of `public` proves that the catalog could be read.
 pub const USERS: &str = "\
 SET LOCK_TIMEOUT 500;
 SELECT u.name, u.sid, r.name AS role
 FROM sys.database_principals AS u
 LEFT JOIN sys.database_role_members AS m ON m.member_principal_id = u.principal_id
 LEFT JOIN sys.database_principals AS r ON r.principal_id = m.role_principal_id
-WHERE u.type = 'S' AND u.sid IS NOT NULL;";
+WHERE u.type = 'S' AND u.sid IS NOT NULL OR u.principal_id = 0;";
 
 /// Users by name. Errors: the answer does not belong to [`USERS`].
 pub fn read_users(answer: &[Vec<Row>]) -> Result<BTreeMap<String, DatabaseUser>, Error> {
@@ -262,6 +262,7 @@ pub fn read_users(answer: &[Vec<Row>]) -> Result<BTreeMap<String, DatabaseUser>,
         user.sid = facts::upper_hex(&row.bytes("sid").map_err(Error::Lost)?.unwrap_or_default());
         user.roles.extend(row.text("role").map_err(Error::Lost)?);
     }
+    users.remove("public").ok_or_else(|| Error::Lost(catalog::EMPTY.into()))?;
     Ok(users)
 }
 

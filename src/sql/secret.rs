@@ -1,5 +1,7 @@
 //! A password that cannot be printed.
 
+use super::hex;
+use sha2::{Digest, Sha256};
 use std::fmt;
 
 /// A secret text. It has no `Display` and no `Serialize`, and its `Debug` shows nothing.
@@ -21,6 +23,12 @@ impl fmt::Debug for Secret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Secret(..)")
     }
+}
+
+/// Derives the password of a login of Quorate on one instance from a value of the group's Secret. It differs on each
+/// instance, so an attacker who reads it on one cannot log in to another.
+pub fn password_on(replica: &str, secret: &Secret) -> Secret {
+    Secret::new(hex(&Sha256::digest(format!("{}/{replica}", secret.reveal()))))
 }
 
 #[cfg(test)]

@@ -135,7 +135,17 @@ fn backs_up(observation: &mut Observation, seconds: u64) {
 
 fn upgrade() -> ActiveUpgrade {
     let (name, namespace, uid) = ("v2".into(), "shop".into(), "u".into());
-    ActiveUpgrade { name, namespace, uid, slot: Slot::Stage, fence: None, switched: false, lent: None, emptying: false }
+    ActiveUpgrade {
+        stage_fence: None,
+        name,
+        namespace,
+        uid,
+        slot: Slot::Stage,
+        fence: None,
+        switched: false,
+        lent: None,
+        emptying: false,
+    }
 }
 
 /// People restart the pods. The spec has this word in `update.restart`.

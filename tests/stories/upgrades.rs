@@ -1,6 +1,7 @@
 //! Staged upgrades from the manifests to the end: one that succeeds, every way back, and faults in each step
 //! (docs/design/upgrades.md).
 
+mod both_versions;
 mod discard;
 mod faults;
 pub mod geo;
@@ -416,12 +417,22 @@ async fn a_tool_of_ones_own_finds_the_stage_and_is_run_once() {
     stage.ends_on_one_side(user).await;
 }
 
-/// Production is read-only during this time.
 #[tokio::test(start_paused = true)]
-async fn a_script_whose_pod_does_not_run_is_told_with_the_reason() {
+async fn a_tool_that_does_not_end_is_stopped_after_its_time() {
+    let (stage, user) = staged(5_920).await;
+    let pod = json!({ "serviceAccountName": "migrations", "containers": [{ "name": "tool", "image": "endless:1" }] });
+    stage.upgrade(|spec| {
+        spec["script"] = json!({ "timeoutSeconds": 10, "job": { "template": { "template": { "spec": pod } } } })
+    });
+    stage.ends_on_one_side(user).await;
+    assert!(told(&stage).contains("longer than spec.script.timeoutSeconds"), "{}", told(&stage));
+    assert!(stage.plane.api.all("jobs", "shop").is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_script_whose_pod_does_not_run_costs_production_nothing() {
     let (stage, user) = staged(210).await;
     stage.upgrade(|_| {});
-    assert!(stage.comes_to("Terminating").await);
     let cordon = |yes: bool| {
         for node in stage.plane.api.all("nodes", "") {
             let name = node["metadata"]["name"].as_str().unwrap();
@@ -430,7 +441,9 @@ async fn a_script_whose_pod_does_not_run_is_told_with_the_reason() {
     };
     cordon(true);
     let waits = |stage: &Stage| told(stage).contains("the script has not begun, its pod does not run: Pending");
-    stage.until("told", seconds(30), waits).await;
+    stage.until("told", seconds(60), waits).await;
+    stage.until("an event", seconds(30), |stage| !stage.events("ScriptNotStarted").is_empty()).await;
+    stage.check(stage.ledger.take_gap() < seconds(1) && stage.step() == "ReadyForUpgrade", "production was touched");
     // The script trusts the certificates in this Secret. A user who may change a ConfigMap must not be able to replace
     // them.
     let job = stage.plane.api.find("jobs", "shop", "shop-v2-script-1").unwrap();

@@ -7,7 +7,7 @@ use super::{
     backup::{GroupBackupStatus, Restored},
     twin::TwinStatus,
 };
-use crate::model::{FenceState, Slot, format::Format};
+use crate::model::{FenceState, Slot, format::Format, stage_fence::StageState};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
@@ -93,6 +93,8 @@ pub struct Upgrade {
     pub slot: Slot,
     /// The triggers that keep writers out.
     pub fence: Option<FenceStatus>,
+    /// The triggers that keep applications out of a stage before the switch.
+    pub stage_fence: Option<StageFenceStatus>,
     /// Whether users were led to the new version. The backups of a stage wait for that.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub switched: bool,
@@ -114,6 +116,21 @@ pub struct FenceStatus {
     /// When the triggers expire. Only with state On.
     pub until: Option<Time>,
     /// Logins that may connect to the primary, in addition to the operator's own.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub allowed_logins: Vec<String>,
+}
+
+/// Who may log in to a stage.
+#[skip_serializing_none]
+#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub struct StageFenceStatus {
+    /// Closed: no client; in a rehearsal this concerns the lent replica only. AdminOnly: sa. Open: every client. ReadOnly: every
+    /// client, on secondaries only.
+    pub state: StageState,
+    /// When AdminOnly and Open end by themselves.
+    pub until: Option<Time>,
+    /// Logins that always get in, in addition to the operator's own.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub allowed_logins: Vec<String>,
 }

@@ -3,7 +3,7 @@
 use crate::{
     controller::{
         background::{PENDING, Task, ended},
-        instances::{Instances, password_on},
+        instances::Instances,
         shared::Shared,
     },
     decide::{
@@ -18,7 +18,7 @@ use crate::{
         twin::{Card, LOGIN},
     },
     sql::{
-        self, Secret, Target,
+        self, Secret, Target, password_on,
         statement::{
             Carried, PROGRAM,
             twin::{heartbeat, offer_logins},

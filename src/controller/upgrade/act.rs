@@ -20,10 +20,13 @@ use crate::{
     k8s,
     k8s::text,
     model::{
-        ActiveUpgrade, ReplicaName, Slot,
+        ActiveUpgrade, Group, ReplicaName, Slot,
         upgrade::{Script, ScriptOrder},
     },
-    resources::{self, PASSWORD, upgrade::ScriptRun},
+    resources::{
+        self, PASSWORD,
+        upgrade::{ScriptRun, watchdog},
+    },
     sql::{self, Error, Secret, statement::upgrade as statement},
 };
 use serde_json::Value;
@@ -167,7 +170,9 @@ impl Actor<'_> {
     async fn statements(&self, step: &SqlStep) -> Result<Vec<sql::Batch>, Error> {
         let hashes = &self.state.observer.logins.hashes;
         let runner = match step {
-            SqlStep::CreateRunner { .. } => Some(self.runner().await.map_err(|error| Error::Retry(error.to_string()))?),
+            SqlStep::CreateRunner { .. } | SqlStep::PrepareRunner { .. } => {
+                Some(self.runner().await.map_err(|error| Error::Retry(error.to_string()))?)
+            }
             _ => None,
         };
         let context = statement::Context { hashes, runner: runner.as_ref(), random: &|| self.shared.password() };
@@ -208,6 +213,13 @@ impl Actor<'_> {
                 let job = resources::upgrade::bare_job(desired, self.attempt(), *step == Step::ForgetRehearsal);
                 self.shared.kube.remove(&job).await
             }
+            Step::StartWatchdog { until } => {
+                let job = watchdog::job(desired, self.attempt(), self.stage()?, *until);
+                self.shared.kube.create_if_absent(&self.labelled(job)).await
+            }
+            Step::ForgetWatchdog => {
+                self.shared.kube.remove(&watchdog::bare(desired, self.attempt(), self.stage()?)).await
+            }
             Step::EmitEvent(reason, message) => {
                 let (kube, at) = (&self.shared.kube, self.shared.wall());
                 kube.announce(&*self.object, at, reason.severity() != Severity::Note, reason.as_str(), message);
@@ -246,10 +258,13 @@ impl Actor<'_> {
         }
     }
 
+    fn stage(&self) -> Result<&Group, k8s::Error> {
+        let stage = self.observation.instances.get(&Slot::Stage).map(|instances| &*instances.group);
+        stage.ok_or_else(|| k8s::Error::Retry("the group of the stage is gone".into()))
+    }
+
     async fn run_script(&self, order: &ScriptOrder) -> Result<(), k8s::Error> {
-        let Some(Instances { group: stage, .. }) = self.observation.instances.get(&Slot::Stage) else {
-            return Err(k8s::Error::Retry("the group of the stage is gone".into()));
-        };
+        let stage = self.stage()?;
         let (desired, attempt) = (&self.observation.desired, self.attempt());
         let login = runner(&sql_step::attempt(&desired.name, attempt));
         let run = ScriptRun { desired, attempt, stage, login: &login, order };

@@ -32,7 +32,11 @@ use crate::{
     sql::{self, Secret, script},
 };
 use futures::future::{join_all, join3};
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::BTreeMap,
+    mem::{Discriminant, discriminant},
+    time::Duration,
+};
 use tokio::time::Instant;
 
 /// While no step depends on the endpoints and the script, they are read again after this time.
@@ -73,8 +77,10 @@ pub struct Observer {
     /// The copies that `spec.geo` names.
     copies: [SlotObserver; 2],
     pub logins: Logins,
-    /// What was read in the logs of production's primary.
+    /// What was read in the logs of a primary.
     logs: Option<(ReplicaName, Logs)>,
+    /// The step and the kind of the Job's state, and since when they are the same.
+    unchanged: Option<((UpgradeStep, Discriminant<Job>), Instant)>,
     /// The generation of the spec for which `surroundings` was read.
     generation: Option<i64>,
     surroundings: Option<(Instant, Surroundings)>,
@@ -113,10 +119,15 @@ impl Observer {
         let step = UpgradeStep::of(record.as_ref());
         let surroundings = self.surroundings(shared, &desired, &admitted, step).await?;
         let job = match record.as_ref().filter(|record| record.cutover.leader().is_none()) {
-            Some(record) if step == UpgradeStep::RunningScript => job(shared, &desired, record.attempt, false).await,
+            Some(record) if step == UpgradeStep::RunningScript || record.is_starting() => {
+                job(shared, &desired, record.attempt, false).await
+            }
             Some(record) if rehearsal(record).is_some() => job(shared, &desired, record.attempt, true).await,
             _ => Job::Absent,
         };
+        let now = (step, discriminant(&job));
+        self.unchanged.take_if(|(before, _)| *before != now);
+        let lasting = self.unchanged.get_or_insert((now, Instant::now())).1.elapsed();
         let mut instances = BTreeMap::new();
         let [production, stage] = [(Slot::Production, production), (Slot::Stage, stage)].map(|(slot, observed)| {
             let (group, service) = desired.slot(slot);
@@ -144,6 +155,7 @@ impl Observer {
             traffic: traffic(&surroundings, &desired),
             script: surroundings.script,
             job,
+            lasting,
             answers: Vec::new(),
             answered_in: 0,
             quiesced_passes: 0,
@@ -153,7 +165,7 @@ impl Observer {
             approver: api::approver(object).map(Into::into),
         };
         Box::pin(self.logins.observe(&mut observation, &instances)).await;
-        self.logs = Box::pin(read_logs(&mut observation, instances.get(&Slot::Production), self.logs.take())).await;
+        self.logs = Box::pin(read_logs(&mut observation, &instances, self.logs.take())).await;
         observation.answers = self.answers(shared, &observation, instances.get(&Slot::Stage)).await;
         observation.answered_in = self.answered_in;
         self.quiesced_passes = if upgrade::is_quiesced(&observation) { self.quiesced_passes + 1 } else { 0 };
@@ -215,6 +227,10 @@ impl Observer {
         if known && !self.answers.1.iter().any(|answer| matches!(answer, Answer::Silent(_))) {
             return self.answers.1.clone();
         }
+        let facts = replica.and_then(|name| observation.stage.found.as_ref()?.facts.get(name));
+        let mut queries = observation.desired.verify.iter();
+        let replica =
+            replica.filter(|_| facts.is_some_and(|facts| queries.all(|it| facts.marks(&it.database).is_some())));
         let began = Instant::now();
         let answers = ask(shared, &observation.desired, record.attempt, stage.zip(replica)).await;
         self.answered_in = began.elapsed().as_millis() as i64;
@@ -228,16 +244,20 @@ impl Observer {
     }
 }
 
-/// Adds to the facts of production's primary what its logs hold after the barrier, and returns that for the next pass.
+/// Adds to the facts of a primary what clients have committed there, and returns that for the next pass. That is asked of
+/// production before the switch, and of the stage after a rollback.
 async fn read_logs(
     observation: &mut Observation,
-    production: Option<&Instances>,
+    instances: &BTreeMap<Slot, Instances>,
     known: Option<(ReplicaName, Logs)>,
 ) -> Option<(ReplicaName, Logs)> {
-    let commits = observation.record.as_ref()?.commits_to_check()?;
-    let (primary, facts) = observation.production.found.as_mut()?.facts.iter_mut().find(|(_, facts)| facts.leads())?;
+    let (slot, commits, group) = match observation.record.as_ref()?.commits_to_check() {
+        Some(commits) => (Slot::Production, commits.clone(), &mut observation.production),
+        None => (Slot::Stage, upgrade::stage_commits_to_check(observation)?.clone(), &mut observation.stage),
+    };
+    let (primary, facts) = group.found.as_mut()?.facts.iter_mut().find(|(_, facts)| facts.leads())?;
     let known = known.filter(|(replica, _)| replica == primary).map(|(_, logs)| logs).unwrap_or_default();
-    facts.logs = logs::read(production?, primary, facts, commits, &known).await;
+    facts.logs = logs::read(instances.get(&slot)?, primary, facts, &commits, &known).await;
     Some((primary.clone(), facts.logs.clone()))
 }
 
@@ -323,7 +343,11 @@ async fn job(shared: &Shared, desired: &DesiredUpgrade, attempt: u32, rehearses:
             why if why.is_empty() => Job::Running,
             why => Job::Waiting(why),
         },
-        Ok(JobView::Complete(words, seconds)) => Job::Complete { words, seconds },
+        Ok(JobView::Complete(words, seconds)) => {
+            // The real run of Quorate's runner waits neither for its pod nor for the Job's controller.
+            let running = seconds.running.filter(|_| matches!(desired.script, model::Script::Files { .. }));
+            Job::Complete { words, seconds: running.unwrap_or(seconds.whole) }
+        }
         Ok(JobView::Failed(words)) => Job::Failed(words),
         Err(error) => Job::Unknown(error.to_string()),
     }
@@ -337,7 +361,7 @@ async fn ask(
     at: Option<(&Instances, &ReplicaName)>,
 ) -> Vec<Answer> {
     let silent = |why: &str| vec![Answer::Silent(why.into()); desired.verify.len()];
-    let Some((stage, replica)) = at else { return silent("the primary of the stage does not answer") };
+    let Some((stage, replica)) = at else { return silent("the databases of the stage cannot be read now") };
     let secret = match shared.kube.secret(&desired.namespace, &script_name(desired, attempt)).await {
         Ok(secret) => secret,
         Err(error) => return silent(&error.to_string()),
@@ -356,10 +380,6 @@ fn answer(result: Result<sql::Answer, sql::Error>) -> Answer {
             // `expect` has at most 1024 characters, so a longer answer can never be equal to it.
             Answer::Value(value.chars().take(1_025).collect())
         }),
-        Err(error) if error.number() == Some(18_456) => Answer::Error(format!(
-            "{error} If the stage has failed over since the script ran, nothing is wrong with the script: its login exists \
-             only on the former primary"
-        )),
         // That says nothing about the script.
         Err(error) if error.is_not_accessible() => Answer::Silent(error.to_string()),
         Err(error) if error.number().is_some() && !error.is_transient() => Answer::Error(error.to_string()),

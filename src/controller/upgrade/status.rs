@@ -97,8 +97,11 @@ fn conditions(observation: &Observation, record: Option<&Record>, reason: Reason
         let is_in_sync = observation.in_sync_passes > 0 || record.cutover.barrier().is_some();
         let sync = ["the stage has everything that production has", "the stage does not have everything yet"];
         all.push(fact(ConditionType::StageSynchronized, is_in_sync, sync));
-        let back =
-            ["spec.abort gives production its writers back, and nothing is lost", "users were switched, or it is over"];
+        let possible = match record.has_opened_stage() {
+            true => "spec.abort gives production its writers back; what clients commit on the stage stays there",
+            false => "spec.abort gives production its writers back, and nothing is lost",
+        };
+        let back = [possible, "users were switched, or it is over"];
         all.push(fact(ConditionType::RollbackPossible, !record.cutover.has_switched() && !step.is_last(), back));
     }
     if let Some((follows, why)) = protected(observation, record) {

@@ -17,7 +17,7 @@ pub const KEPT: &str = "the stage keeps what was written there since, read-only"
 /// Whether an administrator orders it: users were switched, and the spec sets both `abort` and `discardStageWrites`.
 pub fn is_wanted(observation: &Observation, record: &Record) -> bool {
     let may = observation.production.found.is_some() && is_led_here(observation);
-    record.is_switched() && observation.desired.abort && observation.desired.discards && may
+    record.is_switched() && observation.desired.abort && record.discards(&observation.desired) && may
 }
 
 /// Whether both versions take their writes in this cluster. Writers in another one could not be kept out from here.
@@ -31,6 +31,10 @@ pub fn hint(observation: &Observation) -> String {
         (true, false, _) => "; spec.abort comes too late: to go back all the same, and lose what was written on the \
                              stage since, set spec.discardStageWrites, too"
             .into(),
+        (true, true, _) if observation.record.as_ref().is_some_and(|record| record.stale_discard) => {
+            "; spec.discardStageWrites was set for an earlier attempt; to go back, set it to false and back to true"
+                .into()
+        }
         (true, true, None) => {
             format!("; AvailabilityGroup {} is gone: there is no way back", observation.production.group)
         }

@@ -187,6 +187,8 @@ pub struct LogFacts {
     /// Its last commit.
     pub until: Lsn,
     pub writes: Writes,
+    /// The time of a client's last commit, like `since_at`.
+    pub written_at: Option<i64>,
 }
 
 /// Whether a part of a log has commits other than SQL Server's own.

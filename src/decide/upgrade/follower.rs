@@ -9,7 +9,7 @@ use super::{
     record::{Cutover, Leading},
     view::{SOON, link_name},
 };
-use crate::model::{ActiveUpgrade, DatabaseName, Slot};
+use crate::model::{ActiveUpgrade, DatabaseName, Slot, stage_fence::StageState};
 use std::{collections::BTreeSet, time::Duration};
 
 /// Whether this object follows, or has to take note that it does so no longer.
@@ -38,9 +38,17 @@ pub fn plan(observation: &Observation) -> Plan {
     };
     let plan = Plan::new(reason, message).wave(traffic(observation, &record)).wave(claims(observation, &record));
     match observation.record.as_ref() == Some(&record) {
-        true => plan.recheck(pause),
+        true => plan.wave(resumes(observation, &record)).recheck(pause),
         false => plan.wave([Step::Record(Box::new(record))]).recheck(Duration::ZERO),
     }
+}
+
+/// The promotion of the other region's stage may suspend the copies here. Their own loop would find that seconds later.
+fn resumes(observation: &Observation, record: &Record) -> Vec<Step> {
+    let follows = |stage: &&observation::Group| !stage.leads() && stage.claim(&observation.desired.uid).is_some();
+    let stage = observation.stage.found.as_ref().filter(follows);
+    let is_unwritten = record.step.is_read_only() && !record.cutover.has_switched();
+    stage.filter(|_| is_unwritten).map(links::resumes).unwrap_or_default()
 }
 
 /// The record that says where things stand.
@@ -165,6 +173,13 @@ fn claims(observation: &Observation, next: &Record) -> Vec<Step> {
         };
         let wanted =
             (is_wanted && has_met).then(|| ActiveUpgrade { switched, ..observation.desired.claim(slot, None) });
+        // The stage of this object's own attempt takes no writes now that production leads elsewhere.
+        let mut closed = ours.filter(|it| it.stage_fence.is_some() && group.leads() && !switched).cloned();
+        for fence in closed.iter_mut().filter(|it| it.lent.is_none()).flat_map(|it| &mut it.stage_fence) {
+            fence.state = StageState::ReadOnly;
+            fence.until = 0;
+        }
+        let wanted = closed.or(wanted);
         let is_due = group.upgrade.as_ref() == ours && ours != wanted.as_ref();
         is_due.then(|| Step::Claim(slot, wanted.map(Box::new)))
     };

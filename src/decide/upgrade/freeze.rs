@@ -5,13 +5,13 @@ use super::{
     facts::Session,
     give_up::give_up,
     links::{drops, resumes},
-    record::{Barrier, Cutover, Window},
+    record::{Barrier, Cutover, StageAccess, Window},
     sessions::{foreign, kill},
-    twins,
+    stage_fence, twins,
     view::{View, at, write_mark},
 };
 use crate::decide::diagnose::list;
-use crate::model::{DatabaseName, FenceState, Mode, ReplicaName, Role};
+use crate::model::{DatabaseName, FenceState, Mode, ReplicaName, Role, stage_fence::StageState};
 use std::collections::BTreeMap;
 
 /// Number of passes in a row that have to observe the same (docs/design/upgrades.md, steps 6 and 7).
@@ -20,7 +20,7 @@ const PASSES: u32 = 3;
 /// Whether the fence is closed on production's primary and no foreign session is left there. [`Observation::quiesced_passes`]
 /// counts the passes in which this is so.
 pub fn is_quiesced(observation: &Observation) -> bool {
-    let Some(view) = view(observation) else { return false };
+    let Some(view) = View::of(observation) else { return false };
     let primary = view.production.primary().map(|(name, _)| name.as_str());
     let fenced = primary.is_some_and(|name| !view.without_fence(FenceState::On).contains(&name));
     fenced && foreign(&view, view.production).is_empty()
@@ -29,7 +29,7 @@ pub fn is_quiesced(observation: &Observation) -> bool {
 /// Whether every database is in sync on both sides, with the barrier in it. [`Observation::in_sync_passes`] counts the passes in
 /// which this is so.
 pub fn is_in_sync(observation: &Observation) -> bool {
-    let Some(view) = view(observation) else { return false };
+    let Some(view) = View::of(observation) else { return false };
     let Some((_, own)) = view.production.primary() else { return false };
     let (link, token) = (view.link(), view.token());
     let in_sync = |database: &DatabaseName| {
@@ -39,14 +39,26 @@ pub fn is_in_sync(observation: &Observation) -> bool {
     is_quiesced(observation) && !databases.is_empty() && databases.iter().all(in_sync)
 }
 
-fn view(observation: &Observation) -> Option<View<'_>> {
-    let (record, production, stage) =
-        (observation.record.as_ref()?, observation.production.found.as_ref()?, observation.stage.found.as_ref()?);
-    Some(View { observation, record, production, stage })
+/// Closes the fence, and ends the sessions that could still write. The link becomes synchronous meanwhile.
+pub fn fence(view: &View<'_>) -> Plan {
+    drain(view).wave(make_synchronous(view))
 }
 
-/// Closes the fence, and ends the sessions that could still write.
-pub fn fence(view: &View<'_>) -> Plan {
+/// One side is changed after the other, production first.
+fn make_synchronous(view: &View<'_>) -> Option<Step> {
+    for group in [view.production, view.stage] {
+        let (primary, facts) = group.primary()?;
+        let link = facts.links.get(&view.link())?;
+        if !link.has_mode(Mode::Synchronous) {
+            let members = link.members.keys().cloned().collect();
+            let at = at(group, primary);
+            return Some(Step::Sql(SqlStep::SetLinkMode { at, link: view.link(), members, mode: Mode::Synchronous }));
+        }
+    }
+    None
+}
+
+fn drain(view: &View<'_>) -> Plan {
     if !view.asked_for(FenceState::On) {
         let claim = view.claim(FenceState::On);
         return view.wait(Reason::Fencing, "production is told to keep writers out").wave([claim]);
@@ -82,23 +94,17 @@ pub fn fence(view: &View<'_>) -> Plan {
 
 /// Makes the link commit synchronously, writes the barrier into every database, and waits until both sides are in sync.
 pub fn synchronize(view: &View<'_>, window: Window) -> Plan {
-    let (Some((global, own)), Some((forwarder, its))) = (view.production.primary(), view.stage.primary()) else {
+    let (Some((global, own)), Some((_, its))) = (view.production.primary(), view.stage.primary()) else {
         return view.wait(Reason::Unreachable, "a primary of the two groups does not answer");
     };
     if !is_quiesced(view.observation) {
         let message = "the fence is closed again, after a failover or a new session";
         return view.next(UpgradeStep::ReadOnly, Reason::Fencing, message);
     }
-    let (Some(here), Some(there)) = (own.links.get(&view.link()), its.links.get(&view.link())) else {
+    if !own.links.contains_key(&view.link()) || !its.links.contains_key(&view.link()) {
         return give_up(view, Reason::StageLost, "the link is gone on one side".into());
-    };
-    let mut steps = Vec::new();
-    let sides = [(view.production, global, here), (view.stage, forwarder, there)];
-    // One side is changed after the other, production first.
-    if let Some((group, name, link)) = sides.into_iter().find(|(_, _, link)| !link.has_mode(Mode::Synchronous)) {
-        let (at, members) = (at(group, name), link.members.keys().cloned().collect());
-        steps.push(Step::Sql(SqlStep::SetLinkMode { at, link: view.link(), members, mode: Mode::Synchronous }));
     }
+    let mut steps = Vec::from_iter(make_synchronous(view));
     let token = view.token();
     let databases = &view.record.inputs.databases;
     for database in databases {
@@ -114,7 +120,7 @@ pub fn synchronize(view: &View<'_>, window: Window) -> Plan {
         let behind = list(behind).unwrap_or_else(|| "none".into());
         return view.wait(Reason::Synchronizing, format!("databases still incomplete on the stage: {behind}"));
     }
-    if let Some(waits) = twins::lacks(view, Mark::Barrier) {
+    if let Some(waits) = twins::lacks(view, Mark::Barrier).or_else(|| stage_fence::lacks(view, StageState::Closed)) {
         return view.wait(Reason::Synchronizing, waits);
     }
     let last = |name: &DatabaseName| Some((name.clone(), own.last_commit(name)?));
@@ -123,7 +129,11 @@ pub fn synchronize(view: &View<'_>, window: Window) -> Plan {
         return view.wait(Reason::Synchronizing, "waiting for production's last commits to be told");
     }
     let cutover = Cutover::Terminated(window, Barrier { last_commits, superseded: false });
-    let record = Record { cutover, ..view.record.to(UpgradeStep::Terminating, view.observation.at) };
+    let record = Record {
+        cutover,
+        stage: Some(StageAccess::default()),
+        ..view.record.to(UpgradeStep::Terminating, view.observation.at)
+    };
     Plan::write(record, Reason::Terminating, "the stage has everything, and the barrier is in every database")
 }
 

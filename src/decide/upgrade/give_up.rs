@@ -3,10 +3,10 @@
 use super::{Failure, Plan, Reason, Record, Step, UpgradeStep, view::View};
 use crate::model::{FenceState, Slot};
 
-/// Records why, then opens production at once.
+/// Records why, then opens production at once, unless the stage has to be closed first.
 pub fn give_up(view: &View<'_>, reason: Reason, message: String) -> Plan {
     let record = failed(view, UpgradeStep::RollingBack, reason, &message);
-    Plan::write(record, reason, message).announce().wave(lift_fence(view))
+    Plan::write(record, reason, message).announce().wave(lift_fence(view).filter(|_| !view.record.has_opened_stage()))
 }
 
 pub fn failed(view: &View<'_>, step: UpgradeStep, reason: Reason, message: &str) -> Record {

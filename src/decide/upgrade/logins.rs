@@ -22,8 +22,7 @@ pub fn are_logins_followed(record: &Record) -> bool {
 
 /// Whether this pass may close the fence or switch users, so that it needs the logins as they are now.
 pub fn are_logins_decisive(record: &Record) -> bool {
-    record.step == UpgradeStep::ReadyForUpgrade && record.allows(Approval::Start)
-        || record.step == UpgradeStep::Switching && record.allows(Approval::Switch)
+    record.is_starting() || record.step == UpgradeStep::Switching && record.allows(Approval::Switch)
 }
 
 /// A replica beside production's primary.

@@ -6,7 +6,9 @@
 //! | `prepare.rs` | PreparingStage to ReadyForUpgrade: production serves as before |
 //! | `rehearse.rs`, `rehearsal.rs` | Rehearsing: the script is tried on one replica of the stage; what is recorded of it |
 //! | `freeze.rs` | ReadOnly, Synchronizing, Terminating: production is read-only |
-//! | `release.rs` | RunningScript to Succeeded: the stage becomes production |
+//! | `script.rs` | RunningScript, and the early start of its pod |
+//! | `stage_fence.rs`, `stage_writes.rs` | who may write on the stage before the switch; what a rollback leaves there |
+//! | `release.rs` | Verifying to Succeeded: the stage becomes production |
 //! | `logins.rs`, `principals.rs` | until the switch: the stage gets production's logins and their rights |
 //! | `rollback.rs` | RollingBack: production gets its writers back |
 //! | `discard.rs` | the way back to production after the switch |
@@ -38,8 +40,11 @@ mod rehearse;
 mod release;
 mod retry;
 mod rollback;
+mod script;
 mod sessions;
 pub mod sql_step;
+mod stage_fence;
+mod stage_writes;
 mod superseded;
 mod title;
 mod twins;
@@ -56,8 +61,10 @@ pub use plan::{Plan, Step};
 pub use reason::Reason;
 pub use record::{Approved, Cutover, Failure, Record, UpgradeStep};
 pub use sql_step::{DropAs, Instance, Side, SqlStep};
+pub use stage_writes::commits_to_check as stage_commits_to_check;
 pub use view::link_name;
 
+use crate::model::Slot;
 use facts::trust_of;
 use observation::Group;
 use progress::Progress;
@@ -94,11 +101,16 @@ fn plan(observation: &Observation) -> Plan {
         return follower::plan(observation);
     }
     let Some(record) = observation.own_record() else { return preflight::preflight(observation, 1) };
-    if let Some(plan) = twins::switched_by_twin(observation, record) {
+    if let Some(plan) =
+        twins::switched_by_twin(observation, record).or_else(|| stage_writes::forget_stale_discard(observation, record))
+    {
         return plan;
     }
     if record.step.is_last() && !discard::is_wanted(observation, record) {
-        return over(observation, record);
+        return match View::of(observation).filter(|_| record.step == UpgradeStep::RolledBack) {
+            Some(view) => with_upkeep(&view, stage_writes::record(&view).unwrap_or_else(|| over(observation, record))),
+            None => over(observation, record),
+        };
     }
     // Rolling back needs production alone, so a missing stage does not stop it.
     let goes_back = record.step == UpgradeStep::RollingBack || record.step.is_read_only() || observation.desired.abort;
@@ -117,14 +129,18 @@ fn plan(observation: &Observation) -> Plan {
         return plan;
     }
     let logins = [stage].into_iter().chain(geo::linked_copies(observation)).flat_map(|it| logins::steps(&view, it));
-    let plan = geo::prepare(&view, step(&view)).join_last_wave(logins.collect());
-    // Copies that the promotion left suspended are resumed in every later step, too. A secondary that was away then is
-    // resumed when it answers again.
-    if record.cutover.barrier().is_some() && record.step != UpgradeStep::RollingBack {
-        plan.wave(links::resumes(stage))
-    } else {
-        plan
-    }
+    with_upkeep(&view, geo::prepare(&view, step(&view)).join_last_wave(logins.collect()))
+}
+
+/// Adds what the stage needs in every step, also after a rollback: its fence, and the copies that the promotion has suspended.
+fn with_upkeep(view: &View<'_>, plan: Plan) -> Plan {
+    let record = view.record;
+    let is_ours = view.stage.claim(&view.observation.desired.uid).is_some();
+    let is_promoted = record.cutover.barrier().is_some() && record.proven.is_empty();
+    let resumes = if is_ours && is_promoted { links::resumes(view.stage) } else { vec![] };
+    let has_claim = plan.steps().any(|step| matches!(step, Step::Claim(Slot::Stage, _)));
+    let fence = if has_claim { vec![] } else { stage_fence::upkeep(view) };
+    plan.wave(fence.into_iter().chain(resumes))
 }
 
 fn step(view: &View<'_>) -> Plan {
@@ -138,7 +154,7 @@ fn step(view: &View<'_>) -> Plan {
         (ReadOnly, Cutover::ReadOnly(_)) => freeze::fence(view),
         (Synchronizing, Cutover::ReadOnly(window)) => freeze::synchronize(view, *window),
         (Terminating, Cutover::Terminated(..)) => freeze::terminate(view),
-        (RunningScript, Cutover::Terminated(..)) => release::run(view),
+        (RunningScript, Cutover::Terminated(..)) => script::run(view),
         (Verifying, Cutover::Terminated(..)) => release::verify(view),
         (Switching, Cutover::Terminated(window, barrier)) => {
             release::switch(view, *window, barrier, geo::lacks_logins(view))
@@ -208,7 +224,9 @@ fn over(observation: &Observation, record: &Record) -> Plan {
                 observation::Script::Wrong(why) => format!("no other attempt begins: spec.script: {why}"),
                 _ => AGAIN.to_string(),
             };
-            format!("{} in {}: {}; {next}", failure.reason, failure.step, failure.message)
+            let view = View::of(observation).filter(|view| view.stage.uid == record.inputs.stage);
+            let kept = view.and_then(|view| stage_writes::in_words(&view)).map(|it| it + "; ").unwrap_or_default();
+            format!("{} in {}: {}; {kept}{next}", failure.reason, failure.step, failure.message)
         }
         None => format!("users are on {}{}", observation.stage.endpoint.name, discard::hint(observation)),
     };

@@ -3,7 +3,7 @@
 use super::{facts::Facts, progress::Progress, record::Record};
 use crate::model::{self, ActiveUpgrade, GroupName, Mode, ReplicaName, SecondaryConnections, upgrade::DesiredUpgrade};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Observation {
@@ -29,6 +29,9 @@ pub struct Observation {
     pub script: Script,
     /// The Job that runs the script in this step: that of the rehearsal, or that of the real run.
     pub job: Job,
+    /// How long this operator process has seen this step with this state of the Job.
+    #[serde(default)]
+    pub lasting: Duration,
     /// Answers to the queries of `spec.verify`, in their order. Empty: the queries were not sent yet.
     pub answers: Vec<Answer>,
     /// Milliseconds that these queries took.
@@ -150,7 +153,7 @@ pub enum Job {
     Complete {
         /// The termination message of its pod.
         words: String,
-        /// From its creation to its end, by the clock of Kubernetes. An operator that was away meanwhile adds nothing.
+        /// How long it took, by the clock of Kubernetes. An operator that was away meanwhile adds nothing.
         seconds: i64,
     },
     /// It failed. The value is the termination message of its pod, or the message of the Job.

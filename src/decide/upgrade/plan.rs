@@ -40,13 +40,21 @@ pub enum Step {
     /// Send a statement to an instance.
     Sql(SqlStep),
     /// Give the traffic Service the selector of an endpoint. The Service is created if it does not exist.
-    Lead { endpoint: String, selector: BTreeMap<String, String> },
+    Lead {
+        endpoint: String,
+        selector: BTreeMap<String, String>,
+    },
     /// Create the Job that runs the script.
     RunScript(ScriptOrder),
     /// Delete the Job of this attempt.
     ForgetScript,
     /// Delete the Job of this attempt's rehearsal.
     ForgetRehearsal,
+    /// Create the Job that ends the sessions on the stage at this second since 1970.
+    StartWatchdog {
+        until: i64,
+    },
+    ForgetWatchdog,
     /// Publish a Kubernetes event.
     EmitEvent(Reason, String),
 }

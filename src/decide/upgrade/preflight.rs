@@ -23,7 +23,10 @@ pub fn preflight(observation: &Observation, attempt: u32) -> Plan {
         return Plan::new(reason(observation), problems.join("; ")).recheck(Duration::from_secs(3));
     }
     let stale = if attempt > 1 { observation.desired.approved.clone() } else { BTreeSet::new() };
-    let record = Record { stale, ..Record::first(attempt, inputs(observation), observation.at) };
+    let has_used_discard =
+        observation.record.as_ref().is_some_and(|last| last.stale_discard || last.has_opened_stage());
+    let stale_discard = observation.desired.discards && has_used_discard;
+    let record = Record { stale, stale_discard, ..Record::first(attempt, inputs(observation), observation.at) };
     Plan::write(record, Reason::Linking, "every check passed")
 }
 

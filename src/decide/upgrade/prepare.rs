@@ -5,14 +5,16 @@ use super::{
     facts::{CopyFacts, Seeding, Session, trust_of},
     give_up::give_up,
     logins,
-    observation::{Endpoint, Group, Script},
+    observation::{Endpoint, Group, Job, Script},
     preflight::{databases, script_problems},
     record::{Cutover, Window},
     rehearsal::Verdict,
-    sessions, twins,
+    script, sessions, stage_fence, twins,
     view::{SOON, View, at},
 };
-use crate::model::{DatabaseName, FenceState, GroupName, Mode, ReplicaName, Slot, upgrade::Approval};
+use crate::model::{
+    DatabaseName, FenceState, GroupName, Mode, ReplicaName, Slot, stage_fence::StageState, upgrade::Approval,
+};
 use std::time::Duration;
 
 /// If the stage keeps production from reusing its log, and this many percent of the log are in use, the link is dropped
@@ -180,11 +182,14 @@ pub fn without_pods(endpoint: &Endpoint) -> Option<String> {
 
 /// Waits for the approval `Start`, for days if necessary, and checks in each pass that everything is still prepared.
 pub fn ready(view: &View<'_>) -> Plan {
+    let started = (view.observation.job != Job::Absent).then_some(Step::ForgetScript);
     if let Some(plan) = held_back(view).or_else(|| changed(view)) {
-        return plan;
+        return plan.wave(started);
     }
     if is_held_by_rehearsal(view) {
-        return view.next(UpgradeStep::Rehearsing, Reason::Rehearsing, "the rehearsal does not let the upgrade start");
+        return view
+            .next(UpgradeStep::Rehearsing, Reason::Rehearsing, "the rehearsal does not let the upgrade start")
+            .wave(started);
     }
     if let Some(why) = late(view) {
         return view.wait(Reason::NotReady, why);
@@ -193,12 +198,16 @@ pub fn ready(view: &View<'_>) -> Plan {
         let message = "ready; to make production read-only and start, add Start to spec.approved";
         return view.wait(Reason::AwaitingApproval, format!("{message}{}", logins::own_passwords(view)));
     }
-    if let Some(plan) = twins::start(view) {
+    if let Some(plan) = script::prepare(view).or_else(|| twins::start(view)) {
         return plan;
+    }
+    if let Some(why) = stage_fence::lacks(view, StageState::Closed) {
+        return view.wait(Reason::Starting, why).wave(stage_fence::claim(view, Some(StageState::Closed))).recheck(SOON);
     }
     let cutover = Cutover::ReadOnly(Window { since: view.observation.at, until: None });
     let record = Record { cutover, ..view.record.to(UpgradeStep::ReadOnly, view.observation.at) };
-    Plan::write(record, Reason::Fencing, "production becomes read-only")
+    let claim = View { record: &record, ..*view }.claim(FenceState::On);
+    Plan::write(record, Reason::Fencing, "production becomes read-only").wave([claim])
 }
 
 /// Follows changes of the script and of production's databases, while the upgrade waits. `None`: there are none.
@@ -238,6 +247,9 @@ fn late(view: &View<'_>) -> Option<String> {
     let fence = view.production.claim(&view.observation.desired.uid).and_then(|claim| claim.fence.as_ref());
     if fence.is_none_or(|fence| fence.state != FenceState::Prepared) {
         return Some("production does not take part any more; delete this RollingUpgrade and apply it again".into());
+    }
+    if view.stage.claim(&view.observation.desired.uid).is_none() {
+        return Some("the stage does not take part any more; delete this RollingUpgrade and apply it again".into());
     }
     if let Some(what) = behind(view).or_else(|| twins::late(view)).or_else(|| logins::differ(view)) {
         return Some(what);

@@ -77,9 +77,13 @@ crate::decide::reason::reasons! {
         "Waits.",
         "Nothing, or end the session that is named.";
     Starting: Note,
-        "Production has a twin, and is about to become read-only.",
-        "Waits until the other region looks four times a second, so that its pauses are no read-only time.",
+        "Production is about to become read-only.",
+        "Starts the script's pod, tells the other region, and closes the stage to clients.",
         "Nothing.";
+    ScriptNotStarted: Warning,
+        "The script's pod does not start, or does not reach the stage.",
+        "Waits; production takes writes.",
+        "Correct what the message names. To change `spec.script`, set `spec.abort` first.";
     Fencing: Note,
         "Writers are kept out of production, and led to its readable secondaries.",
         "Waits for open transactions, then ends the sessions that are left.",
@@ -170,20 +174,24 @@ crate::decide::reason::reasons! {
         "Use twins for the next upgrade: see `docs/upgrades.md`, \"Two regions\".";
     RollingBack: Note,
         "Production gets its writers back.",
-        "Lifts the fence first of all.",
+        "Closes the stage, then lifts production's fence.",
         "Nothing.";
     RolledBack: Note,
-        "Users are on production. Nothing was lost, except what a person discarded (`spec.discardStageWrites`).",
+        "Users are on production. The message says if the stage has commits that production lacks.",
         "Nothing.",
         "See `status.record.failure` for why; correct the script, or the spec, and another attempt begins.";
     Emptying: Note,
         "Something was corrected after an attempt was given up: its copies are taken away from the stage.",
         "Drops the databases of that attempt on the stage's instances, then begins again.",
         "Nothing; what the stage still holds is named.";
+    StageWritten: Warning,
+        "Clients had committed on the stage when the upgrade went back.",
+        "Names the databases and the time, and keeps the stage read-only.",
+        "Save what you need. `spec.discardStageWrites` lets the next attempt drop it.";
     StageKept: Stalled,
         "Another attempt is due, and nothing proves that production still has everything that the stage has.",
         "Keeps the databases of the stage.",
-        "Save what you need from the stage. Then delete that group with its volumes, and apply it again.";
+        "Save what you need from the stage. Then do as the message says.";
     CopyDropped: Note,
         "A copy of a database on the stage is superseded.",
         "Drops it. The event says why it may.",
@@ -198,11 +206,20 @@ impl Reason {
     /// Whether pass after pass may report this, and no step announces it. An event then reports when it begins.
     pub fn is_announced_once(self) -> bool {
         use Reason::{
-            LeaderSilent, NameTaken, PreflightFailed, RehearsalFailed, Rehearsed, ScriptWrong, WindowTooLong,
+            LeaderSilent, NameTaken, PreflightFailed, RehearsalFailed, Rehearsed, ScriptNotStarted, ScriptWrong,
+            StageKept, WindowTooLong,
         };
         matches!(
             self,
-            PreflightFailed | NameTaken | ScriptWrong | Rehearsed | RehearsalFailed | WindowTooLong | LeaderSilent
+            PreflightFailed
+                | NameTaken
+                | ScriptWrong
+                | Rehearsed
+                | RehearsalFailed
+                | WindowTooLong
+                | LeaderSilent
+                | ScriptNotStarted
+                | StageKept
         )
     }
 }

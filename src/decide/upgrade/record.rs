@@ -4,7 +4,12 @@ use super::{
     Inputs,
     rehearsal::{Rehearsal, Verdict},
 };
-use crate::model::{DatabaseName, Lsn, position::Position, upgrade::Approval};
+use crate::model::{
+    DatabaseName, Lsn,
+    position::Position,
+    stage_fence::StageState,
+    upgrade::{Approval, DesiredUpgrade},
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
@@ -115,6 +120,23 @@ pub struct Record {
     /// After a rollback: where production stood when it was found to have everything of the stage.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub proven: Vec<Position>,
+    /// `None`: the stage is not promoted, or format 2 has promoted it without a fence.
+    pub stage: Option<StageAccess>,
+    /// `spec.discardStageWrites` was set for an earlier attempt, and has not been taken out since.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub stale_discard: bool,
+}
+
+/// Who has been let in to a promoted stage.
+#[skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct StageAccess {
+    pub state: StageState,
+    /// The last commits before the first client was let in.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub commits: BTreeMap<DatabaseName, Lsn>,
+    /// After a rollback: where and when clients have committed.
+    pub written: Option<String>,
 }
 
 /// How far an attempt has got with moving users from production to the stage. A rollback leaves it as it is, because it says
@@ -295,6 +317,8 @@ impl Record {
             cutover: Cutover::Pending,
             failure: None,
             proven: Vec::new(),
+            stage: None,
+            stale_discard: false,
         }
     }
 
@@ -337,6 +361,21 @@ impl Record {
     /// Whether production has not been touched yet, and the attempt goes on.
     pub fn is_preparing(&self) -> bool {
         self.step <= UpgradeStep::ReadyForUpgrade
+    }
+
+    /// Whether production becomes read-only as soon as everything is ready.
+    pub fn is_starting(&self) -> bool {
+        self.step == UpgradeStep::ReadyForUpgrade && self.allows(Approval::Start)
+    }
+
+    /// Whether clients could write on the stage before the switch.
+    pub fn has_opened_stage(&self) -> bool {
+        self.cutover.barrier().is_some() && self.stage.as_ref().is_none_or(|access| access.state.admits_clients())
+    }
+
+    /// Whether a person gives up what clients have written on the stage of this attempt.
+    pub fn discards(&self, desired: &DesiredUpgrade) -> bool {
+        desired.discards && !self.stale_discard
     }
 
     /// Whether users are on the stage, or may be.

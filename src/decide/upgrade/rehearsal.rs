@@ -13,8 +13,8 @@ use serde_with::skip_serializing_none;
 /// A result counts for this many milliseconds, because data grows.
 pub const COUNTS: i64 = 7 * 24 * 3_600_000;
 /// Seconds of the steps that are not rehearsed. They are those of the lab (docs/upgrades.md, "Steps"), rounded up.
-const SYNCHRONIZE: i64 = 3;
-const TERMINATE: i64 = 5;
+const SYNCHRONIZE: i64 = 1;
+const TERMINATE: i64 = 3;
 const SWITCH: i64 = 2;
 /// Percent that are added to the sum of the parts.
 const MARGIN: i64 = 30;
@@ -64,7 +64,7 @@ pub enum Outcome {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Measured {
-    /// Milliseconds of the Job, the start of its pod included.
+    /// Milliseconds of the script. For a user's own Job, the start of its pod is included.
     pub script: i64,
     /// Milliseconds of the queries.
     pub verify: i64,

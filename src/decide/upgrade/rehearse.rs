@@ -9,11 +9,13 @@ use super::{
     prepare,
     rehearsal::{self, Measured, Outcome, Phase, Rehearsal, Verdict, subject},
     release::{self, Unverified},
+    script, stage_fence,
     view::{View, at},
 };
 use crate::decide::proof::{Proof, Successor, superseded};
 use crate::model::{
     DatabaseName, ReplicaName,
+    stage_fence::StageState,
     upgrade::{self, ScriptOrder},
 };
 use std::collections::BTreeSet;
@@ -133,6 +135,12 @@ impl Run<'_> {
 
     fn take_out(&self) -> Plan {
         let (view, lent, mark) = (self.view, &self.rehearsal.lent, self.token());
+        if let Some(claim) = view.claim_stage(Some(lent.clone())) {
+            return self.wait(format!("{lent} is lent, and closed to clients")).wave([claim]);
+        }
+        if let Some(why) = stage_fence::lacks(view, StageState::Closed) {
+            return self.wait(why);
+        }
         let is_out = |name: &&DatabaseName| self.facts.marks(name).is_some_and(|it| it.stage.as_ref() == Some(&mark));
         let take_out = |database: &DatabaseName| {
             Step::Sql(SqlStep::TakeOutCopy { at: at(view.stage, lent), database: database.clone(), mark: mark.clone() })
@@ -141,7 +149,7 @@ impl Run<'_> {
         // The Job of the last rehearsal has stayed for its log.
         let old = (view.observation.job != Job::Absent).then_some(Step::ForgetRehearsal);
         let plan = self.wait(format!("the copies on {lent} leave the group and are recovered"));
-        let plan = plan.wave(view.claim_stage(Some(lent.clone()))).wave(old).wave(copies);
+        let plan = plan.wave(old).wave(copies);
         match self.log_bytes().filter(|_| plan.waves.is_empty()) {
             Some(log_before) => {
                 self.to(Phase::Running { since: view.observation.at, log_before }, "the script is started")
@@ -157,15 +165,16 @@ impl Run<'_> {
                 view.wait(Reason::Unreachable, format!("the Job of the rehearsal was not read: {why}"))
             }
             Job::Absent => {
-                let Some(database) = release::start(view).cloned() else {
+                let Some(database) = script::database(view).cloned() else {
                     return self.fail("production's group has no databases");
                 };
                 let (barrier, hash) = (self.token(), self.rehearsal.script.clone());
                 let completion = Mark::Completion.value(&view.observation.desired.name, &barrier);
                 let links =
                     links::to_other_region(self.facts, &view.observation.desired.uid).chain([view.link()]).collect();
-                let order = ScriptOrder { database, barrier, completion, hash, links, lent: Some(lent.clone()) };
-                self.wait("the script is started").waves(release::starts(view, lent, order))
+                let order =
+                    ScriptOrder { database, barrier, completion, hash, links, lent: Some(lent.clone()), waits: None };
+                self.wait("the script is started").waves(script::starts(view, lent, order))
             }
             Job::Running => {
                 self.wait(format!("the script runs on {lent}; kubectl logs of its Job shows how far it is"))
@@ -290,7 +299,7 @@ fn drops(
 pub fn stops(view: &View<'_>) -> Vec<Step> {
     let Some(rehearsal) = view.record.open_rehearsal() else { return vec![] };
     // Its users go with the copies.
-    let (at, attempt, databases) = (at(view.stage, &rehearsal.lent), release::attempt(view), BTreeSet::new());
+    let (at, attempt, databases) = (at(view.stage, &rehearsal.lent), view.attempt(), BTreeSet::new());
     let has_ended = matches!(view.observation.job, Job::Complete { .. } | Job::Failed(_));
     let job = (!has_ended).then_some(Step::ForgetRehearsal);
     job.into_iter().chain([Step::Sql(SqlStep::DropRunner { at, attempt, databases })]).collect()

@@ -1,112 +1,21 @@
-//! RunningScript to Succeeded: the stage becomes the new version, and one write routes users to it.
+//! Verifying to Succeeded: the stage becomes the new version, and one write routes users to it.
 
 use super::{
-    Facts, Failure, Mark, Plan, Reason, Record, SqlStep, Step, UpgradeStep, discard,
-    facts::Writes,
+    Facts, Mark, Plan, Reason, Record, Step, UpgradeStep, discard,
+    facts::{CopyFacts, Writes},
     give_up::give_up,
-    links, logins,
-    observation::{Answer, Job, REPORTED},
+    logins,
+    observation::{Answer, REPORTED},
     record::{Barrier, Cutover, Window},
-    sql_step, twins,
-    view::{View, at, write_mark},
+    script, stage_fence, twins,
+    view::View,
 };
-use crate::{
-    decide::diagnose::utc,
-    model::{
-        ActiveUpgrade, DatabaseName, FenceState, ReplicaName, Slot,
-        upgrade::{Approval, ScriptOrder},
-    },
-};
+use crate::decide::observation::SYNCHRONIZED;
+use crate::model::{ActiveUpgrade, FenceState, ReplicaName, Slot, stage_fence::StageState, upgrade::Approval};
 use std::time::Duration;
 
-/// Runs the script on the stage.
-pub fn run(view: &View<'_>) -> Plan {
-    let Some((primary, its)) = view.stage.primary() else {
-        return view.wait(Reason::Unreachable, "the stage's primary does not answer");
-    };
-    let Some(database) = start(view) else {
-        return give_up(view, Reason::StageLost, "production's group has no databases".into());
-    };
-    match &view.observation.job {
-        Job::Unknown(why) => view.wait(Reason::Unreachable, format!("the Job of the script was not read: {why}")),
-        Job::Absent => {
-            let order = ScriptOrder {
-                database: database.clone(),
-                barrier: view.token(),
-                completion: view.value(Mark::Completion),
-                hash: view.record.inputs.script.clone(),
-                links: links::to_other_region(its, &view.observation.desired.uid).collect(),
-                lent: None,
-            };
-            view.wait(Reason::RunningScript, "the script is started").waves(starts(view, primary, order))
-        }
-        Job::Running => {
-            view.wait(Reason::RunningScript, "the script runs; kubectl logs of its Job shows how far it is")
-        }
-        Job::Waiting(why) => {
-            let message = format!(
-                "the script has not begun, its pod does not run: {why}; to go on: correct that, or set spec.abort, which gives \
-                 production its writers back"
-            );
-            view.wait(Reason::RunningScript, message)
-        }
-        Job::Failed(words) if view.observation.desired.pauses => match &view.record.failure {
-            None => pause(view, words),
-            Some(_) if view.record.approved.contains_key(&Approval::Script) => {
-                ended(view, primary, its, database, "a person brought the script to its end")
-            }
-            Some(_) => view.wait(Reason::ScriptFailed, paused(view, words)),
-        },
-        Job::Failed(words) => give_up(view, Reason::ScriptFailed, words.clone()),
-        Job::Complete { .. } => ended(view, primary, its, database, "the script ended well"),
-    }
-}
-
-/// The waves that create the script's login on a replica of the stage, and then its Job.
-pub fn starts(view: &View<'_>, replica: &ReplicaName, order: ScriptOrder) -> Vec<Vec<Step>> {
-    let databases = view.record.inputs.databases.iter().map(|name| (name.clone(), order.barrier.clone())).collect();
-    let (at, attempt, lent) = (at(view.stage, replica), attempt(view), order.lent.is_some());
-    vec![vec![Step::Sql(SqlStep::CreateRunner { at, attempt, databases, lent })], vec![Step::RunScript(order)]]
-}
-
-/// Marks the script as completed, then goes on to the next step.
-fn ended(view: &View<'_>, primary: &ReplicaName, its: &Facts, database: &DatabaseName, how: &str) -> Plan {
-    if its.marks(database).is_some_and(|marks| marks.completion.as_ref() == Some(&view.value(Mark::Completion))) {
-        let record = Record { failure: None, ..view.record.to(UpgradeStep::Verifying, view.observation.at) };
-        return Plan::write(record, Reason::Verifying, how);
-    }
-    // A Job from the user's own template does not write this mark, nor does an administrator who completes the script by hand.
-    let mark = write_mark(view.stage, primary, database, Mark::Completion, &view.value(Mark::Completion));
-    view.wait(Reason::RunningScript, how).wave([mark])
-}
-
-/// Waits for an administrator to decide, with everything left as it is. A `Script` approval from before the failure
-/// does not count, because it could not refer to it.
-fn pause(view: &View<'_>, words: &str) -> Plan {
-    let failure = Failure { step: view.record.step, reason: Reason::ScriptFailed, message: words.into() };
-    let mut record = Record { failure: Some(failure), ..view.record.clone() };
-    record.approved.remove(&Approval::Script);
-    record.stale.extend(view.observation.desired.approved.get(&Approval::Script));
-    Plan::write(record, Reason::ScriptFailed, paused(view, words)).announce()
-}
-
-fn paused(view: &View<'_>, words: &str) -> String {
-    let limit = utc(view.read_only_since() + view.observation.desired.read_only_limit());
-    format!(
-        "{words}; production stays read-only until {limit} at most: do on the stage what is left of the script, then add \
-         Script to spec.approved; or set spec.abort"
-    )
-}
-
-/// The database in which the script starts.
-pub fn start<'a>(view: &View<'a>) -> Option<&'a DatabaseName> {
-    view.observation.desired.script.database().or_else(|| view.record.inputs.databases.first())
-}
-
-/// The part of the login's name that identifies this attempt.
-pub fn attempt(view: &View<'_>) -> String {
-    sql_step::attempt(&view.observation.desired.name, view.record.attempt)
-}
+/// Within this time, a connected secondary notices a promotion.
+const NOTICES: Duration = Duration::from_secs(30);
 
 /// Why the queries of `spec.verify` have not passed.
 pub enum Unverified {
@@ -141,7 +50,10 @@ pub fn answered(view: &View<'_>, asking: Reason) -> Result<(), Unverified> {
 
 /// Checks the answers to `spec.verify`, the stage's twin, and the new version's pods.
 pub fn verify(view: &View<'_>) -> Plan {
+    // Clients may have changed the answers since.
+    let is_open = view.record.stage.as_ref().is_some_and(|access| access.state == StageState::Open);
     match answered(view, Reason::Verifying) {
+        _ if is_open => {}
         Ok(()) => {}
         Err(Unverified::Waits(plan)) => return plan,
         Err(Unverified::Wrong(message)) => return give_up(view, Reason::VerificationFailed, message),
@@ -150,22 +62,16 @@ pub fn verify(view: &View<'_>) -> Plan {
         return view.wait(Reason::Verifying, waits).wave(twins::marks(view, view.stage, Mark::Completion));
     }
     let endpoint = &view.observation.stage.endpoint;
+    // If nothing is waited for, the stage opens with the switch, and no rollback can leave rows on it.
+    let waits = endpoint.ready == 0 || !view.record.allows(Approval::Switch);
+    if waits && let Some(plan) = stage_fence::admit(view, StageState::Open, Reason::Verifying) {
+        return plan;
+    }
     if endpoint.ready == 0 {
         let message = format!("{} of {} pods of Service {} are ready", endpoint.ready, endpoint.pods, endpoint.name);
         return view.wait(Reason::Verifying, message);
     }
-    // The login is dropped only after the step is recorded: an operator that continues in this step still needs it for
-    // the queries.
-    view.next(UpgradeStep::Switching, Reason::Verifying, "every check passed").wave(forget_script(view))
-}
-
-/// Drops the script's login and deletes its Job.
-pub fn forget_script(view: &View<'_>) -> Vec<Step> {
-    let drop = view.stage.primary().map(|(primary, _)| {
-        let databases = view.record.inputs.databases.clone();
-        Step::Sql(SqlStep::DropRunner { at: at(view.stage, primary), attempt: attempt(view), databases })
-    });
-    drop.into_iter().chain([Step::ForgetScript]).collect()
+    view.next(UpgradeStep::Switching, Reason::Verifying, "every check passed")
 }
 
 /// Makes the fence permanent, checks the logins and production's last commit, and routes users to the stage.
@@ -174,7 +80,8 @@ pub fn switch(view: &View<'_>, window: Window, barrier: &Barrier, copies_lack: O
     if !view.record.allows(Approval::Switch) {
         let message =
             "verified; to lead users to the stage, add Switch to spec.approved; production is read-only meanwhile";
-        return view.wait(Reason::AwaitingApproval, message);
+        let opens = stage_fence::admit(view, StageState::Open, Reason::Switching);
+        return opens.unwrap_or_else(|| view.wait(Reason::AwaitingApproval, message));
     }
     if !view.asked_for(FenceState::On) {
         let claim = view.claim(FenceState::On);
@@ -195,19 +102,17 @@ pub fn switch(view: &View<'_>, window: Window, barrier: &Barrier, copies_lack: O
     if let Some(plan) = unchanged(view, primary, own, window, barrier) {
         return plan;
     }
-    let Some(selector) = view.observation.stage.endpoint.target() else {
+    if view.observation.stage.endpoint.target().is_none() {
         return view.wait(Reason::Switching, "the stage's Service is gone; apply it again");
-    };
+    }
     if view.stage.primary().is_none() {
         return view.wait(Reason::Unreachable, "the stage's primary does not answer");
     }
     let record = Record { cutover: Cutover::Switched(window, barrier.clone()), ..view.record.clone() };
-    // The login is dropped once more, since an operator that died after the checks may not have done it.
     view.wait(Reason::Switching, "users are led to the stage")
-        .wave(forget_script(view))
         .wave([Step::Record(Box::new(record))])
         .wave([view.claim(FenceState::Kept)])
-        .wave([view.lead(Slot::Stage, selector)])
+        .wave(stage_fence::claim(view, None))
 }
 
 /// Checks that no client has committed on production since the barrier. If it has a twin, it is then marked as superseded, and
@@ -247,7 +152,7 @@ fn unchanged(view: &View<'_>, primary: &ReplicaName, own: &Facts, window: Window
         return Some(Plan::write(record, Reason::Switching, message));
     }
     let marks = twins::marks(view, view.production, Mark::Superseded);
-    Some(view.wait(Reason::Switching, message).wave(marks).recheck(Duration::from_millis(50)))
+    Some(view.wait(Reason::Switching, message).wave(marks))
 }
 
 /// The switch is recorded: whatever happens now, production stays fenced and users go to the stage.
@@ -262,6 +167,9 @@ pub fn lead(view: &View<'_>) -> Plan {
     let Some(selector) = endpoint.target() else {
         return view.wait(Reason::Switching, "the stage's Service is gone; apply it again");
     };
+    if let Some((primary, _)) = view.stage.primary().filter(|(_, facts)| view.stage.leads() && facts.fence.is_some()) {
+        return view.wait(Reason::Switching, format!("waiting for {primary} to drop its logon trigger"));
+    }
     let Some(traffic) = view.led(Slot::Stage, &selector) else {
         return view.wait(Reason::Switching, "users are led to the stage").wave([view.lead(Slot::Stage, selector)]);
     };
@@ -272,7 +180,9 @@ pub fn lead(view: &View<'_>) -> Plan {
         return view.wait(Reason::Switching, message);
     }
     let record = view.record.to(UpgradeStep::Soaking, view.observation.at).writable(view.observation.at);
-    Plan::write(record, Reason::Switched, format!("users are on {}", endpoint.name)).announce()
+    Plan::write(record, Reason::Switched, format!("users are on {}", endpoint.name))
+        .announce()
+        .wave(script::forget(view))
 }
 
 /// Waits for the approval `Retire`, while users are on the new version and production stays fenced. A production that was
@@ -294,6 +204,9 @@ pub fn soak(view: &View<'_>) -> Plan {
     if let Some(why) = needed.filter(|_| view.observation.production.found.is_some()) {
         return view.wait(Reason::Switched, format!("users are on {online}; keep the old version, since {why}{hint}"));
     }
+    if let Some(late) = unresumed(view) {
+        return view.wait(Reason::Switched, format!("users are on {online}; waiting for {late} to synchronize{hint}"));
+    }
     if !view.record.allows(Approval::Retire) && view.observation.production.found.is_some() {
         let old = &view.production.name;
         let online = match twins::was_switched_by_twin(view) {
@@ -306,10 +219,22 @@ pub fn soak(view: &View<'_>) -> Plan {
     view.next(UpgradeStep::Retiring, Reason::Switched, "the old version may go")
 }
 
+/// A secondary of the stage that does not follow the promoted primary yet. Its copies are suspended when it notices the
+/// promotion, and only the upgrade resumes them.
+fn unresumed<'a>(view: &View<'a>) -> Option<&'a ReplicaName> {
+    let (primary, its) = view.stage.primary().filter(|_| view.stage.leads())?;
+    let follows =
+        |copy: &CopyFacts| copy.follows() && (copy.state == SYNCHRONIZED || view.observation.lasting >= NOTICES);
+    let mut members = its.group.iter().flat_map(|group| &group.members);
+    members.find(|(name, member)| *name != primary && !member.databases.values().all(follows)).map(|(name, _)| name)
+}
+
 /// Releases the stage from the upgrade. Nothing that a user applied is deleted.
 pub fn retire(view: &View<'_>) -> Plan {
     if let Some(release) = view.release(Slot::Stage) {
-        return view.wait(Reason::Retired, "the stage's group is a group like any other").wave([release]);
+        // An operator that died at the switch may have left the script's login.
+        let plan = view.wait(Reason::Retired, "the stage's group is a group like any other");
+        return plan.wave(script::forget(view)).wave([release]);
     }
     let message = "manifests of the old version may be removed; its group stays fenced";
     view.next(UpgradeStep::Succeeded, Reason::Retired, message).announce()

@@ -46,7 +46,9 @@ pub fn if_corrected(observation: &Observation, record: &Record) -> Option<Plan> 
     }
     // A stage with a lent replica is not Ready, which Preflight would wait for.
     let lent = claim.lent.clone().filter(|lent| !all.is_empty() || !stage.facts.contains_key(lent));
-    let wanted = ActiveUpgrade { lent, emptying: stage.twin.is_some() && !all.is_empty(), ..claim.clone() };
+    let stage_fence = claim.stage_fence.clone().filter(|_| !all.is_empty() || !stage.silent().is_empty());
+    let wanted =
+        ActiveUpgrade { lent, stage_fence, emptying: stage.twin.is_some() && !all.is_empty(), ..claim.clone() };
     if wanted != *claim {
         let message = if all.is_empty() { "the stage is empty" } else { "the stage drops the link to its twin" };
         return Some(Plan::new(Reason::Emptying, message).wave([Step::Claim(Slot::Stage, Some(Box::new(wanted)))]));

@@ -1,10 +1,10 @@
-//! RollingBack: production gets its writers back before anything else. This needs no answer from the stage or the Job.
+//! RollingBack: the stage is closed, and production gets its writers back. This needs no answer from the stage or the Job.
 
 use super::{
     Plan, Reason, UpgradeStep, discard,
     give_up::{give_up, lift_fence},
-    links, rehearse, release,
-    view::{SOON, View},
+    links, rehearse, script, stage_fence, stage_writes,
+    view::View,
 };
 use crate::model::Slot;
 
@@ -31,11 +31,11 @@ pub fn if_required(view: &View<'_>) -> Option<Plan> {
 
 /// Restores production as it was: without fence and link, and with its users.
 pub fn roll(view: &View<'_>) -> Plan {
-    if let Some(closes) = discard::closes(view) {
+    if let Some(closes) = discard::closes(view).or_else(|| stage_fence::closes(view)) {
         return closes;
     }
     if let Some(open) = lift_fence(view) {
-        return view.wait(Reason::RollingBack, "the fence is lifted").wave([open]).recheck(SOON);
+        return view.wait(Reason::RollingBack, "the fence is lifted").wave([open]);
     }
     let ours = view.production.claim(&view.observation.desired.uid);
     let mut steps = Vec::new();
@@ -48,23 +48,26 @@ pub fn roll(view: &View<'_>) -> Plan {
     }
     steps.extend(links::drops(view.production, &view.link()));
     if ours.is_some_and(|upgrade| upgrade.fence.is_some()) || view.production.readers {
-        return view.wait(Reason::RollingBack, "waiting for production to be writable").wave(steps).recheck(SOON);
+        return view.wait(Reason::RollingBack, "waiting for production to be writable").wave(steps);
     }
     if view.record.cutover.window().is_some_and(|window| window.until.is_none()) {
         let record = view.record.clone().writable(view.observation.at);
         return Plan::write(record, Reason::RollingBack, "production is writable again").wave(steps);
     }
     if !steps.is_empty() || view.production.facts.is_empty() {
-        return view.wait(Reason::RollingBack, "the link is cut on production").wave(steps).recheck(SOON);
+        return view.wait(Reason::RollingBack, "the link is cut on production").wave(steps);
     }
     if let Some(release) = view.release(Slot::Production) {
-        return view.wait(Reason::RollingBack, "production takes part no more").wave([release]).recheck(SOON);
+        return view.wait(Reason::RollingBack, "production takes part no more").wave([release]);
     }
     let message = match view.record.failed_for(Reason::Discarded) {
         true => format!("users are on production as it was at the switch; {}", discard::KEPT),
-        false => "users are on production as before; nothing was lost".to_string(),
+        false => {
+            let lost = stage_writes::in_words(view).unwrap_or_else(|| "nothing was lost".into());
+            format!("users are on production as before; {lost}")
+        }
     };
     // If this last wave fails, the login and the Job stay for an administrator who examines the stage.
-    let forgets = release::forget_script(view).into_iter().chain(rehearse::stops(view));
+    let forgets = script::forget(view).into_iter().chain(rehearse::stops(view));
     view.next(UpgradeStep::RolledBack, Reason::RolledBack, message).announce().wave(forgets)
 }

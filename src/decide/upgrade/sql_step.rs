@@ -140,6 +140,8 @@ pub enum SqlStep {
         /// The instance is lent to a rehearsal. It is no primary then, and each database has to be outside the group.
         lent: bool,
     },
+    /// Create that login without any right, so that its pod can wait.
+    PrepareRunner { at: Instance, attempt: String },
     /// End the sessions of that login, then drop it. Its user is dropped in each database that is writable here, and
     /// what the user owned goes to `dbo`.
     DropRunner { at: Instance, attempt: String, databases: BTreeSet<DatabaseName> },
@@ -193,6 +195,7 @@ impl SqlStep {
             | Self::CarryLogin { at, .. }
             | Self::ChangePrincipal { at, .. }
             | Self::CreateRunner { at, .. }
+            | Self::PrepareRunner { at, .. }
             | Self::DropRunner { at, .. }
             | Self::KillSessions { at, .. } => at,
         }

@@ -1,6 +1,6 @@
 //! Whether production still has everything that the copies of an attempt have.
 
-use super::{Facts, Mark, Observation, Plan, Reason, Record, observation::Group};
+use super::{Facts, Mark, Observation, Plan, Reason, Record, observation::Group, stage_writes, view::View};
 use crate::{
     decide::proof::{Proof, Successor, superseded},
     model::{DatabaseName, position::find},
@@ -13,7 +13,12 @@ pub fn proof(
     copy: &Facts,
     database: &DatabaseName,
 ) -> Result<Proof, String> {
-    superseded(copy.position(database), &observation.production.group, successor(observation, record, database)).proof()
+    let successor = successor(observation, record, database);
+    let mut proof = superseded(copy.position(database), &observation.production.group, successor).proof()?;
+    if record.has_opened_stage() && record.discards(&observation.desired) {
+        proof.why.push_str(", and spec.discardStageWrites gives up what clients have committed on the stage");
+    }
+    Ok(proof)
 }
 
 fn successor(observation: &Observation, record: &Record, database: &DatabaseName) -> Successor {
@@ -49,6 +54,9 @@ pub fn prove(observation: &Observation, record: &Record, groups: &[&Group]) -> O
         let message = "another attempt begins when production's primary and all replicas of the stage answer";
         return Some(Plan::new(Reason::Unreachable, message));
     };
+    if let Some(plan) = View::of(observation).and_then(|view| stage_writes::keep(&view)) {
+        return Some(plan);
+    }
     let mut proven = record.proven.clone();
     for (replica, facts) in groups.iter().flat_map(|group| &group.facts) {
         // A rehearsal's copy has the script's commits, and nothing else of its own.

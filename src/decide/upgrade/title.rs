@@ -12,6 +12,8 @@ impl Step {
             Self::Lead { endpoint, .. } => return format!("leading users to Service {endpoint}"),
             Self::RunScript(_) => "starting the Job of the script",
             Self::ForgetScript => "deleting the Job of the script",
+            Self::StartWatchdog { .. } => "creating the Job of the watchdog",
+            Self::ForgetWatchdog => "deleting the Job of the watchdog",
             Self::ForgetRehearsal => "deleting the Job of the rehearsal",
             Self::EmitEvent(..) => "telling people",
         };
@@ -38,7 +40,7 @@ impl SqlStep {
             }
             Self::CarryLogin { login, .. } => format!("copying login {login} from production"),
             Self::ChangePrincipal { change, .. } => change.title(),
-            Self::CreateRunner { .. } => "creating the login of the script".into(),
+            Self::CreateRunner { .. } | Self::PrepareRunner { .. } => "creating the login of the script".into(),
             Self::DropRunner { .. } => "dropping the login of the script".into(),
             Self::KillSessions { .. } => "ending sessions".into(),
         }

@@ -3,9 +3,12 @@
 use super::{
     Facts, Instance, Mark, Observation, Plan, Reason, Record, SqlStep, Step, UpgradeStep,
     observation::{Group, Traffic},
+    sql_step,
 };
 use crate::model::{
-    ActiveUpgrade, DatabaseName, Fence, FenceState, GroupName, LoginName, ReplicaName, Slot, backup, twin,
+    ActiveUpgrade, DatabaseName, Fence, FenceState, GroupName, LoginName, ReplicaName, Slot, backup,
+    stage_fence::{StageFence, StageState},
+    twin,
     upgrade::NEVER,
 };
 use std::{
@@ -15,6 +18,9 @@ use std::{
 
 /// Time between two passes while production is read-only.
 pub const SOON: Duration = Duration::from_millis(250);
+/// The same during the first seconds of a step, in which most steps end.
+const QUICK: Duration = Duration::from_millis(40);
+const FIRST_SECONDS: Duration = Duration::from_secs(5);
 
 /// The fence opens by itself this many seconds after the allowed read-only time. An operator that still runs has rolled
 /// back before that.
@@ -28,7 +34,23 @@ pub struct View<'a> {
     pub stage: &'a Group,
 }
 
-impl View<'_> {
+impl<'a> View<'a> {
+    /// `None`: a group or the record is missing.
+    pub fn of(observation: &'a Observation) -> Option<Self> {
+        let production = observation.production.found.as_ref()?;
+        Some(Self {
+            observation,
+            record: observation.record.as_ref()?,
+            production,
+            stage: observation.stage.found.as_ref()?,
+        })
+    }
+
+    /// The part of the script's login that identifies this attempt.
+    pub fn attempt(&self) -> String {
+        sql_step::attempt(&self.observation.desired.name, self.record.attempt)
+    }
+
     pub fn link(&self) -> GroupName {
         link_name(&self.observation.desired.uid)
     }
@@ -50,7 +72,9 @@ impl View<'_> {
     /// Stays in the same step.
     pub fn wait(&self, reason: Reason, message: impl Into<String>) -> Plan {
         let plan = Plan::new(reason, message);
-        if self.record.step.is_read_only() { plan.recheck(SOON) } else { plan }
+        let is_urgent = self.record.step.is_read_only() || self.record.step == UpgradeStep::RollingBack;
+        let pause = if self.observation.lasting < FIRST_SECONDS { QUICK } else { SOON };
+        if is_urgent { plan.recheck(pause) } else { plan }
     }
 
     /// Asks production's group for a fence in this state.
@@ -65,7 +89,8 @@ impl View<'_> {
 
     /// Makes the stage take part, with this replica lent to a rehearsal. `None`: its group has that claim already.
     pub fn claim_stage(&self, lent: Option<ReplicaName>) -> Option<Step> {
-        let active = ActiveUpgrade { lent, ..self.observation.desired.claim(Slot::Stage, None) };
+        let stage_fence = lent.is_some().then(|| self.stage_fence(StageState::Closed));
+        let active = ActiveUpgrade { lent, stage_fence, ..self.observation.desired.claim(Slot::Stage, None) };
         (self.stage.upgrade.as_ref() != Some(&active)).then(|| Step::Claim(Slot::Stage, Some(Box::new(active))))
     }
 
@@ -83,6 +108,15 @@ impl View<'_> {
             FenceState::Prepared | FenceState::Kept | FenceState::Lifted => 0,
         };
         self.fence_of(self.production, state, until)
+    }
+
+    /// An open stage closes by itself well before production opens by itself, because their clocks may differ.
+    pub fn stage_fence(&self, state: StageState) -> StageFence {
+        let until = self.read_only_since() + self.observation.desired.read_only_limit() + MARGIN / 2;
+        let runner = (state != StageState::ReadOnly).then(|| sql_step::runner(&self.attempt()));
+        let allowed = [twin::LOGIN, backup::LOGIN].into_iter().chain(runner.as_deref());
+        let allowed = allowed.filter_map(|name| LoginName::new(name).ok()).collect();
+        StageFence { state, until: if state.admits_clients() { until } else { 0 }, allowed }
     }
 
     /// The operator of a twin always gets in. A fence that stays for good lets the backup pod in again, which saves what

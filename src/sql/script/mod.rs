@@ -7,6 +7,7 @@
 //! | `files.rs` | which files belong to the script, their order and their hash; pure |
 //! | `statements.rs` | guard, lock and journal as T-SQL |
 //! | `client.rs` | the single session, which ends at its deadline and at SIGTERM |
+//! | `wait.rs` | the session in which a pod waits for the promotion |
 //! | `run.rs` | what runs in which order |
 //! | `failed.rs` | the error message of a run that failed |
 //!
@@ -32,12 +33,14 @@ mod order;
 mod run;
 mod split;
 mod statements;
+mod wait;
 
 pub use files::{File, Script, counts, sha256};
-pub use order::Order;
+pub use order::{Order, target};
 pub use run::run;
 pub use split::Batch;
 pub use statements::set;
+pub use wait::wait;
 
 use crate::decide::upgrade::Mark;
 

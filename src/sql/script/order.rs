@@ -1,8 +1,9 @@
 //! What the runner is asked to do.
 
+use super::PROGRAM;
 use crate::{
     model::{DatabaseName, GroupName},
-    sql::Secret,
+    sql::{Secret, Target},
 };
 use std::{sync::Arc, time::Duration};
 
@@ -31,4 +32,28 @@ pub struct Order {
     pub within: Duration,
     /// Time for one batch. `None`: all the time that is left of the run.
     pub batch_within: Option<Duration>,
+}
+
+impl Order {
+    pub fn target(&self) -> Target {
+        let server =
+            target(self.host.clone(), self.port, self.authorities.clone(), self.login.clone(), self.password.clone());
+        Target { database: Some(self.database.as_str().into()), ..server }
+    }
+}
+
+/// A session of the script's login in `master`.
+pub fn target(host: String, port: u16, authorities: Arc<[u8]>, login: String, password: Secret) -> Target {
+    Target {
+        key: PROGRAM.into(),
+        host,
+        address: None,
+        port,
+        authorities,
+        login,
+        password,
+        database: None,
+        program: PROGRAM,
+        kept: false,
+    }
 }

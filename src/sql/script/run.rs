@@ -1,14 +1,14 @@
 //! What runs in which order: guard and lock, then each file between two journal entries, then the completion token.
 
 use super::{
-    Order, PROGRAM,
+    Order,
     client::{Client, Trouble, Until},
     failed::{Reached, describe_error, message, rest},
     files::{File, Script},
     split::Batch,
     statements,
 };
-use crate::sql::{Dial, Target};
+use crate::sql::Dial;
 use std::{fmt::Write, time::Duration};
 use tokio::{sync::watch, time::Instant};
 
@@ -24,18 +24,7 @@ pub async fn run(
     stop: watch::Receiver<bool>,
     say: &mut (dyn FnMut(&str) + Send),
 ) -> Result<String, String> {
-    let target = Target {
-        key: PROGRAM.into(),
-        host: order.host.clone(),
-        address: None,
-        port: order.port,
-        authorities: order.authorities.clone(),
-        login: order.login.clone(),
-        password: order.password.clone(),
-        database: Some(order.database.as_str().into()),
-        program: PROGRAM,
-        kept: false,
-    };
+    let target = order.target();
     let until = Until { deadline: Instant::now() + order.within, stop };
     let place = format!("{}, database {}", order.host, order.database);
     let unreached = |why| message(&place, &format!("no connection: {why}"), &rest(&script.files, Reached::default()));

@@ -2,7 +2,10 @@
 //! or a similar option).
 
 use super::{BARRIER, DONE, JOURNAL, Order, STAGE};
-use crate::model::{DatabaseName, name::literal};
+use crate::{
+    model::{DatabaseName, name::literal},
+    sql::catalog,
+};
 
 /// Error number of all the guard's errors, which differ only in their text.
 const GUARD: i32 = 50_020;
@@ -40,10 +43,14 @@ pub(super) fn open(order: &Order) -> String {
 
 /// The batch before a file: options, guard, and the file's journal entry (an empty text if there is none).
 pub(super) fn before_file(order: &Order, file: &str) -> String {
-    let entry = property(&entry(file));
+    let entry = catalog::readable(
+        "sys.extended_properties AS p",
+        &format!("p.class = 0 AND p.name = {}", literal(&entry(file))),
+    );
+    let unread = throw(catalog::EMPTY);
     format!(
-        "{OPTIONS}{}\nDECLARE @entry nvarchar(4000);\nSELECT @entry = CAST(p.value AS nvarchar(4000)) {entry};\n\
-         SELECT ISNULL(@entry, N'') AS answer;",
+        "{OPTIONS}{}\nDECLARE @entry nvarchar(4000);\nSELECT @entry = ISNULL(CAST(p.value AS nvarchar(4000)), N'') FROM {entry};\n\
+         IF @entry IS NULL\n{unread}\nSELECT @entry AS answer;",
         guard(order)
     )
 }

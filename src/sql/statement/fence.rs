@@ -19,6 +19,7 @@ use crate::{
     model::{
         DatabaseName, Fence, FenceState, LoginName,
         name::{bracket, literal},
+        stage_fence::{StageFence, StageState},
         upgrade::NEVER,
     },
     sql::error::guard,
@@ -52,8 +53,6 @@ pub(super) fn set(fence: Option<&Fence>, databases: &BTreeSet<DatabaseName>, con
 /// The trigger also refuses users who log in as `sa`. Only the dedicated administrator connection passes every logon
 /// trigger. The conditions are nested, because SQL Server may evaluate the parts of a single AND in any order.
 fn trigger_text(fence: &Fence, databases: &BTreeSet<DatabaseName>) -> String {
-    let ours = [name::ACT, name::LOOK, name::ADMIN, FENCE_GUARD];
-    let listed: Vec<_> = ours.into_iter().map(literal).chain(fence.allowed.iter().map(LoginName::literal)).collect();
     // SQL Server returns NULL while the replica has no role. The trigger then treats it as the primary.
     let primary: Vec<_> = databases
         .iter()
@@ -76,10 +75,64 @@ END;",
         fence.mark(databases),
         MARK.1,
         literal(&moment(fence.opens())),
-        listed.join(", "),
+        listed(&fence.allowed),
         primary.join("\n                OR "),
     )
 }
+
+fn listed(allowed: &BTreeSet<LoginName>) -> String {
+    let ours = [name::ACT, name::LOOK, name::ADMIN, FENCE_GUARD].map(literal);
+    ours.into_iter().chain(allowed.iter().map(LoginName::literal)).collect::<Vec<_>>().join(", ")
+}
+
+/// The trigger of a stage closes by itself, where production's opens. It asks for no role, because a session may outlast a
+/// promotion.
+pub(super) fn set_on_stage(fence: &StageFence) -> Vec<Batch> {
+    let others = if fence.state == StageState::AdminOnly { " OR ORIGINAL_LOGIN() <> N'sa'" } else { "" };
+    let text = format!(
+        "\
+CREATE OR ALTER TRIGGER {} ON ALL SERVER FOR LOGON AS
+BEGIN
+    {}{}{}
+    SET NOCOUNT ON;
+    IF ORIGINAL_LOGIN() NOT IN ({})
+        IF SYSUTCDATETIME() >= {}{others}
+            ROLLBACK;
+END;",
+        bracket(FENCE),
+        MARK.0,
+        fence.mark(),
+        MARK.1,
+        listed(&fence.allowed),
+        literal(&moment(fence.until)),
+    );
+    vec![
+        Batch::new(Login::Admin, text),
+        Batch::new(Login::Admin, format!("ENABLE TRIGGER {} ON ALL SERVER;", bracket(FENCE))),
+    ]
+}
+
+pub(super) fn end_writers() -> Batch {
+    Batch::new(Login::Admin, session::kill_all(&session::foreign()))
+}
+
+/// Ends the sessions of clients on a primary from this second on, unless the trigger is gone or is that of another attempt.
+/// Answers how many seconds ago that was.
+pub fn end_late_sessions(until: i64) -> String {
+    let until = moment(until);
+    let is_over = format!(
+        "SYSUTCDATETIME() >= N'{until}' AND {IS_PRIMARY}
+    AND EXISTS (SELECT 1 FROM sys.server_triggers AS t JOIN sys.server_sql_modules AS m ON m.object_id = t.object_id
+                WHERE t.name = {} AND (m.definition LIKE N'%{until}%' OR m.definition LIKE N'%{}%'))",
+        literal(FENCE),
+        moment(NEVER)
+    );
+    let kill = session::kill_all(&session::foreign());
+    format!("IF {is_over}\nBEGIN\n{kill}\nEND;\nSELECT DATEDIFF(second, N'{until}', SYSUTCDATETIME()) AS past;")
+}
+
+const IS_PRIMARY: &str =
+    "EXISTS (SELECT 1 FROM sys.dm_hadr_availability_replica_states AS r WHERE r.is_local = 1 AND r.role = 1)";
 
 /// The text before and after the mark.
 const MARK: (&str, &str) = ("/* quorate ", " */");
@@ -112,8 +165,6 @@ pub(super) fn end_sessions() -> Batch {
         session::foreign()
     );
     let any = format!("EXISTS (SELECT 1 FROM sys.dm_exec_sessions AS s WHERE {left})");
-    let primary =
-        "EXISTS (SELECT 1 FROM sys.dm_hadr_availability_replica_states AS r WHERE r.is_local = 1 AND r.role = 1)";
     let text = format!(
         "\
 {}
@@ -125,7 +176,7 @@ BEGIN
     SET @round = @round + 1;
 END;
 {}",
-        refuse_if(primary, guard::CHANGED, "it is a primary again"),
+        refuse_if(IS_PRIMARY, guard::CHANGED, "it is a primary again"),
         session::kill_all(&left).replace('\n', "\n    "),
         refuse_if(&any, guard::BUSY, "sessions of others are still here")
     );

@@ -8,7 +8,7 @@
 //! | `group.rs` | CreateGroup, CreateGroupFor, the GRANT after JOIN | `quorate_admin` |
 //! | `group.rs` | Join, AddReplica, RemoveReplica, SetMode, SetConnections, SetSessionTimeout, SetSeeding, SetCommitQuorum | `quorate_act` |
 //! | `role.rs` | StoreEpoch, StopEndpoint, Offline, StartEndpoint, Follow, Leave, Failover, StoreSettled, RestartEndpoint | `quorate_act` |
-//! | `fence.rs` | SetFence, EndSessions | `quorate_admin` |
+//! | `fence.rs` | SetFence, SetStageFence, EndSessions, EndWriters | `quorate_admin` |
 //! | `database.rs` | CreateDatabase, AddDatabase, Checkpoint, Resume, EnsureLogin, EnsureUsers | `quorate_admin` |
 //! | `twin.rs`, `link.rs` | Twin | both |
 //! | `upgrade/` | DropLink, and the steps of an upgrade: [`upgrade`] | both |
@@ -48,6 +48,7 @@ pub mod twin;
 pub mod upgrade;
 
 pub use batch::{Batch, Carried, Context, FAILOVER_PROGRAM, HEALTH_PROGRAM, Login, PROGRAM, Unbuildable};
+pub(super) use fence::end_late_sessions;
 
 use crate::decide::Step;
 
@@ -104,6 +105,8 @@ pub fn batches(step: &Step, context: &Context<'_>) -> Result<Vec<Batch>, Unbuild
         Step::EnsureLogin { login, sid, .. } => one(database::ensure_login(login, sid.as_deref(), context)?),
         Step::EnsureUsers { login, .. } => database::ensure_users(login, context),
         Step::SetFence { fence, databases, .. } => Ok(fence::set(fence.as_ref(), databases, context)),
+        Step::SetStageFence { fence, .. } => Ok(fence::set_on_stage(fence)),
+        Step::EndWriters { .. } => one(fence::end_writers()),
         Step::EndSessions { .. } => one(fence::end_sessions()),
         Step::DropLink { link, leads, .. } => one(upgrade::drop_link(&context.group.name, link, *leads)),
         Step::Twin { step, .. } => twin::batches(step, context),

@@ -3,7 +3,7 @@
 use crate::{
     decide::upgrade::facts::{LogFacts, Writes},
     model::{DatabaseName, Lsn, name::literal},
-    sql::facts::Cells,
+    sql::{catalog, facts::Cells},
 };
 use jiff::{civil::DateTime, tz::Offset};
 use tiberius::Row;
@@ -21,31 +21,35 @@ const LONGEST_NAME: usize = 33;
 pub fn batch(database: &DatabaseName, since: Lsn, until: Lsn) -> String {
     let own = OWN.map(|pattern| format!("t.name LIKE {}", literal(pattern))).join(" OR ");
     let since = since.hex();
-    let query = format!(
-        "\
-USE {};
-SELECT TOP (2) t.lsn, t.name, t.ended
-FROM (SELECT MAX(CASE WHEN l.Operation = N'LOP_COMMIT_XACT' THEN LOWER(l.[Current LSN]) END) AS lsn,
+    let transactions = format!(
+        "
+     (SELECT MAX(CASE WHEN l.Operation = N'LOP_COMMIT_XACT' THEN LOWER(l.[Current LSN]) END) AS lsn,
              ISNULL(MAX(l.[Transaction Name]), N'') AS name, MAX(l.[Parent Transaction ID]) AS parent, MAX(l.[End Time]) AS ended
       FROM sys.fn_dblog(N'0x{since}', N'0x{}') AS l
       WHERE l.Operation IN (N'LOP_BEGIN_XACT', N'LOP_COMMIT_XACT')
-      GROUP BY l.[Transaction ID]) AS t
-WHERE t.lsn = N'{since}' OR t.lsn IS NOT NULL AND t.parent IS NULL AND NOT ({own})
-ORDER BY CASE WHEN t.lsn = N'{since}' THEN 0 ELSE 1 END, t.lsn DESC;",
-        database.quoted(),
+      GROUP BY l.[Transaction ID]) AS t",
         until.hex()
+    );
+    let wanted = format!("t.lsn = N'{since}' OR t.lsn IS NOT NULL AND t.parent IS NULL AND NOT ({own})");
+    let query = format!(
+        "USE {};\nSELECT TOP (2) t.lsn, t.name, t.ended\nFROM {}\nORDER BY CASE WHEN t.lsn = N'{since}' THEN 0 ELSE 1 END, t.lsn DESC;",
+        database.quoted(),
+        catalog::readable(&transactions, &wanted)
     );
     format!("EXEC ({});", literal(&query))
 }
 
 /// Errors: the answer does not belong to [`batch`].
 pub fn read(answer: &[Vec<Row>], since: Lsn, until: Lsn) -> Result<LogFacts, String> {
-    let mut log = LogFacts { since, since_at: None, until, writes: Writes::Gone };
+    let mut log = LogFacts { since, since_at: None, written_at: None, until, writes: Writes::Gone };
+    answer.iter().flatten().next().ok_or(catalog::EMPTY)?;
     for row in answer.iter().flatten().map(Cells) {
-        let lsn = row.text("lsn")?.as_deref().and_then(Lsn::from_hex).ok_or("a commit without a position")?;
+        let Some(lsn) = row.text("lsn")? else { continue };
+        let lsn = Lsn::from_hex(&lsn).ok_or("a commit without a position")?;
         if lsn != since {
             let name = row.text("name")?.unwrap_or_default().chars().take(LONGEST_NAME).collect();
-            return Ok(LogFacts { writes: Writes::Last { lsn, name }, ..log });
+            let written_at = row.text("ended")?.as_deref().and_then(millisecond);
+            return Ok(LogFacts { writes: Writes::Last { lsn, name }, written_at, ..log });
         }
         log.since_at = row.text("ended")?.as_deref().and_then(millisecond);
         log.writes = Writes::None;

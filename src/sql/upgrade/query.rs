@@ -9,6 +9,7 @@ use crate::{
     model::{DatabaseName, GroupName, name::literal},
     sql::{
         Error,
+        catalog::readable,
         position::{END, FORK},
         probe::fence_batch,
         statement::{
@@ -202,12 +203,12 @@ fn inside_batch(database: &DatabaseName) -> String {
     let text = format!(
         "SET LOCK_TIMEOUT 500; USE {}; \
          SELECT {name} AS inside, p.name, CAST(p.value AS nvarchar(4000)) AS value \
-         FROM sys.extended_properties AS p WHERE p.class = 0 AND p.name IN ({}); \
+         FROM {}; \
          SELECT {name} AS inside, CAST(CEILING(l.used_log_space_in_percent) AS bigint) AS log_used, \
          l.log_space_in_bytes_since_last_backup AS log_bytes \
          FROM sys.dm_db_log_space_usage AS l;",
         database.quoted(),
-        marks.join(", ")
+        readable("sys.extended_properties AS p", &format!("p.class = 0 AND p.name IN ({})", marks.join(", ")))
     );
     format!(
         "\

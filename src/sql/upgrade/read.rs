@@ -10,6 +10,7 @@ use crate::{
     },
     model::{DatabaseName, GroupName, LoginName, Lsn, ReplicaName, Role},
     sql::{
+        catalog,
         facts::{Cells, read_fence, upper_hex},
         hex,
         statement::name::LINK,
@@ -281,9 +282,15 @@ fn read_insides(facts: &mut Facts, sets: &[Vec<Row>]) -> Result<(), String> {
             database.inside = Some(Inside::Unreadable { number, why });
             continue;
         }
-        let Inside::Read(marks) = database.inside.get_or_insert_with(|| Inside::Read(Marks::default())) else {
-            continue;
+        // The rows of the marks come first, and a catalog that can be read has one.
+        let first = || {
+            if mark {
+                Inside::Read(Marks::default())
+            } else {
+                Inside::Unreadable { number: 0, why: catalog::EMPTY.into() }
+            }
         };
+        let Inside::Read(marks) = database.inside.get_or_insert_with(first) else { continue };
         if !mark {
             marks.log_used_percent = row.number("log_used")?;
             marks.log_bytes = row.number("log_bytes")?;

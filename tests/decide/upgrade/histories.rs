@@ -30,7 +30,10 @@ fn history(seed: u64) -> UpgradeStep {
     let mut corrected = chance.below(2) == 0;
     world.desired.pauses = chance.below(3) == 0;
     world.desired.rehearsal = (chance.below(2) == 0).then_some(RehearsalMode::First);
+    let needs_writes = chance.below(2) == 0;
     for tick in 0..3_000 {
+        // Such pods are ready only when they have written.
+        world.stage_ready = if needs_writes && world.told[1].len() < 20 { 0 } else { 2 };
         world.lives();
         if tick < faulty {
             match chance.below(60) {

@@ -63,7 +63,7 @@ impl World {
                 self.lent.runner.take_if(|at| *at == ordinal);
             }
             SqlStep::ForgetPartner { partner, .. } => drop(self.trusts(side, ordinal).remove(&key_of(partner))),
-            SqlStep::CarryLogin { .. } | SqlStep::ChangePrincipal { .. } => {}
+            SqlStep::PrepareRunner { .. } | SqlStep::CarryLogin { .. } | SqlStep::ChangePrincipal { .. } => {}
         }
         true
     }
@@ -84,6 +84,7 @@ impl World {
 
     fn create_runner(&mut self, side: usize, leads: bool) -> bool {
         self.runner |= leads && self.sides[side].marks.stage.is_some();
+        self.waiting.take_if(|_| self.runner);
         self.runner
     }
 

@@ -12,7 +12,7 @@ use quorate_policy::{
     },
     model::{GroupName, Lsn, Mode, Role, SecondaryConnections},
 };
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 fn selector(version: &str) -> BTreeMap<String, String> {
     BTreeMap::from([("app".into(), version.into())])
@@ -54,6 +54,7 @@ impl World {
                 UpgradeStep::Verifying => vec![Answer::Error("error 18456: the login is disabled".into())],
                 _ => Vec::new(),
             },
+            lasting: Duration::from_millis(self.record.as_ref().map_or(0, |record| self.at.abs_diff(record.since))),
             answered_in: 200,
             quiesced_passes: 0,
             in_sync_passes: 0,
@@ -130,14 +131,18 @@ impl World {
     }
 
     fn sessions_on(&self, side: usize) -> BTreeMap<i64, Session> {
-        match side {
-            PRODUCTION => self.sessions.clone(),
-            STAGE if self.stage_session => BTreeMap::from([(51, Session::default())]),
-            _ => BTreeMap::new(),
+        if side == PRODUCTION {
+            return self.sessions.clone();
         }
+        let waiting = self.waiting.as_ref().zip(self.record.as_ref()).filter(|_| self.job == Job::Running);
+        let waiting = waiting.map(|(id, record)| {
+            let login = format!("quorate_script_shop-v2_{}", record.attempt);
+            (52, Session { login, program: format!("quorate-wait {id}"), ..Session::default() })
+        });
+        waiting.into_iter().chain(self.stage_session.then(|| (51, Session::default()))).collect()
     }
 
-    fn has_databases(&self, side: usize) -> bool {
+    pub fn has_databases(&self, side: usize) -> bool {
         side == PRODUCTION || self.seeding == Some(0)
     }
 
@@ -188,13 +193,15 @@ fn lsn(commit: &u64) -> Lsn {
     Lsn::new(&commit.to_string()).unwrap()
 }
 
-/// Adds what production's logs hold between the recorded commit and the last one.
+/// Adds what the logs hold between the recorded commit and the last one.
 pub fn read_logs(observation: &mut Observation, writes: impl Fn(Lsn) -> Writes) {
-    let Some(&since) = observation.record.as_ref().and_then(|it| it.commits_to_check()?.get(&database())) else {
-        return;
-    };
-    for facts in observation.production.found.iter_mut().flat_map(|group| group.facts.values_mut()) {
-        let log = |until| (database(), LogFacts { since, since_at: None, until, writes: writes(until) });
+    let of_stage = quorate_policy::decide::upgrade::stage_commits_to_check(observation);
+    let commits = of_stage.or_else(|| observation.record.as_ref()?.commits_to_check());
+    let Some(&since) = commits.and_then(|commits| commits.get(&database())) else { return };
+    let slot = if of_stage.is_some() { &mut observation.stage } else { &mut observation.production };
+    for facts in slot.found.iter_mut().flat_map(|group| group.facts.values_mut()) {
+        let log =
+            |until| (database(), LogFacts { since, written_at: None, since_at: None, until, writes: writes(until) });
         facts.logs = facts.last_commit(&database()).map(log).into_iter().collect();
     }
 }

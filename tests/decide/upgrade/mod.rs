@@ -45,7 +45,11 @@ fn goes_on(world: &mut World) {
 }
 
 fn scripts_end(world: &mut World) {
-    if world.step() == UpgradeStep::RunningScript && world.job == Job::Running && world.at % 3 == 0 {
+    if world.step() == UpgradeStep::RunningScript
+        && world.job == Job::Running
+        && world.waiting.is_none()
+        && world.at % 3 == 0
+    {
         world.job = Job::Complete { words: String::new(), seconds: 1 };
     }
     if world.lent.job == Some(Job::Running) && world.at % 3 == 0 {
@@ -168,7 +172,7 @@ fn a_transaction_that_is_open_for_long_is_waited_for_before_production_is_read_o
     assert_eq!((world.step(), plan.reason), (UpgradeStep::ReadyForUpgrade, Reason::NotReady));
     let told = "session 1 of login batch on orders-0 has had a transaction open for more than 30 s";
     assert!(plan.message.contains(told), "{}", plan.message);
-    assert_eq!(stays(&mut world, 30).upgrade_step(None), UpgradeStep::ReadOnly);
+    assert_eq!(stays(&mut world, 30).reason, Reason::Starting);
     succeeds(&mut world);
 }
 
@@ -370,6 +374,7 @@ fn an_operator_that_dies_after_the_checks_asks_nobody_who_is_gone() {
 fn another(name: &str) -> ActiveUpgrade {
     let (namespace, uid) = ("shop".into(), "another".into());
     ActiveUpgrade {
+        stage_fence: None,
         name: name.into(),
         namespace,
         uid,

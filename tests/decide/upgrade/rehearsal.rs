@@ -54,12 +54,12 @@ fn the_prediction_is_the_sum_of_the_parts_and_thirty_percent() {
     let gigabytes = |number: i64| number * 1_000_000_000;
     // Milliseconds of the script, its log, the lag and the rate; then the seconds of synchronize and script, and the prediction.
     for (script, log_bytes, lag_bytes, rate, wanted) in [
-        (212_000, gigabytes(41), 0, Some(gigabytes(1)), (3, 212, 305)),
-        (211_001, gigabytes(41), 0, None, (3, 212, 305)),
-        (212_000, gigabytes(41), 0, Some(0), (3, 212, 305)),
-        (212_000, gigabytes(41), 0, Some(100_000_000), (3, 410, 562)),
-        (212_000, 0, gigabytes(1), Some(100_000_000), (13, 212, 318)),
-        (0, 0, 0, None, (3, 0, 29)),
+        (212_000, gigabytes(41), 0, Some(gigabytes(1)), (1, 212, 299)),
+        (211_001, gigabytes(41), 0, None, (1, 212, 299)),
+        (212_000, gigabytes(41), 0, Some(0), (1, 212, 299)),
+        (212_000, gigabytes(41), 0, Some(100_000_000), (1, 410, 557)),
+        (212_000, 0, gigabytes(1), Some(100_000_000), (11, 212, 312)),
+        (0, 0, 0, None, (1, 0, 24)),
     ] {
         let measured = Measured { script, verify: 1_200, log_bytes, lag_bytes, rate, slowest: None };
         let parts = measured.parts(&desired);
@@ -78,8 +78,8 @@ fn every_result_has_its_verdict() {
     let (on, again) = (None, Some(Reason::Rehearsing));
     // The verdicts with `Only`, with `First`, and without the field.
     for (outcome, wanted) in [
-        (passed(31_000), [Some(Reason::Rehearsed), on, on]),
-        (passed(31_001), [Some(Reason::WindowTooLong); 3]),
+        (passed(35_000), [Some(Reason::Rehearsed), on, on]),
+        (passed(35_001), [Some(Reason::WindowTooLong); 3]),
         (Outcome::Failed("error".into()), [Some(Reason::RehearsalFailed), Some(Reason::RehearsalFailed), on]),
         (Outcome::Abandoned, [again, again, on]),
     ] {

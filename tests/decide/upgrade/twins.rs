@@ -61,6 +61,11 @@ fn leader(step: UpgradeStep) -> Observation {
     if step != UpgradeStep::Preflight {
         reaches(&mut world, step);
     }
+    // The script's pod starts, and the stage closes.
+    while step == UpgradeStep::ReadyForUpgrade && written(&decide(&world.observe())).is_none() {
+        world.pass(None);
+        world.lives();
+    }
     with_twins(world.observe())
 }
 
@@ -148,7 +153,7 @@ fn users_are_switched_only_when_the_twin_knows_that_production_is_superseded_and
     assert_eq!(written(&decide(&observation)), None, "the last commit is still that before the mark");
     commits(&mut observation.production);
     read_logs(&mut observation, client);
-    assert_eq!(led_to(&goes_on(&mut observation)), Some("shop-v2"));
+    assert!(written(&goes_on(&mut observation)).unwrap().cutover.has_switched());
     let cases: [Change; 3] = [
         |observation| assert!(heard(observation).marks.remove(&Mark::Superseded)),
         |observation| heard(observation).token = "u/0".into(),

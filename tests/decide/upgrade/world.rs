@@ -13,7 +13,8 @@ use quorate_policy::{
         },
     },
     model::{
-        ActiveUpgrade, DatabaseName, FenceState, GroupName, ReplicaName, Slot,
+        ActiveUpgrade, DatabaseName, Fence, FenceState, GroupName, ReplicaName, Slot,
+        stage_fence::StageState,
         upgrade::{self, Approval, DesiredUpgrade, Verification},
     },
 };
@@ -35,6 +36,8 @@ pub struct Node {
     pub link: bool,
     pub trusts: BTreeSet<String>,
     pub trigger: Option<(FenceFacts, i64)>,
+    /// When the trigger of a stage closes.
+    pub closes: Option<i64>,
     /// Whether the instance has dropped its copy from an attempt that was given up.
     pub discarded: bool,
 }
@@ -59,6 +62,8 @@ pub struct World {
     pub desired: DesiredUpgrade,
     pub record: Option<Record>,
     pub job: Job,
+    /// The ID with which the pod of the Job waits.
+    pub waiting: Option<String>,
     pub lent: Lent,
     pub script: Script,
     pub answers: Vec<Answer>,
@@ -129,6 +134,7 @@ impl World {
             desired,
             record: None,
             job: Job::Absent,
+            waiting: None,
             lent: Lent::default(),
             script: Script::Ready("hash".into()),
             answers: Vec::new(),
@@ -162,7 +168,9 @@ impl World {
     pub fn is_open(&self, side: usize) -> bool {
         let side = &self.sides[side];
         let node = &side.nodes[side.primary];
-        node.up && node.trigger.as_ref().is_none_or(|(facts, opens)| !facts.enabled || self.at / 1_000 >= *opens)
+        node.up
+            && node.closes.is_none_or(|closes| self.at / 1_000 < closes)
+            && node.trigger.as_ref().is_none_or(|(facts, opens)| !facts.enabled || self.at / 1_000 >= *opens)
     }
 
     pub fn fence(&self) -> Option<FenceState> {
@@ -216,10 +224,11 @@ impl World {
                 self.sessions.remove(&id);
             }
         }
-        if on_stage && self.sides[STAGE].writable && self.is_open(STAGE) {
+        // The new version writes as soon as it is let in.
+        if self.has_databases(STAGE) && self.is_open(STAGE) {
             self.stage_session = true;
         }
-        if self.stage_session {
+        if self.stage_session && self.sides[STAGE].writable {
             self.commit(STAGE);
         }
         if let Some(left) = &mut self.seeding {
@@ -252,6 +261,10 @@ impl World {
     fn keep_fence(&mut self, which: usize) {
         let side = &mut self.sides[which];
         let fence = side.upgrade.as_ref().and_then(|upgrade| upgrade.fence.clone());
+        let lent = side.upgrade.as_ref().and_then(|upgrade| upgrade.lent.clone());
+        let mut of_stage = side.upgrade.as_ref().and_then(|upgrade| upgrade.stage_fence.clone());
+        let given_up = of_stage.take_if(|fence| fence.state == StageState::ReadOnly);
+        let fence = fence.or(given_up.map(|it| Fence { state: FenceState::Kept, until: 0, allowed: it.allowed }));
         let now = self.at / 1_000;
         let wanted = fence.as_ref().filter(|fence| fence.state != FenceState::Lifted);
         let trigger = wanted.map(|fence| {
@@ -262,8 +275,12 @@ impl World {
             };
             (facts, fence.opens())
         });
-        for node in side.nodes.iter_mut().filter(|node| node.up) {
-            node.trigger.clone_from(&trigger);
+        for (ordinal, node) in side.nodes.iter_mut().enumerate().filter(|(_, node)| node.up) {
+            let of_stage =
+                of_stage.as_ref().filter(|_| lent.as_ref().is_none_or(|lent| *lent == replica(which, ordinal)));
+            let own = of_stage.map(|fence| (FenceFacts { enabled: true, mark: fence.mark(), lasts: false }, 0));
+            node.trigger = own.or(trigger.clone());
+            node.closes = of_stage.map(|fence| if fence.state == StageState::Open { fence.until } else { 0 });
         }
         if which == PRODUCTION {
             self.readers = wanted.is_some_and(|fence| fence.is_closed(now));
@@ -311,6 +328,7 @@ impl World {
             Step::Record(record) => {
                 if self.record.as_ref().is_some_and(|before| before.attempt != record.attempt) {
                     (self.job, self.lent.job) = (Job::Absent, None);
+                    self.waiting = None;
                 }
                 self.record = Some((**record).clone());
             }
@@ -320,9 +338,16 @@ impl World {
             }
             Step::Lead { endpoint, .. } => self.traffic = Some(endpoint.clone()),
             Step::RunScript(order) if order.lent.is_some() => self.rehearses(),
-            Step::RunScript(_) => self.job = Job::Running,
+            Step::RunScript(order) => {
+                self.job = Job::Running;
+                self.waiting.clone_from(&order.waits);
+            }
+            Step::ForgetScript => {
+                self.job = Job::Absent;
+                self.waiting = None;
+            }
             Step::ForgetRehearsal => self.lent.job = None,
-            Step::ForgetScript | Step::EmitEvent(..) => {}
+            Step::StartWatchdog { .. } | Step::ForgetWatchdog | Step::EmitEvent(..) => {}
             Step::Sql(statement) => return self.tell(statement),
         }
         true
@@ -350,9 +375,12 @@ impl World {
             self.check(!self.is_open(PRODUCTION) || back, "production is open though users left it");
         }
         // An instance that is down when its fence closes has the fence closed when it comes back.
-        let switched = self.record.as_ref().is_some_and(|record| record.cutover.has_switched());
-        let stage = self.stage_session || self.is_open(STAGE) && self.sides[STAGE].writable;
-        self.check(!(switched && stage && self.is_open(PRODUCTION)), "two versions take writes");
+        let stage = self.sides[STAGE].writable && (self.stage_session || self.is_open(STAGE));
+        self.check(!(stage && self.is_open(PRODUCTION)), "two versions take writes");
+        let is_verified = self.step() >= UpgradeStep::Verifying;
+        self.check(!stage || is_verified, "the stage takes writes before its script has ended");
+        let is_kept = self.told[STAGE].is_subset(&self.sides[STAGE].commits);
+        self.check(is_kept || self.desired.discards, "rows of the new version are gone");
         if self.fence() == Some(FenceState::Kept) {
             self.check(
                 self.record.as_ref().is_some_and(|record| record.cutover.has_switched()),

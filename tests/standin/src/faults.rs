@@ -256,6 +256,9 @@ pub struct Switches {
     /// `sys.dm_hadr_database_replica_states` also has a row for the own side of a distributed group, as it has for an
     /// ordinary one. Upgrades of format 1 wait for it. Otherwise only the other side has one. Seen (N), KubeDB.
     pub links_show_their_own_side: bool,
+    /// The catalog views of user databases have no rows. That is always so for a database that closes between USE and the query,
+    /// and this makes the moment last. SQL Server is expected to raise an error instead. Nobody is known to have tried it.
+    pub catalogs_are_empty: bool,
     /// OFFLINE works on a primary with a damaged database or a failed component. Otherwise it neither returns nor changes
     /// the role until the instance is cured. Nobody is known to have tried it.
     pub sick_primary_goes_offline: bool,
@@ -345,6 +348,7 @@ const DEFAULTS: Switches = Switches {
     side_keeps_its_role: true,
     quorum_of_a_link_holds: true,
     links_show_their_own_side: false,
+    catalogs_are_empty: false,
     asynchronous_side_fails_over: true,
     dropped_copies_join_links: false,
     sick_primary_goes_offline: false,

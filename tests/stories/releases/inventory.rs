@@ -3,7 +3,7 @@
 use super::run_on;
 use crate::stage::Stage;
 use quorate::{
-    controller::{Trust, password_on},
+    controller::Trust,
     decide::{
         backup::receipt::{self, Files, Header, Receipt},
         twin::facts::{Heartbeat, Row},
@@ -90,7 +90,7 @@ pub fn of_names() -> [String; 7] {
         format!("bucket: receipt {}", receipt.name()),
         format!("link of an upgrade {}", upgrade::link_name("uid")),
         format!("link of twins {}", twin::link_name(1)),
-        format!("password {}", password_on("orders-0", &Secret::new("secret")).reveal()),
+        format!("password {}", quorate::sql::password_on("orders-0", &Secret::new("secret")).reveal()),
         format!("hash of a script {}", script::sha256([("1.sql", "SELECT 1;")])),
     ]
 }

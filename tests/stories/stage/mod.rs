@@ -21,6 +21,7 @@ pub mod log;
 pub mod operator;
 pub mod snapshots;
 pub mod upgrade;
+pub mod worker;
 
 pub use crate::world::is_long;
 use crate::world::{

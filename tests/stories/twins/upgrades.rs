@@ -2,7 +2,7 @@
 
 use super::{regions::*, versions::*};
 use crate::{
-    stage::{Setup, Stage, clients::direct, in_a_world_of_its_own, is_long, seconds, upgrade::SCRIPT},
+    stage::{Setup, Stage, clients::direct, in_a_world_of_its_own, is_long, seconds, upgrade::SCRIPT, worker::Worker},
     world::effects::EDGES,
 };
 use serde_json::{Value, json};
@@ -41,6 +41,7 @@ async fn a_corrected_script_starts_over_in_both_regions_and_both_go_back_after_t
     let script = "CREATE TABLE dbo.half (id int);\nGO\nSELECT 1 / 0;\nGO\n";
     let versions = Versions::staged(Setup::new(1_401), "Synchronous", script).await;
     let regions @ Regions { east, west, .. } = &versions.regions;
+    let worker = Worker::start(east, &group(east, NEW), None);
     versions.upgrade(|_| {});
     versions.ends_on(OLD).await;
     versions.says(west, "ScriptFailed").await;
@@ -48,6 +49,7 @@ async fn a_corrected_script_starts_over_in_both_regions_and_both_go_back_after_t
     versions.comes_to(east, "Seeding").await;
     versions.ends_on(NEW).await;
     versions.has_everything(NEW).await;
+    worker.accounts(east).await;
 
     versions.upgrade(|spec| (spec["abort"], spec["discardStageWrites"]) = (true.into(), true.into()));
     versions.comes_to(west, "RolledBack").await;

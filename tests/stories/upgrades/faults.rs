@@ -2,7 +2,7 @@
 
 use super::{STEPS, failure, staged};
 use crate::{
-    stage::{Stage, in_a_world_of_its_own, is_long, seconds},
+    stage::{Stage, in_a_world_of_its_own, is_long, seconds, worker::Worker},
     world::{
         apiserver::link::Reach,
         effects::{EDGES, Edge, at_effects},
@@ -51,16 +51,16 @@ impl Fault {
         }
     }
 
-    /// Whether an upgrade may go back if this fault happens in a step. The login of the script exists only on the
-    /// stage's primary, so the script cannot go on after a failover of the stage.
+    /// Whether an upgrade may go back if this fault happens in a step. A failover of the stage ends the script's session.
     fn may_go_back(self, step: &str) -> bool {
-        self == Self::Stage && ["Terminating", "RunningScript", "Verifying"].contains(&step)
+        self == Self::Stage && ["Terminating", "RunningScript"].contains(&step)
     }
 }
 
 /// An upgrade with a fault in one step. Returns a line about it.
 async fn with(fault: Fault, step: &'static str, seed: u64) -> String {
     let (stage, user) = staged(seed).await;
+    let worker = Worker::start(&stage, "orders-v2", None);
     stage.upgrade(|_| {});
     assert!(stage.comes_to(step).await, "{step}");
     fault.strike(&stage).await;
@@ -74,6 +74,7 @@ async fn with(fault: Fault, step: &'static str, seed: u64) -> String {
     );
     stage.check(end == "Succeeded" || fault.may_go_back(step), &format!("{told}\n{status:#}"));
     stage.ends_on_one_side(user).await;
+    worker.accounts(&stage).await;
     told
 }
 
@@ -114,6 +115,7 @@ fn an_operator_that_dies_in_any_step_is_followed_by_one_that_goes_on() {
 /// An upgrade in which the operator dies at its `k`th effect. `false`: there is no such effect.
 async fn dies(k: u64, edge: Edge) -> bool {
     let (stage, user) = staged(400 + k).await;
+    let worker = Worker::start(&stage, "orders-v2", None);
     stage.link("operator").effects.stop_at(k, edge);
     stage.upgrade(|_| {});
     let over = |stage: &Stage| stage.step() == "Succeeded";
@@ -124,6 +126,7 @@ async fn dies(k: u64, edge: Edge) -> bool {
     let end = stage.is_over_within(seconds(200)).await;
     stage.check(end == "Succeeded", &format!("{k} {edge:?}: {end} {}", failure(&stage)));
     stage.ends_on_one_side(user).await;
+    worker.accounts(&stage).await;
     died
 }
 

@@ -60,7 +60,14 @@ impl Containers {
             Ok((script, order)) => {
                 let (dialer, history) = (Way(self.net.host(&container.host())), self.sql.history().clone());
                 let mut say = |line: &str| history.note(container.host(), line.to_owned());
-                script::run(&dialer, &script, &order, stop, &mut say).await
+                let dialer = Arc::new(dialer);
+                let run = async {
+                    if let Some(id) = values(&container, "wait").pop() {
+                        script::wait(dialer.clone(), order.target(), &id, stop.clone(), &mut say).await?;
+                    }
+                    script::run(&*dialer, &script, &order, stop, &mut say).await
+                };
+                run.await
             }
         };
         let (code, words) = ended.map_or_else(|why| (FAILED, why), |slowest| (0, slowest));
@@ -68,13 +75,30 @@ impl Containers {
         code
     }
 
+    /// Runs `quorate stage wait` or `quorate stage watchdog`.
+    async fn stage(self, container: Container, mut stop: watch::Receiver<bool>) -> Result<(), String> {
+        let argument = |name: &str| argument(&container, name);
+        let authorities = self.file(&container, &argument("authorities")?)?.into();
+        let secret = Secret::new(String::from_utf8_lossy(&self.file(&container, &argument("password-file")?)?));
+        let dialer = Arc::new(Way(self.net.host(&container.host())));
+        let mut say = |line: &str| self.sql.history().note(container.host(), line.to_owned());
+        if let Ok(id) = argument("id") {
+            let target = script::target(argument("host")?, 1433, authorities, argument("login")?, secret);
+            return script::wait(dialer, target, &id, stop, &mut say).await;
+        }
+        let until = argument("until")?.parse().unwrap();
+        let watchdog =
+            quorate::sql::watchdog::Watchdog { hosts: values(&container, "host"), authorities, secret, until };
+        tokio::select! {
+            biased;
+            _ = stop.changed() => Err("stopped".into()),
+            () = watchdog.run(dialer, &say) => Ok(()),
+        }
+    }
+
     /// Reads the order from the arguments of the container and the files in its volumes.
     fn order(&self, container: &Container) -> Result<(Script, Order), String> {
-        let values = |name: &str| -> Vec<_> {
-            let arguments = container.object["spec"]["containers"][0]["args"].as_array().into_iter().flatten();
-            arguments.filter_map(|it| it.as_str()?.strip_prefix(&format!("--{name}=")).map(str::to_owned)).collect()
-        };
-        let argument = |name: &str| values(name).pop().ok_or_else(|| format!("--{name} is not given"));
+        let argument = |name: &str| argument(container, name);
         let folder = volume_at(container, &argument("folder")?)?;
         let script = Script::new(self.files(container, &folder)?).map_err(|faults| format!("{faults:?}"))?;
         if argument("sha256")? != script.sha256 {
@@ -82,7 +106,7 @@ impl Containers {
         }
         let password = self.file(container, &argument("password-file")?)?;
         let authorities = self.file(container, &argument("authorities")?)?;
-        let links: Result<_, _> = values("link").into_iter().map(TryInto::try_into).collect();
+        let links: Result<_, _> = values(container, "link").into_iter().map(TryInto::try_into).collect();
         let number = |text: String| text.parse().map_err(|error| format!("{text}: {error}"));
         Ok((
             script,
@@ -212,6 +236,24 @@ impl Containers {
     }
 }
 
+/// The values of a flag of the container.
+fn values(container: &Container, name: &str) -> Vec<String> {
+    let arguments = container.object["spec"]["containers"][0]["args"].as_array().into_iter().flatten();
+    arguments.filter_map(|it| it.as_str()?.strip_prefix(&format!("--{name}=")).map(str::to_owned)).collect()
+}
+
+fn argument(container: &Container, name: &str) -> Result<String, String> {
+    values(container, name).pop().ok_or_else(|| format!("--{name} is not given"))
+}
+
+/// The init container in which a user's own Job waits, as if it were the only container.
+fn waiter(container: &Container) -> Option<Container> {
+    let mut object = (*container.object).clone();
+    let spec = object["spec"]["initContainers"].as_array()?.iter().find(|it| it["name"] == "quorate-wait")?.clone();
+    object["spec"]["containers"][0] = spec;
+    Some(with_namespace(&Container { object: object.into(), ..container.clone() }))
+}
+
 /// The connection of a script to its instance.
 struct Way(SharedNetwork);
 
@@ -276,6 +318,9 @@ impl ContainerHost for Containers {
         let volumes = container.object["spec"]["volumes"].as_array().into_iter().flatten();
         let mut secrets = volumes.filter_map(|volume| volume["secret"]["secretName"].as_str());
         let missing = secrets.find(|name| self.sql.api().find("secrets", &container.namespace, name).is_none());
+        if let Some(waiter) = waiter(container).filter(|_| missing.is_none()) {
+            return self.clone().stage(waiter, watch::channel(false).1).boxed();
+        }
         ready(missing.map_or(Ok(()), |name| Err(format!("secret {name} not found")))).boxed()
     }
 
@@ -292,13 +337,14 @@ impl ContainerHost for Containers {
             return self.clone().tool(container.clone()).boxed();
         }
         let command = spec["args"][0].as_str().unwrap_or_default();
-        if !["script", "pod"].contains(&command) {
+        if !["script", "stage", "pod"].contains(&command) {
             return pending().boxed();
         }
         let (stop, stopped) = watch::channel(false);
         self.scripts.lock().unwrap().stop.insert(container.uid.clone(), stop);
         match command {
             "script" => self.clone().script(container.clone(), stopped).boxed(),
+            "stage" => self.clone().stage(container.clone(), stopped).map(|ended| ended.map_or(FAILED, |()| 0)).boxed(),
             _ => self.clone().backup(container.clone(), stopped).boxed(),
         }
     }

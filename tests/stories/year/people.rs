@@ -1,7 +1,7 @@
 //! What administrators and their tools do.
 
 use super::{Year, wait};
-use crate::stage::{Stage, clients::direct, condition_of, seconds, upgrade::SCRIPT};
+use crate::stage::{Stage, clients::direct, condition_of, seconds, upgrade::SCRIPT, worker::Worker};
 use serde_json::{Value, json};
 
 /// Runs a batch on the primary.
@@ -128,7 +128,13 @@ impl Year<'_> {
         stage.with(("quorate.dev/v1alpha1", "AvailabilityGroup"), ("shop", "orders-v2"), ("spec", spec));
         wait(stage, "the stage is Ready", |stage| stage.is_whole("orders-v2")).await;
         let user = stage.user(self.next(), seconds(1));
-        stage.upgrade(|_| {});
+        let worker = Worker::start(stage, "orders-v2", None);
+        // Nobody approves it, so the stage is open until the time is over.
+        let switch = if self.random.chance(40) { "Manual" } else { "Automatic" };
+        stage.upgrade(|spec| {
+            spec["approvals"] = json!({ "switch": switch });
+            spec["readOnly"]["maximumSeconds"] = 90.into();
+        });
         stage.pass(self.random.between(seconds(1), seconds(40))).await;
         match self.random.below(3) {
             0 => drop(stage.kill(&stage.primary())),
@@ -136,6 +142,7 @@ impl Year<'_> {
             _ => self.operator_update().await,
         }
         stage.ends_on_one_side(user).await;
+        worker.accounts(stage).await;
         self.count(&format!("Upgrade{}", stage.step()), 1);
         if stage.step() == "Succeeded" {
             stage.plane.api.remove("person", "rollingupgrades", "shop", "shop-v2", None);

@@ -17,7 +17,7 @@ use crate::{
     decide::upgrade::{Instance, facts::LoginFacts, sql_step::runner},
     model::{
         DatabaseName, LoginName,
-        name::{bracket, literal},
+        name::{bracket, hash, literal},
     },
     sql::{error::guard, is_hex},
 };
@@ -120,7 +120,32 @@ fn runner_name(attempt: &str) -> Result<LoginName, Unbuildable> {
     LoginName::new(runner(attempt)).map_err(|_| Unbuildable::NotAName("login of a script"))
 }
 
-/// Creates the login if every database belongs to this stage, then its user in each database.
+/// The login of a script has the same SID on every replica, so that the queries of `spec.verify` work after a failover.
+fn runner_login(name: &LoginName, context: &Context<'_>) -> Result<String, Unbuildable> {
+    let password = literal(context.runner.ok_or_else(|| Unbuildable::NoPassword(name.clone()))?.reveal());
+    let quoted = name.quoted();
+    let sid = hash(name.as_str()).repeat(2);
+    Ok(format!(
+        "\
+IF SUSER_ID({}) IS NULL
+    CREATE LOGIN {quoted} WITH PASSWORD = {password}, SID = 0x{sid}, CHECK_POLICY = OFF;
+ELSE
+BEGIN
+    ALTER LOGIN {quoted} WITH PASSWORD = {password};
+    ALTER LOGIN {quoted} ENABLE;
+END;",
+        name.literal()
+    ))
+}
+
+pub(super) fn prepare_runner(attempt: &str, context: &Context<'_>) -> Result<Batch, Unbuildable> {
+    let name = runner_name(attempt)?;
+    let lines = [runner_login(&name, context)?, format!("REVOKE VIEW ANY DEFINITION FROM {};", name.quoted())];
+    Ok(Batch::new(Login::Admin, in_turn(&lines)).within(10))
+}
+
+/// Creates the login if every database belongs to this stage, then its user in each database. The permission on the server
+/// comes last: a pod that waits begins when it sees that.
 pub(super) fn create_runner(
     (at, lent): (&Instance, bool),
     attempt: &str,
@@ -128,24 +153,13 @@ pub(super) fn create_runner(
     context: &Context<'_>,
 ) -> Result<Vec<Batch>, Unbuildable> {
     let name = runner_name(attempt)?;
-    let password = context.runner.ok_or_else(|| Unbuildable::NoPassword(name.clone()))?;
-    let (quoted, text, password) = (name.quoted(), name.literal(), literal(password.reveal()));
+    let quoted = name.quoted();
     let mut lines: Vec<_> = match lent {
         true => databases.keys().map(|database| only_taken_out(&at.group, database)).collect(),
         false => vec![only_where_it_leads(&at.group)],
     };
     lines.extend(databases.iter().map(|(database, mark)| only_stage(database, mark)));
-    lines.push(format!(
-        "\
-IF SUSER_ID({text}) IS NULL
-    CREATE LOGIN {quoted} WITH PASSWORD = {password}, CHECK_POLICY = OFF;
-ELSE
-BEGIN
-    ALTER LOGIN {quoted} WITH PASSWORD = {password};
-    ALTER LOGIN {quoted} ENABLE;
-END;
-GRANT VIEW ANY DEFINITION TO {quoted};"
-    ));
+    lines.push(runner_login(&name, context)?);
     let mut batches = vec![Batch::new(Login::Admin, in_turn(&lines)).within(10)];
     batches.extend(databases.iter().map(|(database, mark)| {
         let place = match lent {
@@ -155,6 +169,7 @@ GRANT VIEW ANY DEFINITION TO {quoted};"
         let guards = [vec!["SET XACT_ABORT ON;".to_string()], place, vec![only_stage(database, mark)]].concat();
         inside(database, &guards, &format!("{}\nALTER ROLE [db_owner] ADD MEMBER {quoted};", user(name.as_str())))
     }));
+    batches.push(Batch::new(Login::Admin, format!("GRANT VIEW ANY DEFINITION TO {quoted};")));
     Ok(batches)
 }
 

@@ -9,7 +9,7 @@
 //! | `discard.rs` | Discard | `quorate_admin` | DROP DATABASE, KILL |
 //! | `lent.rs` | TakeOutCopy, DropLentCopy | `quorate_admin` | RESTORE, DROP DATABASE, KILL |
 //! | `mark.rs` | WriteMark | `quorate_admin` | `quorate_act` is no user of the databases |
-//! | `login.rs` | CarryLogin, CreateRunner, DropRunner | `quorate_admin` | password hashes, users |
+//! | `login.rs` | CarryLogin, PrepareRunner, CreateRunner, DropRunner | `quorate_admin` | password hashes, users |
 //! | `principal.rs` | ChangePrincipal | `quorate_admin` | server roles and permissions |
 //! | `session.rs` | KillSessions | `quorate_admin` | `quorate_act` has no ALTER ANY CONNECTION |
 //!
@@ -62,6 +62,7 @@ pub fn batches(step: &SqlStep, context: &Context<'_>) -> Result<Vec<Batch>, Unbu
         SqlStep::CreateRunner { at, attempt, databases, lent } => {
             login::create_runner((at, *lent), attempt, databases, context)
         }
+        SqlStep::PrepareRunner { attempt, .. } => one(login::prepare_runner(attempt, context)?),
         SqlStep::DropRunner { at, attempt, databases } => login::drop_runner(at, attempt, databases),
         SqlStep::KillSessions { sessions, .. } => one(session::kill(sessions)),
     }

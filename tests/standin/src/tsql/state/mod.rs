@@ -111,7 +111,8 @@ impl State {
         let names = databases.iter().map(String::as_str).chain(["master", current.as_str()]).chain(temporary);
         let mut all = BTreeMap::new();
         for name in names {
-            if all.contains_key(name) {
+            let is_system = ["master", "tempdb", "msdb"].contains(&name);
+            if all.contains_key(name) || !is_system && session.server.instance.faults().get().catalogs_are_empty {
                 continue;
             }
             match session.described(name) {

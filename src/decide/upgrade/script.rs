@@ -1,0 +1,184 @@
+//! The script's Job. Its pod starts before production becomes read-only, and waits in a session on the stage.
+
+use super::{
+    Facts, Failure, Mark, Plan, Reason, Record, SqlStep, Step, UpgradeStep,
+    give_up::give_up,
+    links,
+    observation::Job,
+    sql_step, stage_fence,
+    view::{SOON, View, at, write_mark},
+};
+use crate::{
+    decide::diagnose::utc,
+    model::{
+        DatabaseName, ReplicaName,
+        name::hash,
+        stage_fence::StageState,
+        upgrade::{Approval, Script, ScriptOrder, WAITS},
+    },
+};
+use std::time::Duration;
+
+/// A pod that has ended early, or does not connect, is replaced after this time.
+const AGAIN: Duration = Duration::from_secs(60);
+
+/// The database in which the script starts.
+pub fn database<'a>(view: &View<'a>) -> Option<&'a DatabaseName> {
+    view.observation.desired.script.database().or_else(|| view.record.inputs.databases.first())
+}
+
+fn order(view: &View<'_>, primary: &Facts) -> Option<ScriptOrder> {
+    Some(ScriptOrder {
+        database: database(view)?.clone(),
+        barrier: view.token(),
+        completion: view.value(Mark::Completion),
+        hash: view.record.inputs.script.clone(),
+        links: links::to_other_region(primary, &view.observation.desired.uid).collect(),
+        lent: None,
+        waits: None,
+    })
+}
+
+/// The IDs of the pods that wait on this instance.
+fn waiting<'a>(view: &View<'_>, facts: &'a Facts) -> Vec<&'a str> {
+    let login = sql_step::runner(&view.attempt());
+    facts.sessions.values().filter(|it| it.login == login).filter_map(|it| it.program.strip_prefix(WAITS)).collect()
+}
+
+/// Starts the pod. Its session proves that it has its image and its files, and reaches the stage. `None`: it waits there.
+pub fn prepare(view: &View<'_>) -> Option<Plan> {
+    let desired = &view.observation.desired;
+    let (_, primary) = view.stage.primary().filter(|_| desired.script.starts_early())?;
+    let order = order(view, primary)?;
+    let id = hash(&serde_json::json!([order, desired.script, desired.script_time]).to_string());
+    let waiting = waiting(view, primary);
+    let starting = |message: &str| view.wait(Reason::Starting, message).recheck(SOON);
+    let is_overdue = view.observation.lasting >= AGAIN;
+    let stuck = |what: String| {
+        let message = format!("{what}; production takes writes; to go on: correct that, or set spec.abort");
+        view.wait(Reason::ScriptNotStarted, message)
+    };
+    let replace = is_overdue.then_some(Step::ForgetScript);
+    Some(match &view.observation.job {
+        Job::Unknown(why) => view.wait(Reason::Unreachable, format!("the Job of the script was not read: {why}")),
+        _ if waiting.iter().any(|other| *other != id) => {
+            starting("a pod with an earlier script is being ended").wave([Step::ForgetScript])
+        }
+        Job::Absent => {
+            let login =
+                |(name, _)| Step::Sql(SqlStep::PrepareRunner { at: at(view.stage, name), attempt: view.attempt() });
+            let job = Step::RunScript(ScriptOrder { waits: Some(id), ..order });
+            starting("the pod of the script is created").wave(view.stage.answering().map(login)).wave([job])
+        }
+        Job::Failed(words) | Job::Complete { words, .. } => {
+            stuck(format!("the pod of the script has ended early, and is replaced each minute: {words}")).wave(replace)
+        }
+        _ if !waiting.is_empty() => return None,
+        Job::Waiting(why) => {
+            let message = format!("the script has not begun, its pod does not run: {why}");
+            if view.observation.lasting < AGAIN / 3 { starting(&message) } else { stuck(message) }
+        }
+        Job::Running if view.observation.lasting < AGAIN / 3 => starting("the pod of the script connects to the stage"),
+        Job::Running => stuck("the pod of the script does not reach the stage; its log says why".into()).wave(replace),
+    })
+}
+
+/// Runs the script on the stage.
+pub fn run(view: &View<'_>) -> Plan {
+    let desired = &view.observation.desired;
+    let Some((primary, its)) = view.stage.primary() else {
+        return view.wait(Reason::Unreachable, "the stage's primary does not answer");
+    };
+    let Some(order) = order(view, its) else {
+        return give_up(view, Reason::StageLost, "production's group has no databases".into());
+    };
+    let is_marked =
+        its.marks(&order.database).is_some_and(|marks| marks.completion.as_ref() == Some(&order.completion));
+    let ended = |how: &str| {
+        if is_marked {
+            let record = Record { failure: None, ..view.record.to(UpgradeStep::Verifying, view.observation.at) };
+            return Plan::write(record, Reason::Verifying, how);
+        }
+        // A Job from the user's own template does not write this mark, nor does a person who completes the script.
+        let mark = write_mark(view.stage, primary, &order.database, Mark::Completion, &order.completion);
+        view.wait(Reason::RunningScript, how).wave([mark])
+    };
+    // Kubernetes would count the time that the pod has waited. Quorate's own runner has a clock.
+    let is_late = matches!(desired.script, Script::Job(_))
+        && view.observation.at - view.record.since > desired.script_time.as_millis() as i64;
+    let runs = matches!(view.observation.job, Job::Running | Job::Waiting(_));
+    match (&view.record.failure, &view.observation.job) {
+        (Some(_), _) if view.record.approved.contains_key(&Approval::Script) => {
+            ended("a person brought the script to its end")
+        }
+        (Some(failure), _) => {
+            view.wait(Reason::ScriptFailed, paused(view, &failure.message)).wave(runs.then_some(Step::ForgetScript))
+        }
+        // The mark is there seconds before Kubernetes calls the Job complete.
+        (_, job) if is_marked || matches!(job, Job::Complete { .. }) => ended("the script ended well"),
+        (_, Job::Unknown(why)) => view.wait(Reason::Unreachable, format!("the Job of the script was not read: {why}")),
+        (_, Job::Failed(words)) => failed(view, words),
+        (_, Job::Absent) => {
+            view.wait(Reason::RunningScript, "the script is started").waves(starts(view, primary, order))
+        }
+        _ if !waiting(view, its).is_empty() => {
+            view.wait(Reason::RunningScript, "the script is started").wave([admit(view, primary, &order)])
+        }
+        _ if is_late => failed(view, "the Job has run for longer than spec.script.timeoutSeconds"),
+        (_, Job::Waiting(why)) => {
+            let message = format!(
+                "the script has not begun, its pod does not run: {why}; to go on: correct that, or set spec.abort, which gives \
+                 production its writers back"
+            );
+            view.wait(Reason::RunningScript, message)
+        }
+        _ => view.wait(Reason::RunningScript, "the script runs; kubectl logs of its Job shows how far it is"),
+    }
+}
+
+/// Gives the script's login its rights. A pod that waits begins then.
+fn admit(view: &View<'_>, replica: &ReplicaName, order: &ScriptOrder) -> Step {
+    let databases = view.record.inputs.databases.iter().map(|name| (name.clone(), order.barrier.clone())).collect();
+    let at = at(view.stage, replica);
+    Step::Sql(SqlStep::CreateRunner { at, attempt: view.attempt(), databases, lent: order.lent.is_some() })
+}
+
+/// The waves for a Job that does not wait.
+pub fn starts(view: &View<'_>, replica: &ReplicaName, order: ScriptOrder) -> Vec<Vec<Step>> {
+    vec![vec![admit(view, replica, &order)], vec![Step::RunScript(order)]]
+}
+
+/// Goes back, or waits for an administrator to decide. A `Script` approval from before the failure does not count, because
+/// it could not refer to it.
+fn failed(view: &View<'_>, words: &str) -> Plan {
+    if !view.observation.desired.pauses {
+        return give_up(view, Reason::ScriptFailed, words.into());
+    }
+    if let Some(plan) = stage_fence::admit(view, StageState::AdminOnly, Reason::RunningScript) {
+        return plan;
+    }
+    let failure = Failure { step: view.record.step, reason: Reason::ScriptFailed, message: words.into() };
+    let mut record = Record { failure: Some(failure), ..view.record.clone() };
+    record.approved.remove(&Approval::Script);
+    record.stale.extend(view.observation.desired.approved.get(&Approval::Script));
+    Plan::write(record, Reason::ScriptFailed, paused(view, words)).announce()
+}
+
+fn paused(view: &View<'_>, words: &str) -> String {
+    let limit = utc(view.read_only_since() + view.observation.desired.read_only_limit());
+    format!(
+        "{words}; production stays read-only until {limit} at most: do on the stage what is left of the script, as sa, then add \
+         Script to spec.approved; or set spec.abort"
+    )
+}
+
+/// Drops the script's login and deletes its Job. After a rollback its users stay: dropping them would look like a client's commit.
+pub fn forget(view: &View<'_>) -> Vec<Step> {
+    let is_switched = view.record.is_switched();
+    let drops = view.stage.answering().map(|(name, facts)| {
+        let databases = view.record.inputs.databases.iter().filter(|_| is_switched && facts.leads()).cloned().collect();
+        Step::Sql(SqlStep::DropRunner { at: at(view.stage, name), attempt: view.attempt(), databases })
+    });
+    let watchdog = (is_switched && view.record.has_opened_stage()).then_some(Step::ForgetWatchdog);
+    drops.chain([Step::ForgetScript]).chain(watchdog).collect()
+}

@@ -1,0 +1,119 @@
+//! Who may write on the stage before users are switched (docs/design/upgrades.md, "The stage's fence"). The record says it, the
+//! claim passes it on, and the stage's own loop sets the triggers.
+
+use super::{
+    Facts, Plan, Reason, Record, Step, UpgradeStep,
+    facts::Session,
+    record::StageAccess,
+    sessions,
+    view::{View, at},
+};
+use crate::{
+    decide::diagnose::list,
+    model::{
+        ActiveUpgrade, DatabaseName, ReplicaName, Slot,
+        stage_fence::{StageFence, StageState},
+    },
+};
+use std::{collections::BTreeMap, time::Duration};
+
+/// A rollback waits this long for the stage to close. Then production opens all the same.
+const CLOSES: Duration = Duration::from_secs(5);
+
+/// The fence that the stage has been asked for.
+fn asked<'a>(view: &View<'a>) -> Option<&'a StageFence> {
+    view.stage.claim(&view.observation.desired.uid)?.stage_fence.as_ref()
+}
+
+/// Asks for a fence. `None`: that is done, or the group is not this upgrade's stage.
+pub fn claim(view: &View<'_>, state: Option<StageState>) -> Option<Step> {
+    let claim = view.stage.claim(&view.observation.desired.uid)?;
+    let wanted = ActiveUpgrade { stage_fence: state.map(|state| view.stage_fence(state)), ..claim.clone() };
+    (wanted != *claim).then(|| Step::Claim(Slot::Stage, Some(Box::new(wanted))))
+}
+
+fn wanted(view: &View<'_>) -> Option<StageState> {
+    let record = view.record;
+    let asked = asked(view).map(|fence| fence.state);
+    let is_promoted = record.cutover.barrier().is_some();
+    match record.step {
+        _ if record.cutover.has_switched() || !view.stage.leads() => None,
+        _ if record.is_preparing() || record.open_rehearsal().is_some() => asked,
+        UpgradeStep::RollingBack => is_promoted.then_some(StageState::ReadOnly),
+        UpgradeStep::RolledBack => asked.and(is_promoted.then_some(StageState::ReadOnly)),
+        // A stage that format 2 has promoted stays open.
+        _ if is_promoted => record.stage.as_ref().map(|access| access.state),
+        _ => Some(StageState::Closed),
+    }
+}
+
+/// What every pass adds to its plan: the claim, or the end of sessions that are older than a trigger.
+pub fn upkeep(view: &View<'_>) -> Vec<Step> {
+    if let Some(claim) = claim(view, wanted(view)) {
+        return vec![claim];
+    }
+    let Some(fence) = asked(view).filter(|fence| !fence.state.admits_clients()) else { return vec![] };
+    let fenced = concerned(view).filter(|(_, facts)| has_trigger(fence, facts));
+    fenced.filter_map(|(name, facts)| sessions::kill(at(view.stage, name), writers(fence, facts).iter())).collect()
+}
+
+/// The answering replicas that get the trigger.
+fn concerned<'a>(view: &View<'a>) -> impl Iterator<Item = (&'a ReplicaName, &'a Facts)> {
+    let lent = view.stage.upgrade.as_ref().and_then(|claim| claim.lent.as_ref());
+    view.stage.answering().filter(move |(name, _)| lent.is_none_or(|lent| lent == *name))
+}
+
+fn has_trigger(fence: &StageFence, facts: &Facts) -> bool {
+    facts.fence.as_ref().is_some_and(|trigger| {
+        trigger.enabled
+            && if fence.state == StageState::ReadOnly { trigger.lasts } else { trigger.mark == fence.mark() }
+    })
+}
+
+/// The sessions that the trigger would refuse.
+fn writers<'a>(fence: &StageFence, facts: &'a Facts) -> BTreeMap<i64, &'a Session> {
+    let is_reader = fence.state == StageState::ReadOnly && !facts.leads();
+    let stays =
+        |it: &Session| is_reader || it.rolling_back || fence.allowed.iter().any(|login| login.as_str() == it.login);
+    facts.sessions.iter().filter(|(_, session)| !stays(session)).map(|(id, session)| (*id, session)).collect()
+}
+
+/// Says what is missing until this state is in force on the replicas that answer.
+pub fn lacks(view: &View<'_>, state: StageState) -> Option<String> {
+    let fence = view.stage_fence(state);
+    if let Some(names) = list(concerned(view).filter(|(_, facts)| !has_trigger(&fence, facts)).map(|(name, _)| name)) {
+        return Some(format!("waiting for the logon trigger on {names}"));
+    }
+    let with_writers =
+        concerned(view).filter(|(_, facts)| !state.admits_clients() && !writers(&fence, facts).is_empty());
+    if let Some(names) = list(with_writers.map(|(name, _)| name)) {
+        return Some(format!("ending the sessions of clients on {names}"));
+    }
+    view.stage.primary().is_none().then(|| "the stage's primary does not answer".into())
+}
+
+/// Lets clients in. The last commits are recorded first, so that theirs can be found. `None`: they are let in.
+pub fn admit(view: &View<'_>, state: StageState, reason: Reason) -> Option<Plan> {
+    let access = view.record.stage.as_ref()?;
+    if access.state == state {
+        return lacks(view, state).map(|why| view.wait(reason, why));
+    }
+    let last = |name: &DatabaseName| {
+        let now = || view.stage.primary()?.1.last_commit(name);
+        Some((name.clone(), access.commits.get(name).copied().or_else(now)?))
+    };
+    let Some(commits) = view.record.inputs.databases.iter().map(last).collect() else {
+        return Some(view.wait(Reason::Unreachable, "the stage's primary does not report its last commits"));
+    };
+    let record = Record { stage: Some(StageAccess { state, commits, written: None }), ..view.record.clone() };
+    let plan =
+        view.wait(reason, "the stage opens").wave([Step::StartWatchdog { until: view.stage_fence(state).until }]);
+    Some(plan.wave([Step::Record(Box::new(record))]).wave(claim(view, Some(state))))
+}
+
+/// Keeps production closed in a rollback while clients may still write on the stage.
+pub fn closes(view: &View<'_>) -> Option<Plan> {
+    let is_ours = view.stage.claim(&view.observation.desired.uid).is_some() && wanted(view).is_some();
+    let waits = is_ours && view.record.has_opened_stage() && view.observation.lasting < CLOSES;
+    lacks(view, StageState::ReadOnly).filter(|_| waits).map(|why| view.wait(Reason::RollingBack, why))
+}

@@ -1,0 +1,79 @@
+//! What clients have committed on a stage whose attempt was rolled back. It stays until a person gives it up.
+
+use super::{Observation, Plan, Reason, Record, UpgradeStep, facts::Writes, stage_fence, view::View};
+use crate::{
+    decide::diagnose::{list, utc},
+    model::{DatabaseName, Lsn, stage_fence::StageState},
+};
+use std::collections::BTreeMap;
+
+/// The commits after which the stage's log has to be read now.
+pub fn commits_to_check(observation: &Observation) -> Option<&BTreeMap<DatabaseName, Lsn>> {
+    let view = View::of(observation).filter(|view| view.record.step >= UpgradeStep::RollingBack)?;
+    let access = view.record.stage.as_ref().filter(|access| access.written.is_none())?;
+    stage_fence::lacks(&view, StageState::ReadOnly).is_none().then_some(&access.commits)
+}
+
+/// A sentence about the commits of clients, if there are any. The error says why that is not known.
+fn written(view: &View<'_>) -> Result<Option<String>, String> {
+    let record = view.record;
+    if !record.has_opened_stage() || record.cutover.has_switched() {
+        return Ok(None);
+    }
+    let access = record.stage.as_ref().ok_or("an older version of Quorate has left it open")?;
+    if access.written.is_some() {
+        return Ok(access.written.clone());
+    }
+    if let Some(why) = stage_fence::lacks(view, StageState::ReadOnly) {
+        return Err(why);
+    }
+    let (_, facts) = view.stage.primary().ok_or("its primary does not answer")?;
+    let mut found = Vec::new();
+    let mut unknown = list(view.stage.silent()).map(|names| format!("no answer from {names}"));
+    for (database, since) in &access.commits {
+        match facts.writes_since(database, *since) {
+            Writes::None => {}
+            Writes::Last { lsn, .. } => {
+                let at = facts.logs.get(database).and_then(|log| log.written_at);
+                found.push(format!("{database} (last at {})", at.map_or(format!("LSN {lsn}"), |at| utc(at / 1_000))));
+            }
+            Writes::Gone => unknown = Some(format!("a backup has truncated the log of {database}")),
+            Writes::Unread(why) => return Err(format!("the log of {database} was not read: {why}")),
+        }
+    }
+    match list(found) {
+        Some(found) => Ok(Some(format!("clients committed on {} in {found}, which production lacks", view.stage.name))),
+        None => unknown.map_or(Ok(None), Err),
+    }
+}
+
+/// What the stage has, or may have, that production lacks, and what to do about it.
+pub fn in_words(view: &View<'_>) -> Option<String> {
+    let stage = &view.stage.name;
+    let what = written(view).unwrap_or_else(|why| Some(format!("clients may have committed on {stage} ({why})")))?;
+    let again = if view.record.stale_discard { " to false and back" } else { "" };
+    Some(format!(
+        "{what}; the stage is kept for reading; before another attempt, save what you need, and set spec.discardStageWrites{again} to true"
+    ))
+}
+
+/// Records and announces the commits when they are found.
+pub fn record(view: &View<'_>) -> Option<Plan> {
+    let mut record = view.record.clone();
+    let access = record.stage.as_mut().filter(|access| access.written.is_none() && view.record.proven.is_empty())?;
+    access.written = Some(written(view).ok()??);
+    Some(Plan::write(record, Reason::StageWritten, in_words(view)?).announce())
+}
+
+/// Keeps the stage from being emptied.
+pub fn keep(view: &View<'_>) -> Option<Plan> {
+    let may_go = view.record.discards(&view.observation.desired) || !view.record.proven.is_empty();
+    in_words(view).filter(|_| !may_go).map(|message| Plan::new(Reason::StageKept, message))
+}
+
+/// A consent that was left over from an earlier attempt has been taken out of the spec, so the next one counts.
+pub fn forget_stale_discard(observation: &Observation, record: &Record) -> Option<Plan> {
+    let next = || Record { stale_discard: false, ..record.clone() };
+    (record.stale_discard && !observation.desired.discards)
+        .then(|| Plan::write(next(), Reason::Checking, "a change of the spec is recorded"))
+}

@@ -1,0 +1,61 @@
+//! Makes the pod of a user's own Job wait for the stage, with its images on the node.
+
+use super::{AUTHORITIES, CREDENTIALS, ScriptRun, add, authorities, credentials, own_container};
+use crate::resources::{
+    PASSWORD, merged,
+    workload::{USER, mount},
+};
+use serde_json::{Map, Value, json};
+
+/// A folder for Quorate's program, which is static and therefore runs in any image.
+const FOLDER: &str = "/quorate";
+/// The fields that can keep a container from starting.
+const TRIED: [&str; 6] = ["image", "imagePullPolicy", "env", "envFrom", "securityContext", "resources"];
+
+/// Puts init containers before the user's: one that starts in each of their images, and one that waits.
+pub fn add_waiting(pod: &mut Map<String, Value>, run: &ScriptRun<'_>, id: &str) {
+    let listed = |list: &str| pod.get(list).and_then(Value::as_array).cloned().unwrap_or_default();
+    let their_inits = listed("initContainers");
+    let program = format!("{FOLDER}/quorate");
+    let shared = json!({ "name": "quorate-program", "mountPath": FOLDER });
+    let copy = ["stage".into(), "copy".into(), program.clone()];
+    let mut inits = vec![container(run, "quorate-copy", &copy, std::slice::from_ref(&shared))];
+    for (number, theirs) in their_inits.iter().chain(&listed("containers")).enumerate() {
+        let mut same = theirs.as_object().cloned().unwrap_or_default();
+        same.retain(|field, _| TRIED.contains(&field.as_str()));
+        let own = json!({ "name": format!("quorate-pull-{number}"), "command": [program, "--version"], "volumeMounts": [shared] });
+        inits.push(merged(same.into(), own));
+    }
+    let (host, port) = run.server();
+    let wait = [
+        "stage".into(),
+        "wait".into(),
+        format!("--id={id}"),
+        format!("--host={host}"),
+        format!("--port={port}"),
+        format!("--login={}", run.login),
+        format!("--authorities={AUTHORITIES}/ca.crt"),
+        format!("--password-file={CREDENTIALS}/{PASSWORD}"),
+    ];
+    let mounts = [mount("quorate-credentials", CREDENTIALS), mount("quorate-authorities", AUTHORITIES)];
+    inits.push(container(run, "quorate-wait", &wait, &mounts));
+    inits.extend(their_inits);
+    pod.insert("initContainers".into(), inits.into());
+    // The pod may have no `fsGroup` by which Quorate's user could read the usual volumes.
+    let readable = |volume, name: &str| merged(volume, json!({ "name": name, "secret": { "defaultMode": 292 } }));
+    let volumes = [
+        json!({ "name": "quorate-program", "emptyDir": {} }),
+        readable(credentials(run), "quorate-credentials"),
+        readable(authorities(run.stage), "quorate-authorities"),
+    ];
+    add(pod, "volumes", volumes);
+    let secrets = run.stage.pods.by_mode.values().find_map(|it| it.pod.get("imagePullSecrets")?.as_array());
+    add(pod, "imagePullSecrets", secrets.cloned().unwrap_or_default());
+}
+
+/// A container that meets the Pod Security Standard `restricted`, whatever the pod around it sets.
+fn container(run: &ScriptRun<'_>, name: &str, arguments: &[String], mounts: &[Value]) -> Value {
+    let user = (!run.stage.pods.cluster_chooses_user).then_some(USER);
+    let context = json!({ "runAsNonRoot": true, "runAsUser": user, "seccompProfile": { "type": "RuntimeDefault" } });
+    merged(own_container(run.stage, name, arguments, mounts), json!({ "securityContext": context }))
+}

@@ -1,0 +1,51 @@
+//! The Job that ends the sessions on a stage whose time is over.
+
+use super::{AUTHORITIES, CREDENTIALS, UPGRADE, authorities, own_container, unowned};
+use crate::{
+    model::{Group, upgrade::DesiredUpgrade},
+    resources::{
+        OWN_NAMESPACE, merged, operator_secret_name, owners, replicas_service, with,
+        workload::{mount, pod_spec, secret_volume},
+    },
+};
+use serde_json::{Value, json};
+
+/// Seconds beyond the read-only limit for which it tries to reach an instance.
+const PATIENCE: i64 = 3_600;
+
+/// With just enough fields to delete it. The stage owns it, because it is also needed when the upgrade was deleted.
+pub fn bare(desired: &DesiredUpgrade, attempt: u32, stage: &Group) -> Value {
+    // An upgrade of the same name may follow while this Job runs.
+    let name = format!("{:.40}-watchdog-{attempt}-{:.8}", desired.name, desired.uid);
+    let owners = owners("AvailabilityGroup", stage.name.as_str(), &stage.uid);
+    merged(unowned(desired, "batch/v1", "Job", &name), json!({ "metadata": { "ownerReferences": owners } }))
+}
+
+pub fn job(desired: &DesiredUpgrade, attempt: u32, stage: &Group, until: i64) -> Value {
+    let mut arguments = vec![
+        "stage".to_string(),
+        "watchdog".into(),
+        format!("--until={until}"),
+        format!("--authorities={AUTHORITIES}/ca.crt"),
+        format!("--password-file={CREDENTIALS}/admin"),
+    ];
+    let with_data = stage.replicas.iter().filter(|(_, mode)| mode.holds_data());
+    arguments
+        .extend(with_data.map(|(name, _)| format!("--host={name}.{}.{OWN_NAMESPACE}.svc", replicas_service(stage))));
+    let mounts = [mount("credentials", CREDENTIALS), mount("authorities", AUTHORITIES)];
+    let credentials = secret_volume("credentials", &operator_secret_name(stage.name.as_str()), &["admin"]);
+    // It runs where the stage may.
+    let settings = stage.pods.by_mode.values().next().cloned().unwrap_or_default();
+    let pod = json!({
+        "restartPolicy": "OnFailure",
+        "tolerations": settings.pod.get("tolerations").cloned().unwrap_or(json!([])),
+        "containers": [own_container(stage, "watchdog", &arguments, &mounts)],
+        "volumes": [credentials, authorities(stage)],
+    });
+    let spec = json!({
+        "activeDeadlineSeconds": desired.read_only_limit() + PATIENCE,
+        "ttlSecondsAfterFinished": 60,
+        "template": { "metadata": { "labels": { UPGRADE: desired.name } }, "spec": pod_spec(stage, &settings, pod) },
+    });
+    with(bare(desired, attempt, stage), "spec", spec)
+}
