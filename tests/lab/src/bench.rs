@@ -3,9 +3,11 @@
 mod failovers;
 mod floor;
 mod placement;
-mod writes;
+mod upgrades;
+pub(crate) mod writes;
 
 use std::fs;
+use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Instant;
 
@@ -31,7 +33,13 @@ pub(crate) struct Bench {
     /// What causes the failovers
     #[arg(long, value_delimiter = ',', default_value = "kill,switchover,node,node-short-timeout")]
     events: Vec<failovers::Event>,
-    /// Runs of each event
+    /// Numbers of regions over which upgrades run
+    #[arg(long, value_delimiter = ',', default_values_t = [1, 2], value_parser = clap::value_parser!(u8).range(1..=2))]
+    regions: Vec<u8>,
+    /// Measure upgrades with this program as the operator, such as a release build of an earlier commit
+    #[arg(long, value_name = "FILE")]
+    operator: Option<PathBuf>,
+    /// Runs of each event and of each kind of upgrade
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..))]
     runs: u16,
 }
@@ -42,6 +50,8 @@ enum Part {
     Lab,
     /// Seconds without acknowledged writes
     Failovers,
+    /// Seconds for which a staged upgrade makes production read-only
+    Upgrades,
     /// What groups cost the operator, without a cluster
     Groups,
 }
@@ -63,6 +73,12 @@ pub(crate) fn run(layout: &Layout, options: &Bench, progress: Progress) -> Resul
             Part::Lab => lab(layout, progress)?,
             Part::Failovers => {
                 json!({"failovers": failovers::measure(layout, &options.events, options.runs, progress)?})
+            }
+            Part::Upgrades => {
+                let measure = |regions: &u8| {
+                    upgrades::measure(layout, *regions, options.runs, options.operator.as_deref(), progress)
+                };
+                json!({"upgrades": options.regions.iter().map(measure).collect::<Result<Vec<_>>>()?})
             }
             Part::Groups => {
                 cluster::down(layout, false, progress)?;
@@ -117,4 +133,23 @@ fn timed(work: impl FnOnce() -> Result<()>) -> Result<f64> {
     let began = Instant::now();
     work()?;
     Ok((began.elapsed().as_secs_f64() * 100.0).round() / 100.0)
+}
+
+fn median(mut values: Vec<f64>) -> Option<f64> {
+    values.sort_by(f64::total_cmp);
+    let upper = values.get(values.len() / 2)?;
+    let lower = values.get((values.len() - 1) / 2)?;
+    Some(lower.midpoint(*upper))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_median_is_the_middle_run_or_between_the_two() {
+        assert_eq!(median(vec![30.0, 2.0, 4.0]), Some(4.0));
+        assert_eq!(median(vec![30.0, 2.0, 4.0, 3.0]), Some(3.5));
+        assert_eq!(median(vec![]), None);
+    }
 }

@@ -182,15 +182,18 @@ fn writer(layout: &Layout, group: &str) -> Result<Command> {
 /// `lab writer` or `lab sql`, as `sa` through a group's Service for writers. With its `address`, no name is resolved.
 pub(crate) fn client(layout: &Layout, verb: &str, group: &str, address: Option<&str>) -> Result<Command> {
     let program = std::env::current_exe().at(Path::new("/proc/self/exe"))?;
-    let ca = layout.root().join("demo-ca.crt");
+    let ca = layout.root().join(format!("{group}-ca.crt"));
     let text = kubectl::output(
         layout,
         &["get", "configmap", "--namespace", SHOP, &format!("{group}-ca"), "--output=jsonpath={.data.ca\\.crt}"],
     )?;
-    fs::write(&ca, text).at(&ca)?;
+    // A client that has just been started may be reading it.
+    if fs::read_to_string(&ca).ok().as_ref() != Some(&text) {
+        fs::write(&ca, text).at(&ca)?;
+    }
     let host = format!("{group}-rw.{SHOP}.svc.cluster.local");
     let mut command = cli::inside(layout, &[program.into_os_string(), verb.into()])?;
-    command.args(["--host", address.unwrap_or(&host), "--server-name", &host, "--database", ORDERS, "--user", "sa"]);
+    command.args(["--host", address.unwrap_or(&host), "--server-name", &host, "--database", ORDERS]);
     command.arg("--ca").arg(ca).env("LAB_PASSWORD", password(layout, group)?);
     Ok(command)
 }

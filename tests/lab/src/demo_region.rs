@@ -52,18 +52,23 @@ fn meet(east: &Layout, west: &Layout, progress: Progress) -> Result<()> {
     product::apply_in_shop(east, &manifest(EAST)?)?;
     product::apply_in_shop(west, &manifest(WEST)?)?;
     progress.say("applied deploy/examples/twins.yaml with commit Synchronous, one group in each cluster");
-    for (group, from, to) in [(EAST, east, west), (WEST, west, east)] {
+    exchange_cards((east, EAST), (west, WEST))?;
+    progress.say("applied what `kubectl quorate card` prints for each group in the other cluster");
+    wait(west, &format!("ag/{WEST}"), "condition=Ready")?;
+    wait(east, &format!("ag/{EAST}"), "condition=TwinFollows")?;
+    progress.say("the west follows the east; a client orders in the east");
+    Ok(())
+}
+
+pub(crate) fn exchange_cards(one: (&Layout, &str), other: (&Layout, &str)) -> Result<()> {
+    for ((from, group), (to, _)) in [(one, other), (other, one)] {
         let mut card = String::new();
         shell::wait_until(180, &format!("the card of {group}"), || {
             card = kubectl::output(from, &["quorate", "card", group, "-n", SHOP])?;
             Ok(Look::Done)
         })?;
         shell::feed(kubectl::command(to)?.args(["apply", "-n", SHOP, "--filename=-"]), &card)?;
-        progress.say(format!("applied what `kubectl quorate card {group}` prints in the {}", to.region()));
     }
-    wait(west, &format!("ag/{WEST}"), "condition=Ready")?;
-    wait(east, &format!("ag/{EAST}"), "condition=TwinFollows")?;
-    progress.say("the west follows the east; a client orders in the east");
     Ok(())
 }
 
@@ -109,6 +114,6 @@ fn failover(group: &str) -> String {
     )
 }
 
-fn wait(layout: &Layout, object: &str, what: &str) -> Result<()> {
+pub(crate) fn wait(layout: &Layout, object: &str, what: &str) -> Result<()> {
     kubectl::output(layout, &["wait", object, "-n", SHOP, &format!("--for={what}"), "--timeout=240s"]).map(drop)
 }

@@ -9,7 +9,9 @@ use std::time::Duration;
 use rustix::process::Signal;
 use serde_json::Value;
 
+use crate::bench::writes::Writes;
 use crate::demo::{begun, shown};
+use crate::demo_region::wait;
 use crate::error::{Error, Result};
 use crate::layout::Layout;
 use crate::product::{ORDERS, SHOP};
@@ -40,6 +42,9 @@ fn story(layout: &Layout, progress: Progress) -> Result<()> {
         let what = what.to_owned();
         move |error| Error::refused(format!("cannot {what}: {error}"))
     };
+    wait(layout, &format!("availabilitygroup/{STAGE}"), "jsonpath={.status.primary}")?;
+    let worker = Writes::of_worker(layout, STAGE)?;
+    progress.say("a background worker of the new version tries to write to the stage from now on");
     let mut watch = kubectl::command(layout)?;
     watch.args(["get", "rollingupgrades", "--namespace", SHOP, "--watch"]);
     let watch = watch.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn();
@@ -50,17 +55,17 @@ fn story(layout: &Layout, progress: Progress) -> Result<()> {
         .and_then(|mut visit| visit.stdin(Stdio::null()).stdout(Stdio::piped()).spawn().map_err(failed("visit")));
     let outcome = visitor.and_then(|visitor| {
         let (visitor, _) = shown(visitor, progress, "  > ", 1);
-        let ended = started(layout, progress).and_then(|()| reaches(layout, &["Succeeded", "RolledBack"]));
+        let ended = started(layout, progress).and_then(|()| reaches(layout, UPGRADE, &["Succeeded", "RolledBack"]));
         visitor.end(Signal::KILL);
         ended
     });
     watch.end(Signal::KILL);
-    tell(&outcome?)
+    tell(&outcome?, worker)
 }
 
 /// Waits until everything is prepared, and lets users order on the old version for a while. Then it approves the start.
 fn started(layout: &Layout, progress: Progress) -> Result<()> {
-    reaches(layout, &["ReadyForUpgrade"])?;
+    reaches(layout, UPGRADE, &["ReadyForUpgrade"])?;
     progress.say("everything is prepared; users order on the old version, for as long as you like");
     sleep(Duration::from_secs(4));
     let start = r#"{"spec":{"approved":["Start"]}}"#;
@@ -72,10 +77,10 @@ fn started(layout: &Layout, progress: Progress) -> Result<()> {
 }
 
 /// Waits until the upgrade is at one of these steps. Returns its status.
-fn reaches(layout: &Layout, steps: &[&str]) -> Result<Value> {
+pub(crate) fn reaches(layout: &Layout, name: &str, steps: &[&str]) -> Result<Value> {
     let mut status = Value::Null;
     shell::wait_until(300, &format!("the upgrade to be at {}", steps.join(" or ")), || {
-        let upgrade = kubectl::json(layout, &["get", "rollingupgrade", "--namespace", SHOP, UPGRADE, "--output=json"])?;
+        let upgrade = kubectl::json(layout, &["get", "rollingupgrade", "--namespace", SHOP, name, "--output=json"])?;
         status = upgrade.get("status").cloned().unwrap_or_default();
         let step = status.get("step").and_then(Value::as_str).unwrap_or_default();
         Ok(Look::when(steps.contains(&step), status.to_string()))
@@ -83,7 +88,7 @@ fn reaches(layout: &Layout, steps: &[&str]) -> Result<Value> {
     Ok(status)
 }
 
-fn tell(status: &Value) -> Result<()> {
+fn tell(status: &Value, worker: Writes) -> Result<()> {
     let text = |pointer: &str| status.pointer(pointer).map(ToString::to_string).unwrap_or_default();
     if status.get("step").and_then(Value::as_str) != Some("Succeeded") {
         return Err(Error::refused(format!("the upgrade went back: {}", text("/record/failure"))));
@@ -103,6 +108,8 @@ fn tell(status: &Value) -> Result<()> {
         text("/rehearsal/predicted")
     );
     println!("Every order of the old version is there in the new one.");
+    worker.wait_for_more(10)?;
+    println!("So are the {} rows that the stage has acknowledged to the background worker.", worker.check()?);
     println!("\nThe cluster is yours. Try:");
     println!("  cargo lab kubectl describe rup {UPGRADE} -n {SHOP}   # each step and how long it took");
     println!(
@@ -116,6 +123,6 @@ fn tell(status: &Value) -> Result<()> {
 }
 
 /// The manifest of one version of the shop and its Service. This version writes into the given group.
-fn application(version: &str, group: &str) -> String {
+pub(crate) fn application(version: &str, group: &str) -> String {
     include_str!("../config/shop.yaml").replace("VERSION", version).replace("GROUP", group).replace("NAMESPACE", SHOP)
 }

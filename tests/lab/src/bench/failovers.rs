@@ -7,8 +7,8 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::floor::{self, Floor};
-use super::placement;
 use super::writes::{self, Writes};
+use super::{median, placement};
 use crate::error::{Error, Result};
 use crate::faults::{self, Blow};
 use crate::layout::{Layout, Node};
@@ -186,23 +186,4 @@ fn switch_over(layout: &Layout, name: &str) -> Result<()> {
         "spec": {"availabilityGroup": ORDERS, "mode": "Planned"},
     });
     kubectl::apply(layout, &request.to_string())
-}
-
-fn median(mut values: Vec<f64>) -> Option<f64> {
-    values.sort_by(f64::total_cmp);
-    let upper = values.get(values.len() / 2)?;
-    let lower = values.get((values.len() - 1) / 2)?;
-    Some(lower.midpoint(*upper))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_median_is_the_middle_run_or_between_the_two() {
-        assert_eq!(median(vec![30.0, 2.0, 4.0]), Some(4.0));
-        assert_eq!(median(vec![30.0, 2.0, 4.0, 3.0]), Some(3.5));
-        assert_eq!(median(vec![]), None);
-    }
 }

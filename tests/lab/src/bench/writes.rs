@@ -27,7 +27,26 @@ pub(super) fn method() -> String {
     )
 }
 
-pub(super) struct Writes {
+/// The login of an application, and its password.
+pub(super) const APPLICATION: (&str, &str) = ("shop", "Shop-4711-lab");
+
+fn ledger(layout: &Layout, table: &str) -> PathBuf {
+    layout.lab().join(format!("{table}-ledger"))
+}
+
+fn command(layout: &Layout, table: &str, group: &str) -> Result<Command> {
+    // A lost node may take a DNS server with it, and a lookup would then add a second.
+    let service = format!("service/{group}-rw");
+    let address =
+        kubectl::output(layout, &["get", &service, "--namespace", SHOP, "--output=jsonpath={.spec.clusterIP}"])?;
+    let mut command = demo::client(layout, "writer", group, Some(&address))?;
+    command.args(["--table", table, "--ledger"]).arg(ledger(layout, table));
+    // The machine's certificate authorities would be read for each connection.
+    command.env("SSL_CERT_FILE", "/dev/null").env_remove("SSL_CERT_DIR");
+    Ok(command)
+}
+
+pub(crate) struct Writes {
     child: Child,
     ledger: PathBuf,
     check: Command,
@@ -35,25 +54,32 @@ pub(super) struct Writes {
 
 impl Writes {
     pub(super) fn start(layout: &Layout, table: &str) -> Result<Self> {
-        let ledger = layout.lab().join(format!("{table}-ledger"));
-        // A lost node may take a DNS server with it, and a lookup would then add a second.
-        let service = format!("service/{ORDERS}-rw");
-        let address =
-            kubectl::output(layout, &["get", &service, "--namespace", SHOP, "--output=jsonpath={.spec.clusterIP}"])?;
-        let command = || -> Result<Command> {
-            let mut command = demo::client(layout, "writer", ORDERS, Some(&address))?;
-            command.args(["--table", table, "--ledger"]).arg(&ledger);
-            // The machine's certificate authorities would be read for each connection.
-            command.env("SSL_CERT_FILE", "/dev/null").env_remove("SSL_CERT_DIR");
-            Ok(command)
-        };
-        let check = command()?;
-        let mut write = command()?;
+        let mut write = command(layout, table, ORDERS)?;
         write.args([
             format!("--pause={PAUSE}"),
             format!("--connect-every={CONNECT_EVERY}"),
             format!("--answer-timeout={ANSWER_TIMEOUT}"),
         ]);
+        Self::spawn(ledger(layout, table), write, command(layout, table, ORDERS)?)
+    }
+
+    /// Writes to a group with the application's login. The rows have to be in the group `last` at the end.
+    pub(super) fn of_application(layout: &Layout, table: &str, group: &str, last: &str) -> Result<Self> {
+        let (login, password) = APPLICATION;
+        let mut write = command(layout, table, group)?;
+        write.args(["--pause=20", "--user", login]).env("LAB_PASSWORD", password);
+        Self::spawn(ledger(layout, table), write, command(layout, table, last)?)
+    }
+
+    /// Writes to a group as `sa`.
+    pub(crate) fn of_worker(layout: &Layout, group: &str) -> Result<Self> {
+        let mut write = command(layout, "queue", group)?;
+        write.arg("--pause=20");
+        Self::spawn(ledger(layout, "queue"), write, command(layout, "queue", group)?)
+    }
+
+    fn spawn(ledger: PathBuf, mut write: Command, check: Command) -> Result<Self> {
+        fs::write(&ledger, "").at(&ledger)?;
         let log = ledger.with_extension("log");
         write.stdin(Stdio::null()).stdout(fs::File::create(&log).at(&log)?);
         let child = write.spawn().map_err(|error| shell::start_error(&write, error))?;
@@ -69,7 +95,7 @@ impl Writes {
         shell::tail(&self.ledger.with_extension("log"), 1)
     }
 
-    pub(super) fn wait_for_more(&self, rows: usize) -> Result<()> {
+    pub(crate) fn wait_for_more(&self, rows: usize) -> Result<()> {
         let mut before = None;
         shell::wait_until(60, "writes", || {
             let now = self.read()?.count(Outcome::Acknowledged);
@@ -91,7 +117,7 @@ impl Writes {
     }
 
     /// Ends the writer, and fails if the table contradicts the ledger. Returns the number of acknowledged rows.
-    pub(super) fn check(mut self) -> Result<usize> {
+    pub(crate) fn check(mut self) -> Result<usize> {
         self.stop();
         let output = self.check.arg("--check").stderr(Stdio::inherit()).output();
         let output = output.map_err(|error| shell::start_error(&self.check, error))?;
