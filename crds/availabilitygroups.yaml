@@ -4572,6 +4572,31 @@ spec:
                     - ProductionDr
                     - StageDr
                     type: string
+                  stageFence:
+                    description: The triggers that keep applications out of a stage before the switch.
+                    properties:
+                      allowedLogins:
+                        description: Logins that always get in, in addition to the operator's own.
+                        items:
+                          type: string
+                        type: array
+                      state:
+                        description: |-
+                          Closed: no client; in a rehearsal this concerns the lent replica only. AdminOnly: sa. Open: every client. ReadOnly: every
+                          client, on secondaries only.
+                        enum:
+                        - Closed
+                        - AdminOnly
+                        - Open
+                        - ReadOnly
+                        type: string
+                      until:
+                        description: When AdminOnly and Open end by themselves.
+                        format: date-time
+                        type: string
+                    required:
+                    - state
+                    type: object
                   switched:
                     description: Whether users were led to the new version. The backups of a stage wait for that.
                     type: boolean

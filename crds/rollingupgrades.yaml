@@ -100,6 +100,7 @@ spec:
                 description: |-
                   Together with `abort`, takes users back to production after the switch. Production is then as it was at the
                   switch, and users lose what they wrote on the stage since. After the switch, `abort` alone has no effect.
+                  After a rollback before the switch, it lets the next attempt drop what clients have committed on the stage.
                   Default: false.
                 type: boolean
               geo:

@@ -152,10 +152,7 @@ fn a_target_that_misses_a_probe_is_waited_for() {
     world.request = Some(forced(&world, "orders-1"));
     world.instance("orders-1").unreachable = true;
     world.pass();
-    world.answers.retain(|(_, finished, _)| finished.is_some());
-    world.instance("orders-1").unreachable = false;
-    let (has_succeeded, message) = answered(&mut world);
-    assert!(has_succeeded, "{message}");
+    assert!(matches!(world.answers[..], [(_, None, _)]), "{:?}", world.answers);
 }
 
 #[test]

@@ -41,9 +41,13 @@ fn script_jobs(stage: &Group) -> [Value; 2] {
         hash: "0".into(),
         links: vec![],
         lent: None,
+        waits: Some("id".into()),
     };
     let run = ScriptRun { desired: &desired, attempt: 1, stage, login: "script", order: &order };
-    let template = json!({ "ttlSecondsAfterFinished": 0, "template": { "metadata": null } });
+    let pod = json!({
+        "initContainers": [{ "name": "first", "image": "tools:1" }], "containers": [{ "name": "migrate", "image": "flyway:1" }],
+    });
+    let template = json!({ "ttlSecondsAfterFinished": 0, "template": { "metadata": null, "spec": pod } });
     let own = resources::upgrade::own_job(&run, template.as_object().unwrap());
     [resources::upgrade::script_job(&run, "files"), own]
 }
@@ -54,6 +58,15 @@ fn kubernetes_does_not_delete_the_job_of_a_script() {
     for job in script_jobs(&group("three-synchronous.yaml")) {
         assert!(job["spec"].get("ttlSecondsAfterFinished").is_none(), "{job}");
     }
+}
+
+#[test]
+fn a_job_of_the_user_pulls_its_images_and_waits_before_any_of_its_containers_runs() {
+    let [_, job] = script_jobs(&group("three-synchronous.yaml"));
+    let inits = job["spec"]["template"]["spec"]["initContainers"].as_array().unwrap();
+    let all = |field: &str| inits.iter().map(|it| it[field].as_str().unwrap()).collect::<Vec<_>>();
+    assert_eq!(all("name"), ["quorate-copy", "quorate-pull-0", "quorate-pull-1", "quorate-wait", "first"]);
+    assert_eq!(all("image"), ["quorate:dev", "tools:1", "flyway:1", "quorate:dev", "tools:1"]);
 }
 
 /// A NetworkPolicy lets the script in by this label.

@@ -40,7 +40,7 @@ pub use order::{Order, target};
 pub use run::run;
 pub use split::Batch;
 pub use statements::set;
-pub use wait::wait;
+pub use wait::{MAY_BEGIN, wait};
 
 use crate::decide::upgrade::Mark;
 

@@ -12,7 +12,7 @@ const AFTER_ERROR: Duration = Duration::from_millis(500);
 const LIMIT: Duration = Duration::from_secs(3);
 
 /// The operator grants this last, when the databases are promoted and have the login's user. A login sees its own permissions.
-const MAY_BEGIN: &str = "\
+pub const MAY_BEGIN: &str = "\
 SELECT p.state FROM sys.server_permissions AS p
 WHERE p.grantee_principal_id = SUSER_ID() AND p.permission_name = N'VIEW ANY DEFINITION';";
 

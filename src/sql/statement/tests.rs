@@ -5,6 +5,7 @@ use crate::{
         Database, DatabaseName, FailoverMode, Fence, FenceState, Group, GroupName, Login as AppLogin, LoginName,
         Management, Mode, ReplicaName, SecondaryConnections, SequenceNumber,
         group::{Failover, Pods},
+        stage_fence::{StageFence, StageState},
     },
     sql::Secret,
 };
@@ -125,6 +126,21 @@ fn a_fence_is_a_trigger_that_knows_the_primary_the_time_and_who_may_pass() {
     let lifted = Step::SetFence { replica: replica("orders-0"), fence: None, open: true, databases: BTreeSet::new() };
     let ends = Step::EndSessions { replica: replica("orders-1") };
     let all = [fence(FenceState::On), fence(FenceState::Prepared), fence(FenceState::Kept), text(&lifted), text(&ends)];
+    insta::assert_snapshot!(all.join("\n"));
+}
+
+#[test]
+fn the_fence_of_a_stage_closes_by_itself() {
+    let until = 1_800_000_000;
+    let fence = |state, until| {
+        let fence = StageFence { state, until, allowed: [LoginName::new("script'1").unwrap()].into() };
+        text(&Step::SetStageFence { replica: replica("orders-0"), fence })
+    };
+    let all = [
+        fence(StageState::Closed, 0),
+        fence(StageState::AdminOnly, until),
+        text(&Step::EndWriters { replica: replica("orders-0") }),
+    ];
     insta::assert_snapshot!(all.join("\n"));
 }
 

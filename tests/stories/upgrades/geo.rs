@@ -228,7 +228,7 @@ async fn another_attempt_drops_nothing_while_the_copy_is_silent_or_promoted() {
     says(&stage, "[CopyLeads]").await;
     stage.pass(seconds(20)).await;
     assert!(has_table(&stage, NEW_COPY, "moved").await);
-    assert!(!stage.rows_of("orders-v2-0").await.is_empty());
+    assert!(!stage.rows_of("orders-v2-1").await.is_empty());
 }
 
 #[tokio::test(start_paused = true)]

@@ -15,6 +15,7 @@ use crate::{
         effects::{EDGES, Edge, at_effects},
     },
 };
+use quorate::sql::{Secret, password_on};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -42,8 +43,14 @@ async fn rests_with(stage: &Stage, reason: &str) {
     stage.until(reason, seconds(180), rests).await;
 }
 
+/// Asks with Quorate's own login, because a lent replica lets no client in.
 async fn count(stage: &Stage, pod: &str, query: &str) -> i32 {
-    stage.connection("person", &direct(pod)).run(query).await.unwrap()[0][0].get(0).unwrap()
+    let (group, _) = pod.rsplit_once('-').unwrap();
+    let secret = stage.host.secret("shop", &format!("{group}-operator"), "admin").unwrap();
+    let password = password_on(pod, &Secret::new(String::from_utf8(secret).unwrap()));
+    stage.connection_as("person", &direct(pod), "quorate_admin", password.reveal()).run(query).await.unwrap()[0][0]
+        .get(0)
+        .unwrap()
 }
 
 async fn succeeds(stage: &Stage, user: Writer) {
@@ -125,13 +132,13 @@ async fn neither_a_script_that_fails_nor_one_that_takes_too_long_makes_productio
         );
         assert!(stage.rolling_upgrade()["status"]["readOnly"].is_null());
     };
-    allowing(40);
+    allowing(30);
     rests_with(&stage, "RehearsalFailed").await;
     is_stalled("RehearsalFailed", &["01-invoice.sql", "8134", "correct the script"]);
     assert_eq!(result(&stage)["result"], "Failed");
     files(&stage, json!({ "01-invoice.sql": SCRIPT, "02-backfill.sql": SLOW }));
     rests_with(&stage, "WindowTooLong").await;
-    is_stalled("WindowTooLong", &["40 s are allowed", "02-backfill.sql", "raise spec.readOnly.maximumSeconds"]);
+    is_stalled("WindowTooLong", &["30 s are allowed", "02-backfill.sql", "raise spec.readOnly.maximumSeconds"]);
     let rehearsed = result(&stage)["at"].clone();
     allowing(60);
     succeeds(&stage, user).await;

@@ -163,7 +163,8 @@ fn a_script_has_a_login_where_its_stage_is_and_nowhere_afterwards() {
     let marks = [(database("ord]ers"), "uid/1".to_string())];
     let create = SqlStep::CreateRunner { at: stage(), attempt: "shop_1".into(), databases: marks.into(), lent: false };
     let drop = SqlStep::DropRunner { at: stage(), attempt: "shop_1".into(), databases: [database("ord]ers")].into() };
-    insta::assert_snapshot!(text(&create) + &text(&drop));
+    let prepare = SqlStep::PrepareRunner { at: stage(), attempt: "shop_1".into() };
+    insta::assert_snapshot!(text(&prepare) + &text(&create) + &text(&drop));
 }
 
 #[test]
@@ -299,6 +300,12 @@ pub(in crate::sql) fn outside(sql: &str) -> String {
     left
 }
 
+/// The SID of a script's login is a hash of its name.
+fn without_sid(sql: String) -> String {
+    let Some((before, rest)) = sql.split_once("SID = 0x") else { return sql };
+    format!("{before}{}", rest.trim_start_matches(|c: char| c.is_ascii_hexdigit()))
+}
+
 #[test]
 fn no_name_escapes_its_quotes() {
     let hashes = |name: &str| BTreeMap::from([(login(name), Secret::new("0200AB"))]);
@@ -308,7 +315,8 @@ fn no_name_escapes_its_quotes() {
         for step in steps(evil) {
             let plain = batches(&plain(&step), &context_of_plain(&context, &hashes_of_plain())).unwrap();
             let built = batches(&step, &context).unwrap();
-            let left = |batches: &[Batch]| batches.iter().map(|batch| outside(&batch.text)).collect::<Vec<_>>();
+            let left =
+                |batches: &[Batch]| batches.iter().map(|batch| without_sid(outside(&batch.text))).collect::<Vec<_>>();
             assert_eq!(left(&built), left(&plain), "{} of {evil:?}", step.name());
         }
     }
