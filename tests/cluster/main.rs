@@ -15,6 +15,7 @@ mod manifests;
 mod platforms;
 mod release;
 mod shop;
+mod stages;
 mod support;
 mod tables;
 mod twins;

@@ -375,3 +375,26 @@ pub(crate) fn leader() -> String {
 pub(crate) fn node_of(namespace: &str, pod: &str) -> String {
     text(&kubectl_json(&["get", "pod", "-n", namespace, pod]), "/spec/nodeName").to_owned()
 }
+
+/// Takes the operator of a region away, and brings it back at the end, even if the test fails.
+pub(crate) struct Away(&'static str, String);
+
+impl Away {
+    fn operator(region: &str, arguments: &[&str]) -> String {
+        kubectl(&[arguments, &["--context", region, "-n", SYSTEM]].concat())
+    }
+
+    /// An empty name stands for the current cluster.
+    pub(crate) fn new(region: &'static str) -> Self {
+        let replicas = Self::operator(region, &["get", "deployment/quorate", "--output=jsonpath={.spec.replicas}"]);
+        Self::operator(region, &["scale", "deployment/quorate", "--replicas=0"]);
+        Self::operator(region, &["wait", "pods", "--selector=app.kubernetes.io/name=quorate", "--for=delete"]);
+        Self(region, replicas)
+    }
+}
+
+impl Drop for Away {
+    fn drop(&mut self) {
+        Self::operator(self.0, &["scale", "deployment/quorate", "--replicas", &self.1]);
+    }
+}

@@ -54,7 +54,7 @@ pub(crate) fn begun_by_hand(upgrade: &str, user: &Writer) {
     patch_upgrade(r#"{"approved":["Start"]}"#);
 }
 
-fn patch_upgrade(spec: &str) {
+pub(crate) fn patch_upgrade(spec: &str) {
     let patch = format!("{{\"spec\":{spec}}}");
     kubectl(&[&["patch", "--type=merge", "--patch", &patch], UPGRADE.as_slice()].concat());
 }

@@ -7,7 +7,7 @@ use crate::instances::{Instances, State, replica, said};
 use crate::single::{elliptic_curve, express_has_groups, look_takes, restoring_is_seen, subject_of_a_certificate};
 use crate::{
     routing::readers_are_redirected,
-    single::{format_1_is_migrated, volume_is_seen},
+    single::{closing_catalog, format_1_is_migrated, own_permission_is_seen, volume_is_seen},
 };
 use futures::{FutureExt, future::BoxFuture};
 use quorate::{
@@ -77,6 +77,10 @@ questions! { QUESTIONS;
         "`failover_takes`; `docs/failover.md`: what a failover costs" => primary_after_failover;
     "Does an instance answer the operator's look within 3 s?" yes,
         "`looks_take`; `src/controller/instances.rs`, `LOOK`" => look_takes;
+    "Does a catalog show the role public for as long as it shows anything, while its database closes?" yes,
+        "`catalogs_are_empty`; `src/sql/catalog.rs`" => closing_catalog;
+    "Does a login see a permission on the server as soon as it is granted?" yes,
+        "`src/sql/script/wait.rs`: else the script of an upgrade never begins" => own_permission_is_seen;
     "Does a seeding that was refused begin again after GRANT, MANUAL and AUTOMATIC?" yes,
         "`src/decide/membership.rs`, `seeding_again`" => seeding_begins_again;
     "Is the copy of an idle database SYNCHRONIZED again within a minute after its instance restarted?" yes,

@@ -1,12 +1,12 @@
 //! Questions that a single instance can answer.
 
 use crate::{
-    instances::{Instances, replica, said},
+    instances::{Instances, PASSWORD, replica, said},
     questions::{Found, answer, seconds, yes_or_no},
 };
 use quorate::{
     decide::Step,
-    sql::{Login, probe, statement::name},
+    sql::{Login, probe, script::MAY_BEGIN, statement::name},
 };
 use std::time::Duration;
 
@@ -51,6 +51,33 @@ pub async fn restoring_is_seen(instances: &Instances) -> Found {
     let state = instances.text(2, sql).await?.unwrap_or_default();
     let seen = instances.text_as(Login::Look.name(), 2, sql).await?;
     yes_or_no(seen.as_ref() == Some(&state), format!("it is {state}; that login sees {seen:?}"))
+}
+
+pub async fn closing_catalog(instances: &Instances) -> Found {
+    let sql = "USE [shop]; SELECT TOP (1) p.name FROM sys.database_principals AS p ORDER BY p.principal_id;";
+    let read = || instances.text_as(Login::Look.name(), 0, sql);
+    let mut seen = vec![read().await];
+    let reads = async {
+        for _ in 0..50 {
+            seen.push(read().await);
+        }
+    };
+    let offline = "EXEC sp_set_session_context @key = N'external_cluster', @value = N'yes'; \
+                   ALTER AVAILABILITY GROUP [orders] OFFLINE;";
+    tokio::join!(instances.aside(0, offline), reads).0.map_err(said)?;
+    seen.dedup();
+    let names: Vec<_> = seen.iter().flatten().flatten().collect();
+    yes_or_no(names == ["public"], format!("{seen:?}"))
+}
+
+pub async fn own_permission_is_seen(instances: &Instances) -> Found {
+    let create = format!("CREATE LOGIN [waits] WITH PASSWORD = N'{PASSWORD}', CHECK_POLICY = OFF;");
+    instances.person(0, &create).await.map_err(said)?;
+    let before = instances.text_as("waits", 0, MAY_BEGIN).await;
+    instances.person(0, "GRANT VIEW ANY DEFINITION TO [waits];").await.map_err(said)?;
+    let after = instances.text_as("waits", 0, MAY_BEGIN).await;
+    instances.person(0, "DROP LOGIN [waits];").await.map_err(said)?;
+    yes_or_no(before == Ok(None) && matches!(after, Ok(Some(_))), format!("before {before:?}, after {after:?}"))
 }
 
 pub async fn volume_is_seen(instances: &Instances) -> Found {

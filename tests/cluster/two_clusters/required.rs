@@ -2,28 +2,6 @@
 
 use super::*;
 
-/// Takes the operator of a region away, and brings it back at the end, even if the test fails.
-struct Away(Region, String);
-
-impl Away {
-    fn operator(region: Region, arguments: &[&str]) -> String {
-        kubectl(&[arguments, &["--context", region.name, "-n", SYSTEM]].concat())
-    }
-
-    fn new(region: Region) -> Self {
-        let replicas = Self::operator(region, &["get", "deployment/quorate", "--output=jsonpath={.spec.replicas}"]);
-        Self::operator(region, &["scale", "deployment/quorate", "--replicas=0"]);
-        Self::operator(region, &["wait", "pods", "--selector=app.kubernetes.io/name=quorate", "--for=delete"]);
-        Self(region, replicas)
-    }
-}
-
-impl Drop for Away {
-    fn drop(&mut self) {
-        Self::operator(self.0, &["scale", "deployment/quorate", "--replicas", &self.1]);
-    }
-}
-
 #[test]
 #[ignore = "needs the lab with two clusters"]
 fn required_commits_lose_nothing_and_allow_one_writer_until_both_regions_are_forced() {
@@ -45,13 +23,13 @@ fn required_commits_lose_nothing_and_allow_one_writer_until_both_regions_are_for
     EAST.wait("Required", |group| (group["status"]["election"]["twin"]["required"] == true).then_some(()));
     WEST.follows(EAST, 1);
     {
-        let _away = Away::new(WEST);
+        let _away = Away::new(WEST.name);
         first.wait_for_more("writes without the operator of the west");
     }
     WEST.follows(EAST, 1);
 
     // Nobody is there to shut the writers of the east out.
-    let away = Away::new(EAST);
+    let away = Away::new(EAST.name);
     first.wait_for_more("writes without the operator of the east");
     lab(&["wan", "cut"]);
     WEST.force_the_west("");

@@ -328,7 +328,7 @@ impl Run<'_> {
     fn long_tests(&mut self) -> Result<()> {
         self.step("tests of the lab itself", |run| run.cluster_tests(Region::East, "ground", &["ground::"]))?;
         product::install(self.layout, self.progress)?;
-        let long = ["clones::", "long::", "tables::", "window::"];
+        let long = ["clones::", "long::", "stages::", "tables::", "window::"];
         self.step("long tests on the lab", |run| run.cluster_tests(Region::East, "long", &long))?;
         cluster::up_with_twin(self.layout, self.progress)?;
         product::install(self.layout, self.progress)?;

@@ -87,12 +87,15 @@ fn deploy(clusters: &[Layout], version: u16) -> Result<()> {
             "name": login, "passwordSecret": {"name": "shop-db", "key": "password"},
             "databases": [{"name": "orders", "roles": ["db_owner"]}],
         });
-        let spec = json!({
+        let mut spec = json!({
             "acceptEula": true, "image": images::STANDIN, "edition": "Developer", "synchronous": {"replicas": 3},
             "storage": {"size": "20Gi"}, "resources": {"requests": {"cpu": "50m", "memory": "4Gi"}, "limits": {"memory": "4Gi"}},
             "services": twin.is_some().then(|| json!({"twin": {"type": "LoadBalancer"}})), "twin": twin,
             "databases": (version == 0).then(|| json!([{"name": "orders"}])), "logins": (version == 0).then_some([owner]),
         });
+        if let Some(fields) = spec.as_object_mut() {
+            fields.retain(|_, value| !value.is_null());
+        }
         let mut items = vec![
             object("v1", "Secret", "shop-db", "stringData", json!({"password": password})),
             object("quorate.dev/v1alpha1", "AvailabilityGroup", &name, "spec", spec),
