@@ -10,6 +10,7 @@ use crate::{
     model::{
         Role,
         backup::Report,
+        position::find,
         twin::{Change, CommitMode, Commits, Record, State},
         version::major,
     },
@@ -262,6 +263,12 @@ fn consent_ends(pair: &Pair<'_>) -> Option<Record> {
     let (own, change) = (pair.fresh()?, pair.record.change.clone().filter(|change| change.discards)?);
     let follows = |name| own.facts.copy(name).is_some_and(|copy| copy.follows());
     let is_over = pair.agrees(State::takes_writes).is_some() && pair.is_connected() && pair.databases().all(follows);
-    (is_over && pair.has_lasted(HAND_OVER))
+    // A copy of another fork may seem to follow for a moment.
+    let has_leaders_fork = |name| {
+        let theirs = pair.attended().and_then(|(_, leader)| find(&leader.positions, name));
+        theirs.is_some_and(|theirs| theirs.fork.is_some() && theirs.fork == own.facts.position(name).fork)
+    };
+    let is_new = pair.databases().next().is_some() && pair.databases().all(has_leaders_fork);
+    (is_over && (is_new || pair.has_lasted(HAND_OVER)))
         .then(|| Record { change: Some(Change { discards: false, ..change }), ..pair.record.clone() })
 }

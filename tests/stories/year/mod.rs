@@ -34,8 +34,8 @@ const USUAL: [u64; 1] = [1];
 const BUSY: u64 = 1000;
 /// The number of events in a year.
 const EVENTS: usize = 16;
-/// The longest time for anything that has to happen.
-const BOUND: Duration = Duration::from_secs(600);
+/// The longest time for anything that has to happen. A replica may need five minutes to rejoin, counted again when its pod restarts.
+const BOUND: Duration = Duration::from_secs(900);
 
 #[derive(Clone, Copy, Debug)]
 enum Event {
@@ -283,7 +283,7 @@ async fn with_twin(setup: Setup, random: Random, seed: u64) -> Counts {
 
 fn seeds() -> Vec<u64> {
     let Ok(range) = std::env::var("QUORATE_YEARS") else {
-        return if is_long() { (0..5).collect() } else { USUAL.into() };
+        return if is_long() { (0..5).chain([38]).collect() } else { USUAL.into() };
     };
     let read = range.split_once("..").and_then(|(from, to)| Some(from.parse().ok()?..to.parse().ok()?));
     read.unwrap_or_else(|| panic!("QUORATE_YEARS={range}: write a range such as 0..50")).collect()
