@@ -10,7 +10,7 @@ const STAGE: (&str, &str) = (NAMESPACE, "orders-v2");
 
 fn with_own_job(image: &str) -> String {
     let script = "read -r SQLCMDPASSWORD <$QUORATE_PASSWORD_FILE; export SQLCMDPASSWORD; /opt/mssql-tools18/bin/sqlcmd -C -b \
-                  -S $QUORATE_SERVER -U $QUORATE_LOGIN -d $QUORATE_DATABASE -Q 'CREATE TABLE dbo.invoice (id int)'";
+                  -S $QUORATE_SERVER -U $QUORATE_LOGIN -Q 'USE orders; CREATE TABLE dbo.invoice (id int)'";
     let container = json!({
         "name": "migrate", "image": image, "imagePullPolicy": "Never", "command": ["/bin/sh", "-c", script],
         "env": [{"name": "HOME", "value": "/var/opt/mssql"}],
@@ -20,7 +20,7 @@ fn with_own_job(image: &str) -> String {
         "serviceAccountName": "default", "restartPolicy": "Never", "containers": [container],
         "securityContext": {"runAsNonRoot": true, "fsGroup": 10001, "seccompProfile": {"type": "RuntimeDefault"}},
     });
-    let job = json!({"job": {"template": {"spec": pod}}});
+    let job = json!({"job": {"template": {"template": {"spec": pod}}}});
     let upgrade = upgrade().replace("{configMap: {name: shop-v2-sql}}", &job.to_string());
     staged(&upgrade.replace("switch: Automatic", "switch: Manual").replace("maximumSeconds: 900", "maximumSeconds: 45"))
 }
