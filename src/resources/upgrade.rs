@@ -1,6 +1,6 @@
 //! The objects of a staged upgrade: traffic Service, and the Job and Secret of its script. The `RollingUpgrade` owns the last two.
 
-mod early;
+pub mod own;
 pub mod watchdog;
 
 use super::{
@@ -15,7 +15,7 @@ use crate::model::{
     group::{PodSettings, SQL_PORT},
     upgrade::{DesiredUpgrade, ScriptOrder},
 };
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 /// Label with the upgrade's name, on all of its objects.
@@ -190,51 +190,6 @@ pub(super) fn stays() -> BTreeMap<String, String> {
     [("karpenter.sh/do-not-disrupt", "true"), ("cluster-autoscaler.kubernetes.io/safe-to-evict", "false")]
         .map(|(name, value)| (name.to_string(), value.to_string()))
         .into()
-}
-
-/// The Job from the user's own template. It learns from its environment where the stage is, and is only tried once.
-/// Therefore only the operator deletes it, see [`script_job`].
-pub fn own_job(run: &ScriptRun<'_>, template: &Map<String, Value>) -> Value {
-    let mut spec = template.clone();
-    spec.remove("ttlSecondsAfterFinished");
-    spec.insert("backoffLimit".into(), json!(0));
-    spec.remove("activeDeadlineSeconds");
-    let (host, port) = run.server();
-    let variables = [
-        ("QUORATE_SERVER", format!("{host},{port}")),
-        ("QUORATE_REHEARSAL", run.order.lent.is_some().to_string()),
-        ("QUORATE_DATABASE", run.order.database.to_string()),
-        ("QUORATE_LOGIN", run.login.into()),
-        ("QUORATE_PASSWORD_FILE", format!("{CREDENTIALS}/{PASSWORD}")),
-        ("QUORATE_AUTHORITIES_FILE", format!("{AUTHORITIES}/ca.crt")),
-    ];
-    let env: Vec<_> = variables.iter().map(|(name, value)| json!({ "name": name, "value": value })).collect();
-    let mut spec = merged(json!({ "template": { "metadata": { "labels": {} } } }), spec.into());
-    if let Some(labels) = spec.pointer_mut("/template/metadata/labels").and_then(Value::as_object_mut) {
-        labels.insert(UPGRADE.into(), json!(run.desired.name));
-    }
-    complete(&mut spec, "/template/metadata", "annotations", &stays());
-    if let Some(pod) = spec.pointer_mut("/template/spec").and_then(Value::as_object_mut) {
-        pod.insert("restartPolicy".into(), json!("Never"));
-        add(pod, "volumes", [credentials(run), authorities(run.stage)]);
-        for container in pod.get_mut("containers").and_then(Value::as_array_mut).into_iter().flatten() {
-            let Some(container) = container.as_object_mut() else { continue };
-            add(container, "env", [namespace_variable()]);
-            add(container, "env", env.clone());
-            add(container, "volumeMounts", [mount("credentials", CREDENTIALS), mount("authorities", AUTHORITIES)]);
-        }
-        if let Some(id) = &run.order.waits {
-            early::add_waiting(pod, run, id);
-        }
-    }
-    run.job(spec, run.desired.script_time.as_secs())
-}
-
-/// Adds items to a list of a template, and creates the list if it is missing.
-fn add(map: &mut Map<String, Value>, list: &str, items: impl IntoIterator<Item = Value>) {
-    if let Some(list) = map.entry(list).or_insert_with(|| json!([])).as_array_mut() {
-        list.extend(items);
-    }
 }
 
 fn credentials(run: &ScriptRun<'_>) -> Value {

@@ -48,7 +48,7 @@ fn script_jobs(stage: &Group) -> [Value; 2] {
         "initContainers": [{ "name": "first", "image": "tools:1" }], "containers": [{ "name": "migrate", "image": "flyway:1" }],
     });
     let template = json!({ "ttlSecondsAfterFinished": 0, "template": { "metadata": null, "spec": pod } });
-    let own = resources::upgrade::own_job(&run, template.as_object().unwrap());
+    let own = resources::upgrade::own::job(&run, template.as_object().unwrap());
     [resources::upgrade::script_job(&run, "files"), own]
 }
 

@@ -270,7 +270,7 @@ impl Actor<'_> {
         let run = ScriptRun { desired, attempt, stage, login: &login, order };
         let job = match &desired.script {
             Script::Files { config_map, .. } => resources::upgrade::script_job(&run, config_map),
-            Script::Job(template) => resources::upgrade::own_job(&run, template),
+            Script::Job(template) => resources::upgrade::own::job(&run, template),
         };
         self.shared.kube.create_if_absent(&self.labelled(job)).await
     }

@@ -1,8 +1,8 @@
-//! Makes the pod of a user's own Job wait for the stage, with its images on the node.
+//! A user's own Job. Its pod waits for the stage, with its images on the node.
 
-use super::{AUTHORITIES, CREDENTIALS, ScriptRun, add, authorities, credentials, own_container};
+use super::{AUTHORITIES, CREDENTIALS, ScriptRun, UPGRADE, authorities, complete, credentials, own_container, stays};
 use crate::resources::{
-    PASSWORD, merged,
+    PASSWORD, merged, namespace_variable,
     workload::{USER, mount},
 };
 use serde_json::{Map, Value, json};
@@ -12,8 +12,53 @@ const FOLDER: &str = "/quorate";
 /// The fields that can keep a container from starting.
 const TRIED: [&str; 6] = ["image", "imagePullPolicy", "env", "envFrom", "securityContext", "resources"];
 
+/// The Job from the user's own template. It learns from its environment where the stage is, and is only tried once.
+/// Therefore only the operator deletes it, see [`super::script_job`].
+pub fn job(run: &ScriptRun<'_>, template: &Map<String, Value>) -> Value {
+    let mut spec = template.clone();
+    spec.remove("ttlSecondsAfterFinished");
+    spec.insert("backoffLimit".into(), json!(0));
+    spec.remove("activeDeadlineSeconds");
+    let (host, port) = run.server();
+    let variables = [
+        ("QUORATE_SERVER", format!("{host},{port}")),
+        ("QUORATE_REHEARSAL", run.order.lent.is_some().to_string()),
+        ("QUORATE_DATABASE", run.order.database.to_string()),
+        ("QUORATE_LOGIN", run.login.into()),
+        ("QUORATE_PASSWORD_FILE", format!("{CREDENTIALS}/{PASSWORD}")),
+        ("QUORATE_AUTHORITIES_FILE", format!("{AUTHORITIES}/ca.crt")),
+    ];
+    let env: Vec<_> = variables.iter().map(|(name, value)| json!({ "name": name, "value": value })).collect();
+    let mut spec = merged(json!({ "template": { "metadata": { "labels": {} } } }), spec.into());
+    if let Some(labels) = spec.pointer_mut("/template/metadata/labels").and_then(Value::as_object_mut) {
+        labels.insert(UPGRADE.into(), json!(run.desired.name));
+    }
+    complete(&mut spec, "/template/metadata", "annotations", &stays());
+    if let Some(pod) = spec.pointer_mut("/template/spec").and_then(Value::as_object_mut) {
+        pod.insert("restartPolicy".into(), json!("Never"));
+        add(pod, "volumes", [credentials(run), authorities(run.stage)]);
+        for container in pod.get_mut("containers").and_then(Value::as_array_mut).into_iter().flatten() {
+            let Some(container) = container.as_object_mut() else { continue };
+            add(container, "env", [namespace_variable()]);
+            add(container, "env", env.clone());
+            add(container, "volumeMounts", [mount("credentials", CREDENTIALS), mount("authorities", AUTHORITIES)]);
+        }
+        if let Some(id) = &run.order.waits {
+            add_waiting(pod, run, id);
+        }
+    }
+    run.job(spec, run.desired.script_time.as_secs())
+}
+
+/// Adds items to a list of a template, and creates the list if it is missing.
+fn add(map: &mut Map<String, Value>, list: &str, items: impl IntoIterator<Item = Value>) {
+    if let Some(list) = map.entry(list).or_insert_with(|| json!([])).as_array_mut() {
+        list.extend(items);
+    }
+}
+
 /// Puts init containers before the user's: one that starts in each of their images, and one that waits.
-pub fn add_waiting(pod: &mut Map<String, Value>, run: &ScriptRun<'_>, id: &str) {
+fn add_waiting(pod: &mut Map<String, Value>, run: &ScriptRun<'_>, id: &str) {
     let listed = |list: &str| pod.get(list).and_then(Value::as_array).cloned().unwrap_or_default();
     let their_inits = listed("initContainers");
     let program = format!("{FOLDER}/quorate");
