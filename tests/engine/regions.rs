@@ -20,6 +20,8 @@ use tokio::time::sleep;
 questions! { ABOUT_REGIONS;
     "After a forced change of sides, does the old leader undo its own commits and follow, without a new copy?" either,
         "`forwarder_ahead_is_stuck`; else the old leader gets new copies" => old_leader_follows;
+    "Does an old leader keep its copy if the new leader has backed up its log meanwhile?" either,
+        "`forwarder_ahead_is_stuck`; else a leader that went back to a snapshot overwrites its follower" => old_leader_keeps_its_copy;
     "Does the leading side, restarted while the other one is away, accept SET (ROLE = SECONDARY)?" yes,
         "`side_keeps_its_role`; else only a fence keeps writers out of a region that returns" => restarted_side_steps_down;
     "Does a commit quorum on a distributed group stop the commits of a leading side that is alone? (2022 and later)" yes,
@@ -67,6 +69,16 @@ async fn old_leader_follows(instances: &Instances) -> Found {
     insist(instances, 2, &insert(2)).await?;
     instances.person(0, &(insert(1) + &step_down())).await.map_err(said)?;
     answer(true, shows(instances, 0, 2).await.map_or_else(|error| format!("no, {error}"), |()| "yes".into()))
+}
+
+async fn old_leader_keeps_its_copy(instances: &Instances) -> Found {
+    instances.person(0, TABLE).await.map_err(said)?;
+    linked(instances).await?;
+    instances.take_over().await?;
+    insist(instances, 2, &insert(2)).await?;
+    insist(instances, 2, "BACKUP DATABASE [shop] TO DISK = N'NUL'; BACKUP LOG [shop] TO DISK = N'NUL';").await?;
+    instances.person(0, &(insert(1) + &step_down())).await.map_err(said)?;
+    answer(true, if shows(instances, 0, 2).await.is_ok() { "no, it has the new leader's rows" } else { "yes" })
 }
 
 async fn restarted_side_steps_down(instances: &Instances) -> Found {

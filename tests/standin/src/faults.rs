@@ -232,8 +232,8 @@ pub struct Switches {
     /// FORCE_FAILOVER_ALLOW_DATA_LOSS of a distributed group requires the session key `external_cluster`, as it does on
     /// an ordinary group (47104). Nobody has reported which is right.
     pub forced_side_needs_session_key: bool,
-    /// A forwarder that has hardened more log than the global primary cannot continue. Its database is suspended and
-    /// has to be seeded again. Otherwise the surplus log is cut off, as on every other secondary.
+    /// A forwarder that has hardened more log than the global primary, or needs log that was truncated there, cannot continue.
+    /// Its database is suspended and has to be seeded again. Otherwise the surplus log is cut off, as on every other secondary.
     pub forwarder_ahead_is_stuck: bool,
     /// SET HADR OFF is accepted on a secondary of a forwarder, as the documentation says of every secondary ("Remove a
     /// secondary database from an availability group"). Otherwise it fails with 41190, as REMOVE DATABASE does on the

@@ -89,17 +89,9 @@ impl<'a> Year<'a> {
         self.stage.put_back(self.snapshot.as_ref().unwrap());
         self.stage.ledger.rewind(&ledger);
         let says_so = || has(follower, "TwinFollows", "False", "FollowerAhead");
-        let twins = self.twins.unwrap();
-        let late = follower.plane.clock.elapsed() + seconds(300);
-        let was_reverted = || follower.plane.clock.elapsed() > late && twins.is_following(follower);
-        twins.until("the follower keeps its copies", 600, || says_so() || was_reverted()).await;
+        self.twins.unwrap().until("the follower keeps its copies", 600, says_so).await;
         follower.check(follower.events("CopyDropped").len() <= dropped, "the follower has dropped its copies");
-        if says_so() {
-            return self.force_follower().await;
-        }
-        // SQL Server has done it, which a person accepts who leaves the link open (docs/regions.md).
-        self.stage.ledger.accept_loss(&self.stage.rows_of(&self.stage.primary()).await);
-        self.count("followers that SQL Server reverted", 1);
+        self.force_follower().await;
     }
 
     /// The snapshot may be from the time when it led.

@@ -29,6 +29,8 @@ impl Following<'_> {
         // A copy that left the group and cannot catch up from the log blocks seeding until it is dropped: seen (N),
         // lab.
         let blocks = self.adopted.contains(&database) && self.shared.faults.get().old_copies_block_seeding;
+        // Nor does seeding replace the copy of a forwarder whose log does not meet that of the other side.
+        let is_stuck = of_member.is_some_and(|(_, own)| own) && self.shared.faults.get().forwarder_ahead_is_stuck;
         // This image stands for REVERTING, which creates no database.
         let reverts = self.awaits_image.contains(&database);
         self.awaits_image.retain(|name| *name != database);
@@ -37,7 +39,7 @@ impl Following<'_> {
             let local = state.copy.local.contains(&database) && !blocks;
             let ours = own || local || state.copy.seeding.contains(&database);
             // The documented failure numbers plus 200, which marks the target.
-            let refused = match (granted, taken && !ours) {
+            let refused = match (granted, taken && (!ours || is_stuck)) {
                 (false, _) => Some(203),
                 (true, true) => Some(223),
                 (true, false) => None,
@@ -59,7 +61,9 @@ impl Following<'_> {
         if let Some(failure) = refused {
             tracing::warn!(group = self.group.name, database, failure, "seeding was refused");
             answers.push(Frame::SeedRefused { database: database.clone(), failure });
-            if blocks {
+            if is_stuck {
+                answers.extend(self.get_ahead(database.clone())?);
+            } else if blocks {
                 super::membership::leave_database(self.group, self.shared, &database, true)
                     .map_err(io::Error::other)?;
             }

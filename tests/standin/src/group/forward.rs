@@ -142,7 +142,7 @@ impl Following<'_> {
 
     /// Suspends a database that has log which the other side does not have. This is reason 7, a log change mismatch on
     /// reconnection.
-    fn get_ahead(&mut self, database: String) -> io::Result<Vec<Frame>> {
+    pub(super) fn get_ahead(&mut self, database: String) -> io::Result<Vec<Frame>> {
         tracing::error!(group = self.group.name, database, "data movement has been suspended (35264): the log differs");
         self.group.as_secondary(self.reign, |state| {
             let suspend = |copy: &mut super::Copy| {

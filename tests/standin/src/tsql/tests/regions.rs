@@ -17,12 +17,20 @@ const IDS: &str = "SELECT id FROM shop.dbo.t ORDER BY id";
 
 #[tokio::test(start_paused = true)]
 async fn an_old_leader_with_commits_of_its_own_is_suspended_or_undoes_them() {
-    for stuck in [true, false] {
+    for (stuck, truncates) in [(true, false), (true, true), (false, false)] {
         let mut fleet = Fleet::linked().await;
         fleet.servers["p-0"].instance.faults().set(|switches| switches.forwarder_ahead_is_stuck = stuck);
         fleet.fine("s-0", FORCE).await;
         fleet.until("s-0", STATE, &["ONLINE", "READ_WRITE"]).await;
         fleet.fine("s-0", "INSERT INTO shop.dbo.t VALUES (3)").await;
+        if truncates {
+            fleet.servers["s-0"].instance.faults().set(|switches| switches.log_held_for_absent_replicas = false);
+            fleet.net.isolate("s-1");
+            sleep(Duration::from_secs(30)).await;
+            for _ in 0..2 {
+                fleet.fine("s-0", "BACKUP DATABASE shop TO DISK = N'NUL'; BACKUP LOG shop TO DISK = N'NUL'").await;
+            }
+        }
         fleet.fine("p-0", &format!("INSERT INTO shop.dbo.t VALUES (2); {STEP_DOWN}")).await;
         if stuck {
             let suspended =
