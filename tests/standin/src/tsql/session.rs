@@ -46,6 +46,8 @@ pub struct Session {
     pub(super) user: Option<(String, i32)>,
     pub(super) contexts: Vec<Context>,
     pub(super) database: String,
+    /// The database of the login. A reset is like a logout and a login (MS-TDS, "Status", RESETCONNECTION).
+    first_database: String,
     pub(super) read_only_intent: bool,
     pub(super) variables: Variables,
     pub(super) xact_abort: bool,
@@ -137,6 +139,7 @@ impl Session {
         let asked = !request.database.is_empty();
         let own = self.server.catalog.read().login(&self.login).map(|login| login.default_database.clone());
         let wanted = if asked { request.database.clone() } else { own.unwrap_or_else(|| "master".into()) };
+        self.first_database.clone_from(&wanted);
         let changed = loop {
             match self.change_database(&wanted) {
                 Err(message) if message.state == super::read::LOCKED => self.unlocked(&message).await?,
@@ -160,6 +163,7 @@ impl Session {
             user: None,
             contexts: vec![],
             database: "master".into(),
+            first_database: "master".into(),
             read_only_intent,
             variables: BTreeMap::new(),
             xact_abort: false,
@@ -332,7 +336,6 @@ impl Session {
         self.roll_back();
         self.server.release_locks(|held| held.spid == self.entry.spid);
         self.is_itself();
-        let database = self.server.catalog.read().login(&self.login).map(|login| login.default_database.clone());
         self.variables.clear();
         self.xact_abort = false;
         self.lock_timeout = None;
@@ -347,7 +350,7 @@ impl Session {
         if self.server.instance.faults().get().logon_triggers_fire_for_pools {
             self.refused = self.fire_logon().await.err();
         }
-        let _ = self.change_database(&database.unwrap_or_else(|| "master".into()));
+        let _ = self.change_database(&self.first_database.clone());
     }
 
     /// Converts a value to a type, as an assignment does.

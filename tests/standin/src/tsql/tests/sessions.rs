@@ -7,6 +7,16 @@ async fn spid(session: &mut Session) -> String {
 }
 
 #[tokio::test]
+async fn a_pooled_connection_returns_to_the_database_of_its_login() {
+    let server = server().await;
+    run(&mut login(&server, "sa", "").await.unwrap(), "CREATE DATABASE shop").await.fine();
+    let mut pooled = login(&server, "sa", "shop").await.unwrap();
+    run(&mut pooled, "USE master").await.fine();
+    crate::tds::SqlSession::reset(&mut pooled).await;
+    assert_eq!(run(&mut pooled, "SELECT DB_NAME()").await.row(), ["shop"]);
+}
+
+#[tokio::test]
 async fn a_session_is_shown_with_its_login_its_client_and_what_it_has_open() {
     let server = server().await;
     let mut one = login(&server, "sa", "").await.unwrap();
