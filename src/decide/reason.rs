@@ -425,8 +425,8 @@ reasons! {
         "Nothing.";
     RejoiningFromScratch: Note,
         "A replica did not get back for five minutes.",
-        "It leaves the group and joins it from scratch; its databases catch up from the log, or are copied whole.",
-        "Nothing.";
+        "It leaves the group and joins it from scratch; its databases catch up from the log.",
+        "If the status names a copy that cannot, drop it there, and it is copied again.";
     Reseeding: Note,
         "A replica's copy of a database cannot catch up from the log: a log backup truncated the log meanwhile, or the copy has diverged.",
         "The primary copies the database whole (automatic seeding); the replica counts again when that is done.",

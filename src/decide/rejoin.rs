@@ -244,7 +244,7 @@ fn rejoin_from_scratch(view: &View<'_>, name: &ReplicaName) -> Vec<Step> {
     let minutes = moment_of(LAST).as_secs() / 60;
     let message = format!(
         "{name} has not got back to {primary} for {minutes} minutes: it leaves the group and joins it from scratch; its databases \
-         catch up from the log, or are copied whole where log backups have truncated it"
+         catch up from the log; the status names any that cannot, and has to be dropped there"
     );
     vec![
         Step::Leave { replica: name.clone(), epoch: view.record.epoch, primary: primary.clone() },

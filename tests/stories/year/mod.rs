@@ -92,6 +92,7 @@ async fn wait(stage: &Stage, what: &str, holds: impl Fn(&Stage) -> bool) {
             stage.fail(&format!("not within {BOUND:?} in {}: {what}; {told:?}", stage.namespace));
         }
         stage.restart_ended();
+        Box::pin(people::drop_blocking_copy(stage)).await;
         stage.pass(Duration::from_millis(500)).await;
     }
 }
