@@ -36,10 +36,14 @@ pub(super) fn measure(
         let clusters: Vec<_> = cluster::running(east).collect();
         operator.into_iter().try_for_each(|program| replace_operator(east, program, progress))?;
         progress.say(METHOD);
-        deploy(&clusters, 0)?;
+        // An operator of format 2 takes SQL Server's own commits for a late writer, and rolls back.
+        let configuration = json!(operator.map(|_| json!({"standin.commits_by_itself": "0"})));
+        deploy(&clusters, 0, &configuration)?;
         for version in 1..=runs {
-            deploy(&clusters, version)?;
+            deploy(&clusters, version, &configuration)?;
             all.push(run(east, version, progress)?);
+            let upgrade = format!("rollingupgrade/shop-v{version}");
+            clusters.iter().try_for_each(|layout| wait(layout, &upgrade, "condition=Succeeded"))?;
             clusters.iter().try_for_each(|layout| retire(layout, version))?;
         }
         Ok(())
@@ -75,7 +79,7 @@ fn object(api_version: &str, kind: &str, name: &str, field: &str, value: Value) 
 }
 
 /// Applies a version's group, application and upgrade in each cluster.
-fn deploy(clusters: &[Layout], version: u16) -> Result<()> {
+fn deploy(clusters: &[Layout], version: u16, configuration: &Value) -> Result<()> {
     for layout in clusters {
         let name = group(layout, version);
         let twin = clusters.iter().find(|other| other.region() != layout.region());
@@ -92,6 +96,7 @@ fn deploy(clusters: &[Layout], version: u16) -> Result<()> {
             "storage": {"size": "20Gi"}, "resources": {"requests": {"cpu": "50m", "memory": "4Gi"}, "limits": {"memory": "4Gi"}},
             "services": twin.is_some().then(|| json!({"twin": {"type": "LoadBalancer"}})), "twin": twin,
             "databases": (version == 0).then(|| json!([{"name": "orders"}])), "logins": (version == 0).then_some([owner]),
+            "configuration": configuration,
         });
         if let Some(fields) = spec.as_object_mut() {
             fields.retain(|_, value| !value.is_null());
@@ -158,7 +163,6 @@ fn run(east: &Layout, version: u16, progress: Progress) -> Result<Parts> {
 /// Deletes an upgrade that has succeeded, and the version before it.
 fn retire(layout: &Layout, version: u16) -> Result<()> {
     let upgrade = format!("rollingupgrade/shop-v{version}");
-    wait(layout, &upgrade, "condition=Succeeded")?;
     let old = group(layout, version - 1);
     let application = format!("deployment/shop-v{}", version - 1);
     kubectl::output(layout, &["delete", "-n", SHOP, &upgrade, &format!("availabilitygroup/{old}"), &application])?;
