@@ -2,7 +2,7 @@
 
 use super::{
     Facts, Mark, Plan, Reason, Record, Step, UpgradeStep, discard,
-    facts::{CopyFacts, Writes},
+    facts::{CopyFacts, Member, Writes},
     give_up::give_up,
     logins,
     observation::{Answer, REPORTED},
@@ -225,8 +225,12 @@ fn unresumed<'a>(view: &View<'a>) -> Option<&'a ReplicaName> {
     let (primary, its) = view.stage.primary().filter(|_| view.stage.leads())?;
     let follows =
         |copy: &CopyFacts| copy.follows() && (copy.state == SYNCHRONIZED || view.observation.lasting >= NOTICES);
+    let databases = || view.record.inputs.databases.iter().filter(|name| its.copy(name).is_some());
+    let has_all = |member: &Member| databases().all(|name| member.databases.get(name).is_some_and(follows));
     let mut members = its.group.iter().flat_map(|group| &group.members);
-    members.find(|(name, member)| *name != primary && !member.databases.values().all(follows)).map(|(name, _)| name)
+    members
+        .find(|(name, member)| *name != primary && member.mode.holds_data() && !has_all(member))
+        .map(|(name, _)| name)
 }
 
 /// Releases the stage from the upgrade. Nothing that a user applied is deleted.
