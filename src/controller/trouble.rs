@@ -1,5 +1,6 @@
 //! Explains why a pod does not run, in Kubernetes' words.
 
+use crate::model::upgrade::WAIT_CONTAINER;
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
 
 /// Explains it from a pod and the status of its main container. Problems of init containers come first.
@@ -59,13 +60,15 @@ fn cause(log: &str) -> Option<String> {
     fatal.or_else(|| lines().next_back().map(Into::into))
 }
 
-/// Why the first container of a pod does not run yet, in Kubernetes' words. Empty once it has started.
+/// Why the first container of a pod does not run yet, in Kubernetes' words. Empty once it has started, or waits for a stage.
 pub fn why_it_waits(pod: &Pod) -> String {
     let statuses = pod.status.as_ref().and_then(|status| status.container_statuses.as_ref());
     let status = statuses.and_then(|statuses| statuses.first());
     let state = status.and_then(|status| status.state.as_ref());
     let began = state.is_some_and(|state| state.running.is_some() || state.terminated.is_some());
-    if began { String::new() } else { trouble(pod, status) }
+    let mut inits = pod.status.iter().flat_map(|status| status.init_container_statuses.iter().flatten());
+    let waiter = inits.find(|init| init.name == WAIT_CONTAINER).and_then(|init| init.state.as_ref());
+    if began || waiter.is_some_and(|state| state.running.is_some()) { String::new() } else { trouble(pod, status) }
 }
 
 #[cfg(test)]
@@ -74,11 +77,15 @@ mod tests {
     use serde_json::{Value, json};
 
     fn why(init: &Value) -> String {
+        why_behind("prepare", init)
+    }
+
+    fn why_behind(container: &str, init: &Value) -> String {
         let waiting = json!({ "waiting": { "reason": "PodInitializing" } });
         let status = |name: &str, state: &Value| json!({ "name": name, "image": "", "imageID": "", "ready": false, "restartCount": 0, "state": state });
         let pod = json!({ "status": {
             "phase": "Pending",
-            "initContainerStatuses": [status("prepare", init)], "containerStatuses": [status("mssql", &waiting)],
+            "initContainerStatuses": [status(container, init)], "containerStatuses": [status("mssql", &waiting)],
         } });
         why_it_waits(&serde_json::from_value(pod).unwrap())
     }
@@ -109,6 +116,7 @@ mod tests {
         let ended = json!({ "terminated": { "reason": "Error", "message": "no space left", "exitCode": 1 } });
         assert_eq!(why(&ended), "prepare: Error: no space left (exit code 1)");
         assert_eq!(why(&json!({ "running": {} })), "PodInitializing");
+        assert_eq!(why_behind(WAIT_CONTAINER, &json!({ "running": {} })), "");
         assert_eq!(why(&json!({ "terminated": { "reason": "Completed", "exitCode": 0 } })), "PodInitializing");
     }
 }

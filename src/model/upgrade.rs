@@ -269,6 +269,9 @@ impl DesiredUpgrade {
     }
 }
 
+/// The init container in which a user's own Job waits for the stage.
+pub const WAIT_CONTAINER: &str = "quorate-wait";
+
 /// What runs on the stage.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Script {

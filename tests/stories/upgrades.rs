@@ -429,6 +429,37 @@ async fn a_tool_that_does_not_end_is_stopped_after_its_time() {
     assert!(stage.plane.api.all("jobs", "shop").is_empty());
 }
 
+fn upgrade_with_tool(stage: &Stage, node_selector: serde_json::Value) {
+    let containers = json!([{ "name": "tool", "image": TOOL }]);
+    let pod = json!({ "serviceAccountName": "migrations", "nodeSelector": node_selector, "containers": containers });
+    stage.upgrade(|spec| spec["script"] = json!({ "job": { "template": { "template": { "spec": pod } } } }));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_tool_whose_init_containers_have_no_network_starts_when_the_stage_is_ready() {
+    let (stage, user) = staged(5_921).await;
+    upgrade_with_tool(&stage, json!({}));
+    let pod = "shop-v2-script-1-pod";
+    stage.net.isolate(pod);
+    let says_so = |stage: &Stage| stage.events("ScriptNotStarted").concat().contains("quorate.dev/start-early");
+    stage.until("it gives up on them", seconds(120), says_so).await;
+    stage.until("the pod is gone", seconds(10), |stage| stage.plane.api.find("pods", "shop", pod).is_none()).await;
+    stage.heal_all();
+    assert_eq!(stage.is_over_within(seconds(60)).await, "Succeeded");
+    stage.ends_on_one_side(user).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_tool_whose_pod_does_not_start_is_corrected_in_the_same_attempt() {
+    let (stage, user) = staged(5_922).await;
+    upgrade_with_tool(&stage, json!({ "pool": "mistyped" }));
+    stage.until("an event", seconds(90), |stage| !stage.events("ScriptNotStarted").is_empty()).await;
+    upgrade_with_tool(&stage, json!({}));
+    assert_eq!(stage.is_over_within(seconds(120)).await, "Succeeded");
+    assert_eq!(stage.rolling_upgrade()["status"]["attempt"], 1);
+    stage.ends_on_one_side(user).await;
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_script_whose_pod_does_not_run_costs_production_nothing() {
     let (stage, user) = staged(210).await;

@@ -2,7 +2,7 @@
 
 use crate::{
     api::{self, RollingUpgrade},
-    decide::upgrade::{Record, UpgradeStep},
+    decide::upgrade::{Reason, Record, UpgradeStep},
     model::upgrade::{DesiredUpgrade, Geo},
 };
 
@@ -41,7 +41,9 @@ pub fn read(object: &RollingUpgrade) -> Result<(Option<Record>, DesiredUpgrade, 
         Err(errors) => return Ok((record, frozen, Some(errors))),
     };
     let rehearses = desired.rehearsal.is_some() || attempt.rehearsal.is_some();
-    let mine = frozen.amended(&desired, attempt.is_preparing() && rehearses);
+    let mut conditions = object.status.iter().flat_map(|status| &status.conditions);
+    let is_stuck = conditions.any(|condition| condition.reason == Reason::ScriptNotStarted.as_str());
+    let mine = frozen.amended(&desired, attempt.is_preparing() && (rehearses || is_stuck));
     let rest = if over { "for the rest apply another RollingUpgrade" } else { "the rest in the next attempt" };
     let ignored = (mine != desired).then(|| {
         format!(

@@ -83,7 +83,7 @@ crate::decide::reason::reasons! {
     ScriptNotStarted: Warning,
         "The script's pod does not start, or does not reach the stage.",
         "Waits; production takes writes.",
-        "Correct what the message names. To change `spec.script`, set `spec.abort` first.";
+        "Correct what the message names. A change of `spec.script` counts at once.";
     Fencing: Note,
         "Writers are kept out of production, and led to its readable secondaries.",
         "Waits for open transactions, then ends the sessions that are left.",

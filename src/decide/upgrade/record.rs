@@ -125,6 +125,9 @@ pub struct Record {
     /// `spec.discardStageWrites` was set for an earlier attempt, and has not been taken out since.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stale_discard: bool,
+    /// The init containers of the user's own Job did not reach the stage, so it is created without them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub starts_late: bool,
 }
 
 /// Who has been let in to a promoted stage.
@@ -137,6 +140,9 @@ pub struct StageAccess {
     pub commits: BTreeMap<DatabaseName, Lsn>,
     /// After a rollback: where and when clients have committed.
     pub written: Option<String>,
+    /// `spec.discardStageWrites` was set before clients were let in, and has not been taken out since.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub early_discard: bool,
 }
 
 /// How far an attempt has got with moving users from production to the stage. A rollback leaves it as it is, because it says
@@ -319,6 +325,7 @@ impl Record {
             proven: Vec::new(),
             stage: None,
             stale_discard: false,
+            starts_late: false,
         }
     }
 
@@ -375,7 +382,9 @@ impl Record {
 
     /// Whether a person gives up what clients have written on the stage of this attempt.
     pub fn discards(&self, desired: &DesiredUpgrade) -> bool {
-        desired.discards && !self.stale_discard
+        // After the switch it also takes `spec.abort`, which cannot be set in advance.
+        let is_early = !self.cutover.has_switched() && self.stage.as_ref().is_some_and(|access| access.early_discard);
+        desired.discards && !self.stale_discard && !is_early
     }
 
     /// Whether users are on the stage, or may be.

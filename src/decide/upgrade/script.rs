@@ -61,8 +61,9 @@ pub fn prepare(view: &View<'_>) -> Option<Plan> {
     let replace = is_overdue.then_some(Step::ForgetScript);
     Some(match &view.observation.job {
         Job::Unknown(why) => view.wait(Reason::Unreachable, format!("the Job of the script was not read: {why}")),
-        _ if waiting.iter().any(|other| *other != id) => {
-            starting("a pod with an earlier script is being ended").wave([Step::ForgetScript])
+        Job::Absent if view.record.starts_late && waiting.is_empty() => return None,
+        _ if view.record.starts_late || waiting.iter().any(|other| *other != id) => {
+            starting("an earlier pod of the script is being ended").wave([Step::ForgetScript])
         }
         Job::Absent => {
             let login =
@@ -79,6 +80,13 @@ pub fn prepare(view: &View<'_>) -> Option<Plan> {
             if view.observation.lasting < AGAIN / 3 { starting(&message) } else { stuck(message) }
         }
         Job::Running if view.observation.lasting < AGAIN / 3 => starting("the pod of the script connects to the stage"),
+        Job::Running if is_overdue && matches!(desired.script, Script::Job(_)) => {
+            let message = "the init containers of the Job do not reach the stage, as in some service meshes, so it starts while \
+                production is read-only; to skip this wait, annotate its pod template with quorate.dev/start-early: \"false\"";
+            let record = Record { starts_late: true, ..view.record.clone() };
+            Plan::write(record, Reason::Starting, message)
+                .wave([Step::EmitEvent(Reason::ScriptNotStarted, message.into())])
+        }
         Job::Running => stuck("the pod of the script does not reach the stage; its log says why".into()).wave(replace),
     })
 }

@@ -105,7 +105,8 @@ pub fn admit(view: &View<'_>, state: StageState, reason: Reason) -> Option<Plan>
     let Some(commits) = view.record.inputs.databases.iter().map(last).collect() else {
         return Some(view.wait(Reason::Unreachable, "the stage's primary does not report its last commits"));
     };
-    let record = Record { stage: Some(StageAccess { state, commits, written: None }), ..view.record.clone() };
+    let access = StageAccess { state, commits, written: None, early_discard: view.observation.desired.discards };
+    let record = Record { stage: Some(access), ..view.record.clone() };
     let plan =
         view.wait(reason, "the stage opens").wave([Step::StartWatchdog { until: view.stage_fence(state).until }]);
     Some(plan.wave([Step::Record(Box::new(record))]).wave(claim(view, Some(state))))

@@ -1,6 +1,8 @@
 //! What clients have committed on a stage whose attempt was rolled back. It stays until a person gives it up.
 
-use super::{Observation, Plan, Reason, Record, UpgradeStep, facts::Writes, stage_fence, view::View};
+use super::{
+    Observation, Plan, Reason, Record, UpgradeStep, facts::Writes, record::StageAccess, stage_fence, view::View,
+};
 use crate::{
     decide::diagnose::{list, utc},
     model::{DatabaseName, Lsn, stage_fence::StageState},
@@ -51,7 +53,8 @@ fn written(view: &View<'_>) -> Result<Option<String>, String> {
 pub fn in_words(view: &View<'_>) -> Option<String> {
     let stage = &view.stage.name;
     let what = written(view).unwrap_or_else(|why| Some(format!("clients may have committed on {stage} ({why})")))?;
-    let again = if view.record.stale_discard { " to false and back" } else { "" };
+    let desired = &view.observation.desired;
+    let again = if desired.discards && !view.record.discards(desired) { " to false and back" } else { "" };
     Some(format!(
         "{what}; the stage is kept for reading; before another attempt, save what you need, and set spec.discardStageWrites{again} to true"
     ))
@@ -71,9 +74,13 @@ pub fn keep(view: &View<'_>) -> Option<Plan> {
     in_words(view).filter(|_| !may_go).map(|message| Plan::new(Reason::StageKept, message))
 }
 
-/// A consent that was left over from an earlier attempt has been taken out of the spec, so the next one counts.
+/// A consent that is older than the rows has been taken out of the spec, so the next one counts.
 pub fn forget_stale_discard(observation: &Observation, record: &Record) -> Option<Plan> {
-    let next = || Record { stale_discard: false, ..record.clone() };
-    (record.stale_discard && !observation.desired.discards)
-        .then(|| Plan::write(next(), Reason::Checking, "a change of the spec is recorded"))
+    let is_stale = record.stale_discard || record.stage.as_ref().is_some_and(|access| access.early_discard);
+    if !is_stale || observation.desired.discards {
+        return None;
+    }
+    let stage = record.stage.clone().map(|access| StageAccess { early_discard: false, ..access });
+    let next = Record { stale_discard: false, stage, ..record.clone() };
+    Some(Plan::write(next, Reason::Checking, "a change of the spec is recorded"))
 }

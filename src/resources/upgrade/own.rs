@@ -1,6 +1,7 @@
 //! A user's own Job. Its pod waits for the stage, with its images on the node.
 
 use super::{AUTHORITIES, CREDENTIALS, ScriptRun, UPGRADE, authorities, complete, credentials, own_container, stays};
+use crate::model::upgrade::WAIT_CONTAINER;
 use crate::resources::{
     PASSWORD, merged, namespace_variable,
     workload::{USER, mount},
@@ -83,7 +84,7 @@ fn add_waiting(pod: &mut Map<String, Value>, run: &ScriptRun<'_>, id: &str) {
         format!("--password-file={CREDENTIALS}/{PASSWORD}"),
     ];
     let mounts = [mount("quorate-credentials", CREDENTIALS), mount("quorate-authorities", AUTHORITIES)];
-    inits.push(container(run, "quorate-wait", &wait, &mounts));
+    inits.push(container(run, WAIT_CONTAINER, &wait, &mounts));
     inits.extend(their_inits);
     pod.insert("initContainers".into(), inits.into());
     // The pod may have no `fsGroup` by which Quorate's user could read the usual volumes.

@@ -115,6 +115,27 @@ async fn rows_of_the_new_version_are_named_and_kept_until_a_person_gives_them_up
 }
 
 #[tokio::test(start_paused = true)]
+async fn rows_cannot_be_given_up_before_the_stage_opens() {
+    let (stage, _user, worker) = both(5_908, SCRIPT).await;
+    let discarding = |discards: bool| {
+        stage.upgrade(|spec| {
+            manual(spec);
+            spec["discardStageWrites"] = discards.into();
+        });
+    };
+    discarding(true);
+    assert_eq!(stage.is_over_within(seconds(180)).await, "RolledBack");
+    correct(&stage);
+    stage.pass(seconds(20)).await;
+    stage.check(told(&stage).contains("StageKept") && told(&stage).contains("to false and back"), &told(&stage));
+    worker.accounts(&stage).await;
+    discarding(false);
+    stage.pass(seconds(2)).await;
+    discarding(true);
+    assert!(stage.comes_to_again("Seeding").await);
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_open_stage_on_which_only_sql_server_has_committed_needs_no_consent() {
     let setup = Setup::new(5_903).switch(|switches| switches.commits_by_itself = Some(seconds(2)));
     let (stage, _user) = Stage::staged(setup, SCRIPT).await;

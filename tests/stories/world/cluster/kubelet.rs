@@ -177,7 +177,16 @@ impl Worker {
     /// Runs the init containers until they succeed. Returns `true` if the pod is gone.
     async fn prepare(&mut self) -> bool {
         loop {
-            match self.cluster.0.host.prepare(&self.container).await {
+            let mut running = self.cluster.0.host.prepare(&self.container);
+            let ended = loop {
+                tokio::select! {
+                    biased;
+                    ended = &mut running => break ended,
+                    is_gone = self.pause(Duration::from_secs(5)) => if is_gone { return true },
+                }
+                self.report_last_init_container();
+            };
+            match ended {
                 Ok(()) => return false,
                 Err(why) => {
                     let who = format!("kubelet {}", self.container.node);
@@ -188,6 +197,18 @@ impl Worker {
                 }
             }
         }
+    }
+
+    /// Of the init containers only the last one takes time.
+    fn report_last_init_container(&self) {
+        let Container { node, namespace, pod, .. } = &self.container;
+        self.cluster.api().change(&format!("kubelet {node}"), "pods", namespace, pod, |pod| {
+            let last = pod["spec"]["initContainers"].as_array().and_then(|all| all.last()).unwrap();
+            pod["status"]["initContainerStatuses"] = serde_json::json!([{
+                "name": last["name"], "image": last["image"], "imageID": "", "ready": false, "restartCount": 0,
+                "state": { "running": {} },
+            }]);
+        });
     }
 
     async fn run_container(&mut self, inbox: &mut mpsc::UnboundedReceiver<Order>) -> End {
