@@ -719,7 +719,7 @@ spec:
                     properties:
                       schedule:
                         description: |-
-                          When it runs, in the five fields of a CronJob and in UTC: `0 4 * * 0` is each Sunday at 4:00. It also runs at once
+                          When it runs, as for a CronJob, in UTC unless it begins with `CRON_TZ=Europe/Berlin`: `0 4 * * 0` is each Sunday at 4:00. It also runs at once
                           when it is new or changed.
                         maxLength: 100
                         type: string
@@ -727,7 +727,9 @@ spec:
                         - message: >-
                             spec.backup.drill.schedule must have five fields; write '0 4 * * 0' for each
                             Sunday at 4:00 UTC
-                          rule: self.matches('^ *[^ ]+( +[^ ]+){4} *$')
+                          rule: >-
+                            self.contains('@') || self.contains('TZ=') ||
+                            self.matches('^[[:space:]]*[^[:space:]]+([[:space:]]+[^[:space:]]+){4}[[:space:]]*$')
                       verify:
                         description: >-
                           Queries that the restored databases have to answer as expected. DBCC CHECKDB
@@ -741,9 +743,9 @@ spec:
                               minLength: 1
                               type: string
                             expect:
-                              description: "The expected value, as text. A number needs quotation marks: `\"1\"`."
+                              description: "The expected value: a text, a number, or true or false for a bit."
                               maxLength: 1024
-                              type: string
+                              x-kubernetes-preserve-unknown-fields: true
                             query:
                               description: >-
                                 The query, such as `SELECT COUNT(*) FROM dbo.invoice`. Only the first column of
@@ -776,37 +778,43 @@ spec:
                     - message: spec.backup.retentionDays must be from 1 to 3650; leave it out for 14
                       rule: self >= 1 && self <= 3650
                   schedule:
-                    description: "When full or differential backups are taken, in the five fields of a CronJob and in UTC. Default: `0 2 * * *`."
+                    description: "When full or differential backups are taken, as for a CronJob, in UTC unless it begins with `CRON_TZ=Europe/Berlin`. Default: `0 2 * * *`."
                     maxLength: 100
                     type: string
                     x-kubernetes-validations:
                     - message: >-
                         spec.backup.schedule must have five fields; write '0 2 * * *' for each day at
                         2:00 UTC
-                      rule: self.matches('^ *[^ ]+( +[^ ]+){4} *$')
+                      rule: >-
+                        self.contains('@') || self.contains('TZ=') ||
+                        self.matches('^[[:space:]]*[^[:space:]]+([[:space:]]+[^[:space:]]+){4}[[:space:]]*$')
                   store:
                     description: >-
                       Where the backups go. When it changes, a full backup goes to the new place at
                       once, and the old files stay.
                     properties:
                       bucket:
-                        description: Name of a bucket that exists, such as `shop-backups`.
-                        maxLength: 63
+                        description: >-
+                          Name of a bucket that exists, such as `shop-backups`. A folder behind it, as in
+                          `s3://shop-backups/prod`, begins `path`.
+                        maxLength: 120
                         type: string
                         x-kubernetes-validations:
                         - message: >-
-                            store.bucket must have 3 to 63 lower-case letters, digits, '-' and '.'; write a
-                            folder into store.path
-                          rule: self.matches('^[a-z0-9][-a-z0-9.]+[a-z0-9]$') && !self.contains('..')
+                            store.bucket must have 3 to 63 lower-case letters, digits, '-' and '.'; write
+                            shop-backups, or s3://shop-backups/folder
+                          rule: >-
+                            self.matches('^[[:space:]]*(s3://|/)?[a-z0-9][-a-z0-9.]{1,61}[a-z0-9](/+[a-zA-Z0-9][-a-zA-Z0-9_.]*)*/*[[:space:]]*$') && !self.contains('..')
                       endpoint:
                         description: "Host of the S3 server, which has to speak HTTPS: `s3.eu-central-1.amazonaws.com`, or with a port `s3.example:9000`."
                         maxLength: 120
                         type: string
                         x-kubernetes-validations:
                         - message: >-
-                            store.endpoint must be a host or host:port in lower case; remove the scheme and
-                            the path
-                          rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?(:[0-9]{1,5})?$')
+                            store.endpoint must be a host that speaks HTTPS, such as
+                            https://s3.example:9000; SQL Server does not use HTTP, and the bucket belongs into store.bucket
+                          rule: >-
+                            self.matches('^(?i)[[:space:]]*((https|s3)://)?[a-z0-9]([-a-z0-9.]*[a-z0-9])?(:[0-9]{1,5})?/*[[:space:]]*$')
                       path:
                         description: "Folder in the bucket, such as `prod/shop`. Each group has a folder of its own in it. Default: the namespace."
                         maxLength: 120
@@ -815,7 +823,8 @@ spec:
                         - message: >-
                             store.path must consist of names with letters, digits, '-', '_' and '.', with
                             '/' between them; remove other characters
-                          rule: self.matches('^[a-zA-Z0-9][-a-zA-Z0-9_.]*(/[a-zA-Z0-9][-a-zA-Z0-9_.]*)*$')
+                          rule: >-
+                            self.matches('^[[:space:]]*/*[a-zA-Z0-9][-a-zA-Z0-9_.]*(/+[a-zA-Z0-9][-a-zA-Z0-9_.]*)*/*[[:space:]]*$')
                       region:
                         description: "Region of the bucket. Default: us-east-1."
                         maxLength: 40
@@ -859,39 +868,27 @@ spec:
                 type: string
               configuration:
                 additionalProperties:
-                  description: The value of one setting in `mssql.conf`.
                   maxLength: 1024
-                  pattern: ^[^\x00-\x1f]*$
-                  type: string
+                  x-kubernetes-preserve-unknown-fields: true
                 description: |-
-                  Settings of `mssql.conf`: keys in the form `section.key`, and their values as text, such as
-                  `sqlagent.enabled: "true"`. Defaults: `network.tlsprotocols` is 1.2, and `network.forceencryption` is 1.
+                  Settings of `mssql.conf`: as `sqlagent.enabled: true`, or by sections as
+                  `sqlagent: {enabled: true}`. Defaults: `network.tlsprotocols` is 1.2, and `network.forceencryption` is 1.
                 maxProperties: 64
                 type: object
-                x-kubernetes-validations:
-                - message: >-
-                    spec.configuration keys must be written section.key, as in 'sqlagent.enabled';
-                    correct the key
-                  rule: self.all(key, key.matches('^[a-zA-Z]+[.][a-zA-Z0-9_]+$'))
-                - message: "spec.configuration must not set hadr.*, eula.*, filelocation.*, memory.memorylimitmb, network.tcpport, network.ipaddress, network.tlscert or network.tlskey: they follow from other fields; remove the key"
-                  rule: >-
-                    self.all(key,
-                    !key.matches('^(?i)(hadr[.].*|eula[.].*|filelocation[.].*|memory[.]memorylimitmb|network[.](tcpport|tlscert|tlskey|ipaddress))$'))
               configurationOnly:
                 description: "A replica that votes but holds no data: 0 or 1."
                 properties:
                   edition:
                     description: "Edition of this replica (`MSSQL_PID`). Default: Express."
-                    enum:
-                    - Express
-                    - Developer
-                    - Evaluation
-                    - Standard
-                    - Enterprise
-                    - EnterpriseCore
-                    - EnterpriseDeveloper
-                    - StandardDeveloper
+                    maxLength: 40
                     type: string
+                    x-kubernetes-validations:
+                    - message: >-
+                        edition must be Express, Developer, Evaluation, Standard, StandardDeveloper,
+                        Enterprise, EnterpriseCore or EnterpriseDeveloper; write one of these
+                      rule: >-
+                        self.lowerAscii().matches('^(express|developer(
+                        ?standard)?|evaluation|standard( ?developer)?|enterprise( ?core| ?developer)?)( edition)?$')
                   pod:
                     description: "Pod fields of this replica. Default: `spec.pod`."
                     properties:
@@ -1544,29 +1541,40 @@ spec:
                           type: string
                         pointInTime:
                           description: "The moment to go back to, such as `2026-03-01T02:10:00Z`. Default: the last one that the backups reach."
-                          format: date-time
+                          maxLength: 64
                           type: string
+                          x-kubernetes-validations:
+                          - message: >-
+                              pointInTime must be a date and a time with a zone; write 2026-03-01T02:10:00Z
+                              for UTC, or '2026-03-01 03:10 +01:00'
+                            rule: >-
+                              self.matches('^(?i) *[0-9]{4}-[0-9]{2}-[0-9]{2}[t ]+[0-9:.,]+
+                              *(z|utc|gmt|[-+][0-9:]+( utc)?) *$')
                         store:
                           description: "Where the backups are, if the twin has another store. Default: `spec.backup.store`."
                           properties:
                             bucket:
-                              description: Name of a bucket that exists, such as `shop-backups`.
-                              maxLength: 63
+                              description: >-
+                                Name of a bucket that exists, such as `shop-backups`. A folder behind it, as in
+                                `s3://shop-backups/prod`, begins `path`.
+                              maxLength: 120
                               type: string
                               x-kubernetes-validations:
                               - message: >-
-                                  store.bucket must have 3 to 63 lower-case letters, digits, '-' and '.'; write a
-                                  folder into store.path
-                                rule: self.matches('^[a-z0-9][-a-z0-9.]+[a-z0-9]$') && !self.contains('..')
+                                  store.bucket must have 3 to 63 lower-case letters, digits, '-' and '.'; write
+                                  shop-backups, or s3://shop-backups/folder
+                                rule: >-
+                                  self.matches('^[[:space:]]*(s3://|/)?[a-z0-9][-a-z0-9.]{1,61}[a-z0-9](/+[a-zA-Z0-9][-a-zA-Z0-9_.]*)*/*[[:space:]]*$') && !self.contains('..')
                             endpoint:
                               description: "Host of the S3 server, which has to speak HTTPS: `s3.eu-central-1.amazonaws.com`, or with a port `s3.example:9000`."
                               maxLength: 120
                               type: string
                               x-kubernetes-validations:
                               - message: >-
-                                  store.endpoint must be a host or host:port in lower case; remove the scheme and
-                                  the path
-                                rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?(:[0-9]{1,5})?$')
+                                  store.endpoint must be a host that speaks HTTPS, such as
+                                  https://s3.example:9000; SQL Server does not use HTTP, and the bucket belongs into store.bucket
+                                rule: >-
+                                  self.matches('^(?i)[[:space:]]*((https|s3)://)?[a-z0-9]([-a-z0-9.]*[a-z0-9])?(:[0-9]{1,5})?/*[[:space:]]*$')
                             path:
                               description: "Folder in the bucket, such as `prod/shop`. Each group has a folder of its own in it. Default: the namespace."
                               maxLength: 120
@@ -1575,7 +1583,8 @@ spec:
                               - message: >-
                                   store.path must consist of names with letters, digits, '-', '_' and '.', with
                                   '/' between them; remove other characters
-                                rule: self.matches('^[a-zA-Z0-9][-a-zA-Z0-9_.]*(/[a-zA-Z0-9][-a-zA-Z0-9_.]*)*$')
+                                rule: >-
+                                  self.matches('^[[:space:]]*/*[a-zA-Z0-9][-a-zA-Z0-9_.]*(/+[a-zA-Z0-9][-a-zA-Z0-9_.]*)*/*[[:space:]]*$')
                             region:
                               description: "Region of the bucket. Default: us-east-1."
                               maxLength: 40
@@ -1609,16 +1618,18 @@ spec:
                 - name
                 x-kubernetes-list-type: map
               edition:
-                description: "Edition of the data replicas (`MSSQL_PID`). Default: Developer, which is not licensed for production."
-                enum:
-                - Developer
-                - Evaluation
-                - Standard
-                - Enterprise
-                - EnterpriseCore
-                - EnterpriseDeveloper
-                - StandardDeveloper
+                description: |-
+                  Edition of the data replicas (`MSSQL_PID`): Developer, Evaluation, Standard, StandardDeveloper, Enterprise,
+                  EnterpriseCore or EnterpriseDeveloper. Default: Developer, which is not licensed for production.
+                maxLength: 40
                 type: string
+                x-kubernetes-validations:
+                - message: >-
+                    edition must be Developer, Evaluation, Standard, StandardDeveloper, Enterprise,
+                    EnterpriseCore or EnterpriseDeveloper; write one of these
+                  rule: >-
+                    self.lowerAscii().matches('^(developer( ?standard)?|evaluation|standard(
+                    ?developer)?|enterprise( ?core| ?developer)?)( edition)?$')
               failover:
                 description: When the operator promotes a secondary without being asked.
                 properties:
@@ -2359,29 +2370,40 @@ spec:
                     type: boolean
                   pointInTime:
                     description: "The moment to go back to, such as `2026-03-01T02:10:00Z`. Default: each database gets all that the store has of it."
-                    format: date-time
+                    maxLength: 64
                     type: string
+                    x-kubernetes-validations:
+                    - message: >-
+                        pointInTime must be a date and a time with a zone; write 2026-03-01T02:10:00Z
+                        for UTC, or '2026-03-01 03:10 +01:00'
+                      rule: >-
+                        self.matches('^(?i) *[0-9]{4}-[0-9]{2}-[0-9]{2}[t ]+[0-9:.,]+
+                        *(z|utc|gmt|[-+][0-9:]+( utc)?) *$')
                   store:
                     description: "Where the backups are. Default: `spec.backup.store`."
                     properties:
                       bucket:
-                        description: Name of a bucket that exists, such as `shop-backups`.
-                        maxLength: 63
+                        description: >-
+                          Name of a bucket that exists, such as `shop-backups`. A folder behind it, as in
+                          `s3://shop-backups/prod`, begins `path`.
+                        maxLength: 120
                         type: string
                         x-kubernetes-validations:
                         - message: >-
-                            store.bucket must have 3 to 63 lower-case letters, digits, '-' and '.'; write a
-                            folder into store.path
-                          rule: self.matches('^[a-z0-9][-a-z0-9.]+[a-z0-9]$') && !self.contains('..')
+                            store.bucket must have 3 to 63 lower-case letters, digits, '-' and '.'; write
+                            shop-backups, or s3://shop-backups/folder
+                          rule: >-
+                            self.matches('^[[:space:]]*(s3://|/)?[a-z0-9][-a-z0-9.]{1,61}[a-z0-9](/+[a-zA-Z0-9][-a-zA-Z0-9_.]*)*/*[[:space:]]*$') && !self.contains('..')
                       endpoint:
                         description: "Host of the S3 server, which has to speak HTTPS: `s3.eu-central-1.amazonaws.com`, or with a port `s3.example:9000`."
                         maxLength: 120
                         type: string
                         x-kubernetes-validations:
                         - message: >-
-                            store.endpoint must be a host or host:port in lower case; remove the scheme and
-                            the path
-                          rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?(:[0-9]{1,5})?$')
+                            store.endpoint must be a host that speaks HTTPS, such as
+                            https://s3.example:9000; SQL Server does not use HTTP, and the bucket belongs into store.bucket
+                          rule: >-
+                            self.matches('^(?i)[[:space:]]*((https|s3)://)?[a-z0-9]([-a-z0-9.]*[a-z0-9])?(:[0-9]{1,5})?/*[[:space:]]*$')
                       path:
                         description: "Folder in the bucket, such as `prod/shop`. Each group has a folder of its own in it. Default: the namespace."
                         maxLength: 120
@@ -2390,7 +2412,8 @@ spec:
                         - message: >-
                             store.path must consist of names with letters, digits, '-', '_' and '.', with
                             '/' between them; remove other characters
-                          rule: self.matches('^[a-zA-Z0-9][-a-zA-Z0-9_.]*(/[a-zA-Z0-9][-a-zA-Z0-9_.]*)*$')
+                          rule: >-
+                            self.matches('^[[:space:]]*/*[a-zA-Z0-9][-a-zA-Z0-9_.]*(/+[a-zA-Z0-9][-a-zA-Z0-9_.]*)*/*[[:space:]]*$')
                       region:
                         description: "Region of the bucket. Default: us-east-1."
                         maxLength: 40
@@ -2418,7 +2441,7 @@ spec:
                   rule: "!(has(self.orCreate) && self.orCreate && has(self.pointInTime))"
               secondaryConnections:
                 description: |-
-                  Which clients may connect to secondaries: All, ReadIntentOnly (those with `ApplicationIntent=ReadOnly`) or No.
+                  Which clients may connect to secondaries: All, ReadIntentOnly (those with `ApplicationIntent=ReadOnly`) or "No" in quotes.
                   Default: All, or No with edition Standard.
                 enum:
                 - All
@@ -3512,9 +3535,8 @@ spec:
                     description: |-
                       A text of your choice, such as `"2026-12-02"`. When it changes, every pod restarts in the same way as for
                       another image.
-                    maxLength: 40
-                    minLength: 1
-                    type: string
+                    maxLength: 1024
+                    x-kubernetes-preserve-unknown-fields: true
                   window:
                     description: "When pods may restart for an update. Default: at any time."
                     properties:
@@ -3569,17 +3591,17 @@ spec:
               rule: "self.synchronous.replicas + (has(self.asynchronous) ? self.asynchronous.replicas : 0) <= 9"
             - fieldPath: .edition
               message: "spec.edition Standard allows 2 data replicas, and a configuration-only one beside them: its groups are basic ones; remove replicas or set spec.edition to Enterprise"
-              rule: "!has(self.edition) || !(self.edition in ['Standard', 'StandardDeveloper']) || self.synchronous.replicas + (has(self.asynchronous) ? self.asynchronous.replicas : 0) <= 2"
+              rule: "!has(self.edition) || !self.edition.matches('(?i)standard') || self.synchronous.replicas + (has(self.asynchronous) ? self.asynchronous.replicas : 0) <= 2"
             - fieldPath: .databases
               message: >-
                 spec.databases must hold one database with edition Standard, whose groups are
                 basic ones; make a group for each database, or set spec.edition to Enterprise
-              rule: "!has(self.edition) || !(self.edition in ['Standard', 'StandardDeveloper']) || !has(self.databases) || size(self.databases) <= 1"
+              rule: "!has(self.edition) || !self.edition.matches('(?i)standard') || !has(self.databases) || size(self.databases) <= 1"
             - fieldPath: .secondaryConnections
               message: >-
                 spec.secondaryConnections must be No with edition Standard, whose secondaries
                 cannot be read; leave it out, or set spec.edition to Enterprise
-              rule: "!has(self.edition) || !(self.edition in ['Standard', 'StandardDeveloper']) || !has(self.secondaryConnections) || self.secondaryConnections == 'No'"
+              rule: "!has(self.edition) || !self.edition.matches('(?i)standard') || !has(self.secondaryConnections) || self.secondaryConnections == 'No'"
             - fieldPath: .configurationOnly.replicas
               message: "spec.configurationOnly.replicas must be 0 or 1: SQL Server allows one; set it to 1"
               rule: "!has(self.configurationOnly) || self.configurationOnly.replicas <= 1"
@@ -3640,7 +3662,7 @@ spec:
             - message: >-
                 spec.twin needs distributed availability groups, which edition Standard lacks;
                 set spec.edition to Enterprise
-              rule: "!has(self.twin) || !has(self.edition) || !(self.edition in ['Standard', 'StandardDeveloper'])"
+              rule: "!has(self.twin) || !has(self.edition) || !self.edition.matches('(?i)standard')"
             - message: >-
                 spec.twin needs spec.secondaryConnections All, because the operator reads the
                 copies; leave that out

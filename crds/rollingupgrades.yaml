@@ -232,8 +232,8 @@ spec:
                 properties:
                   configMap:
                     description: >-
-                      T-SQL files (`*.sql`), which run in the order of their names. Lines with GO
-                      separate batches.
+                      T-SQL files (`*.sql`), which run in the order of the numbers in their names
+                      (`status.script`). Lines with GO separate batches.
                     properties:
                       database:
                         description: "The database in which every file starts. Default: the first one of production's group, by name."
@@ -246,6 +246,15 @@ spec:
                         minLength: 1
                         pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                         type: string
+                      variables:
+                        additionalProperties:
+                          maxLength: 1024
+                          x-kubernetes-preserve-unknown-fields: true
+                        description: |-
+                          Values for `$(name)`, `${name}` and `$name$` in the files, such as `environment: prod`. They win over `:setvar`.
+                          They are shown in the status and the Job, so they must not be secret.
+                        maxProperties: 100
+                        type: object
                     required:
                     - name
                     type: object
@@ -325,9 +334,9 @@ spec:
                       minLength: 1
                       type: string
                     expect:
-                      description: "The expected value, as text. A number needs quotation marks: `\"1\"`."
+                      description: "The expected value: a text, a number, or true or false for a bit."
                       maxLength: 1024
-                      type: string
+                      x-kubernetes-preserve-unknown-fields: true
                     query:
                       description: >-
                         The query, such as `SELECT COUNT(*) FROM dbo.invoice`. Only the first column of
@@ -608,6 +617,22 @@ spec:
                   production has `spec.backup`.
                 format: date-time
                 type: string
+              script:
+                description: The files of `spec.script.configMap`.
+                properties:
+                  files:
+                    description: Those that run, in that order.
+                    items:
+                      type: string
+                    type: array
+                  skipped:
+                    description: Those that do not run, such as undo files.
+                    items:
+                      type: string
+                    type: array
+                required:
+                - files
+                type: object
               step:
                 description: The current step.
                 type: string

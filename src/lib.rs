@@ -3,6 +3,7 @@
 //! | Module | What it holds |
 //! |---|---|
 //! | [`model`] | the vocabulary |
+//! | [`text`] | the encodings of files and Secrets; pure |
 //! | [`api`] | the custom resources, and their translation into the model |
 //! | [`decide`] | the policy: turns an observation into a plan; pure |
 //! | [`resources`] | builds the Kubernetes objects of a group; pure |
@@ -29,5 +30,6 @@ pub mod resources;
 pub mod sql;
 pub mod store;
 pub mod telemetry;
+pub mod text;
 
 pub use quorate_policy::{decide, model};

@@ -12,6 +12,8 @@ mod promise;
 #[path = "generated/deploy.rs"]
 mod deploy;
 
+#[path = "generated/forms.rs"]
+mod forms;
 #[path = "generated/monitoring.rs"]
 mod monitoring;
 

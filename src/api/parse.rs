@@ -271,7 +271,10 @@ fn pods(validator: &mut Validator, spec: &AvailabilityGroupSpec, name: &GroupNam
         configuration_only_edition: edition.to_string(),
         collation: names::collation(validator, spec.collation.as_deref().unwrap_or(DEFAULT_COLLATION)),
         configuration: names::configuration(validator, &spec.configuration),
-        restart: spec.update.as_ref().and_then(|update| update.restart.clone()),
+        restart: spec
+            .update
+            .as_ref()
+            .and_then(|update| Some(validator.text("spec.update.restart", update.restart.as_ref()?))),
         admin_secret: match &spec.admin_secret {
             Some(secret) => names::secret_key(validator, "spec.adminSecret", secret),
             None => (name.admin_secret(), "password".into()),

@@ -70,7 +70,7 @@ impl Pod {
     fn access(&self) -> Result<Access, Trouble> {
         let file = |key: &str| (self.world.read)(&format!("{STORE_FOLDER}/{key}")).unwrap_or_default();
         let word = |key: &str| {
-            let word = String::from_utf8_lossy(&file(key)).trim().to_string();
+            let word = crate::text::unicode(&file(key)).unwrap_or_default().trim().to_string();
             // SQL Server gets both words with a colon between them.
             if word.is_empty() || !word.chars().all(|c| c.is_ascii_graphic() && c != ':') {
                 let secret = &self.order.store.secret;
@@ -80,7 +80,8 @@ impl Pod {
             }
             Ok(Secret::new(word))
         };
-        Ok(Access { id: word(ACCESS_KEY_ID)?, key: word(SECRET_ACCESS_KEY)?, authorities: file(STORE_AUTHORITIES) })
+        let authorities = crate::text::certificates(&file(STORE_AUTHORITIES)).into_bytes();
+        Ok(Access { id: word(ACCESS_KEY_ID)?, key: word(SECRET_ACCESS_KEY)?, authorities })
     }
 
     pub fn bucket(&self) -> Result<Arc<Bucket>, Trouble> {

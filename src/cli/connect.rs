@@ -56,20 +56,26 @@ pub async fn connect(session: Session, name: &str) -> Result<String, String> {
 
 /// The connection strings that `docs/clients.md` recommends and explains. `expected` is the name in the server's
 /// certificate, if it is another one than `host`.
-pub fn strings(host: &str, port: u16, database: &str, expected: Option<&str>) -> String {
-    let port = |separator: char| if port == DEFAULT_PORT { String::new() } else { format!("{separator}{port}") };
+pub fn strings(host: &str, number: u16, database: &str, expected: Option<&str>) -> String {
+    let port = |separator: char| if number == DEFAULT_PORT { String::new() } else { format!("{separator}{number}") };
     let (colon, comma) = (port(':'), port(','));
     let expected = |option: &str| expected.map_or_else(String::new, |name| format!(";{option}={name}"));
     let [jdbc, net, odbc] =
         ["hostNameInCertificate", "Host Name In Certificate", "HostnameInCertificate"].map(expected);
+    let is_plain = database.chars().all(|c| c.is_alphanumeric() || "_-.".contains(c));
+    let braced = if is_plain { database.into() } else { format!("{{{}}}", database.replace('}', "}}")) };
+    let quoted = if is_plain { database.into() } else { format!("\"{}\"", database.replace('"', "\"\"")) };
+    // JDBC takes an IPv6 address only as a property (SQL Server docs, "Building the connection URL").
+    let url =
+        if host.contains(':') { format!(";serverName={host};portNumber={number}") } else { format!("{host}{colon}") };
     format!(
         "\
 JDBC:
-jdbc:sqlserver://{host}{colon};databaseName={database};loginTimeout=15;queryTimeout=25;socketTimeout=30000{jdbc}
+jdbc:sqlserver://{url};databaseName={braced};loginTimeout=15;queryTimeout=25;socketTimeout=30000{jdbc}
 .NET:
-Server={host}{comma};Database={database};Connect Timeout=15;Command Timeout=25;ConnectRetryCount=3{net}
+Server={host}{comma};Database={quoted};Connect Timeout=15;Command Timeout=25;ConnectRetryCount=3{net}
 ODBC 18, with SQL_ATTR_QUERY_TIMEOUT = 25 (pyodbc: connection.timeout = 25):
-Driver={{ODBC Driver 18 for SQL Server}};Server={host}{comma};Database={database};ConnectRetryCount=3{odbc}
+Driver={{ODBC Driver 18 for SQL Server}};Server={host}{comma};Database={braced};ConnectRetryCount=3{odbc}
 "
     )
 }
@@ -77,6 +83,18 @@ Driver={{ODBC Driver 18 for SQL Server}};Server={host}{comma};Database={database
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_name_adds_no_option_and_an_ipv6_address_is_no_port() {
+        let text = strings("fd00::7", 1433, "a;b=}\"", None);
+        for part in [
+            "//;serverName=fd00::7;portNumber=1433;databaseName={a;b=}}\"};",
+            "Database=\"a;b=}\"\"\";",
+            "Database={a;b=}}\"};",
+        ] {
+            assert!(text.contains(part), "{part} is not in {text}");
+        }
+    }
 
     #[test]
     fn another_port_and_another_name_are_written_as_each_driver_wants_them() {

@@ -27,13 +27,18 @@ fn configuration(settings: &[String]) -> Result<String, String> {
                 "--set {setting:?}: a section and a key are words, and a value has no control characters"
             ));
         }
-        sections.entry(section).or_default().insert(name, value);
+        let keys = sections.entry(first_spelling(&sections, section)).or_default();
+        keys.insert(first_spelling(keys, name), value);
     }
     let section = |(name, keys): (&&str, &BTreeMap<&str, &str>)| {
         let lines: Vec<_> = keys.iter().map(|(key, value)| format!("{key} = {value}\n")).collect();
         format!("[{name}]\n{}", lines.concat())
     };
     Ok(sections.iter().map(section).collect::<Vec<_>>().join("\n"))
+}
+
+fn first_spelling<'a, V>(known: &BTreeMap<&'a str, V>, name: &'a str) -> &'a str {
+    known.keys().find(|key| key.eq_ignore_ascii_case(name)).unwrap_or(&name)
 }
 
 /// Writes `mssql.conf` into the folder `to`. Errors name the file.
@@ -99,7 +104,7 @@ mod tests {
 
     #[test]
     fn settings_stand_in_their_sections_and_the_last_value_counts() {
-        let settings = ["network.tcpport=1", "memory.memorylimitmb=2048", "network.tcpport=1433", "network.ipaddress="];
+        let settings = ["network.tcpport=1", "memory.memorylimitmb=2048", "Network.TcpPort=1433", "network.ipaddress="];
         let text = configuration(&settings.map(String::from)).unwrap();
         assert_eq!(text, "[memory]\nmemorylimitmb = 2048\n\n[network]\nipaddress = \ntcpport = 1433\n");
     }

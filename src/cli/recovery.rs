@@ -38,7 +38,7 @@ pub struct Wanted {
     #[arg(long, value_name = "NAME")]
     pub into: String,
     /// The moment to go back to, such as 2026-03-01T02:10:00Z; by default the last one
-    #[arg(long, value_name = "TIME")]
+    #[arg(long, value_name = "TIME", value_parser = crate::model::moment::parse)]
     pub at: Option<Timestamp>,
     /// The line of backups to read; by default that of the group
     #[arg(long, value_name = "NAME")]
@@ -141,8 +141,13 @@ pub async fn restore(session: Session, wanted: Wanted) -> Result<String, String>
     let Some(database) = database else {
         let store = Store { path: store.path.clone().or(Some(namespace.clone())), ..store };
         let line = line.or_else(|| group.status.as_ref()?.backup.as_ref()?.line.clone());
-        let from =
-            RestoreFrom { line, store: Some(store), group: Some(name), point_in_time: at.map(Time), or_create: None };
+        let from = RestoreFrom {
+            line,
+            store: Some(store),
+            group: Some(name),
+            point_in_time: at.map(|at| at.to_string()),
+            or_create: None,
+        };
         return manifest(group, &into, from);
     };
     let known = group.status.iter().flat_map(|status| &status.databases).filter(|it| it.known).map(|it| &it.name);
@@ -153,7 +158,7 @@ pub async fn restore(session: Session, wanted: Wanted) -> Result<String, String>
     if known.chain(listed).any(|taken| taken.eq_ignore_ascii_case(&into)) {
         return Err(format!("{name} has or had a database {into}, and nothing is overwritten; choose another name"));
     }
-    let from = DatabaseRestore { line, database, point_in_time: at.map(Time), era: None, store: None };
+    let from = DatabaseRestore { line, database, point_in_time: at.map(|at| at.to_string()), era: None, store: None };
     databases.push(Database { name: into.clone(), management: None, restore_from: Some(from) });
     change(&session, &group, json!({ "databases": databases })).await?;
     warn(&session, &group).await;

@@ -20,7 +20,10 @@ pub struct Arguments {
     /// Folder with the *.sql files, which run in the order of their names
     #[arg(long, value_name = "FOLDER")]
     folder: PathBuf,
-    /// Expected SHA-256 over all files; nothing is run if theirs differs
+    /// Value of a variable in the files
+    #[arg(long, value_name = "NAME=VALUE", value_parser = assignment)]
+    variable: Vec<(String, String)>,
+    /// Expected SHA-256 over all files and variables; nothing is run if theirs differs
     #[arg(long, value_name = "HEX")]
     sha256: String,
     /// DNS name of the instance, as in its certificate
@@ -67,6 +70,11 @@ pub struct Arguments {
     termination_log: Option<PathBuf>,
 }
 
+fn assignment(text: &str) -> Result<(String, String), String> {
+    let (name, value) = text.split_once('=').ok_or("write it as environment=prod")?;
+    Ok((name.into(), value.into()))
+}
+
 /// Checks that a text can be one word of a journal entry, whose words are separated by blanks.
 fn word(text: &str) -> Result<String, String> {
     let fits = (1..=200).contains(&text.len()) && text.chars().all(|c| c.is_ascii_graphic());
@@ -100,7 +108,9 @@ pub fn run(arguments: &Arguments) -> Exit {
 /// Reads and checks every file. The error lists everything that is wrong, one line each.
 fn prepared(arguments: &Arguments) -> Result<(Script, Order), String> {
     let files = files(&arguments.folder)?;
-    let script = Script::new(files).map_err(|faults| format!("nothing was run: {}", faults.join("\n")))?;
+    let variables = arguments.variable.iter().cloned().collect();
+    let script = Script::with_variables(files, &variables)
+        .map_err(|faults| format!("nothing was run: {}", faults.join("\n")))?;
     if !script.sha256.eq_ignore_ascii_case(&arguments.sha256) {
         return Err(format!(
             "nothing was run: {}: the files are not those that the upgrade was started with: their sha256 is {}, not {}",

@@ -32,10 +32,31 @@ pub async fn named(
         Err(Error::Refused(why)) => return Ok(Err(why)),
         Err(error) => return Err(error),
     };
-    match keys.iter().find(|key| text(&secret, key).is_none()) {
+    match keys.iter().find(|key| !secret.contains_key(**key)) {
         Some(key) => Ok(Err(format!("Secret {name} has no key {key}"))),
         None => Ok(Ok((secret, at))),
     }
+}
+
+/// SQL Server and applications get these keys as they are, so it would not help to decode them here.
+fn check_encoding(name: &str, secret: &Data, keys: &[&str]) -> Result<(), String> {
+    let Some(key) = keys.iter().find(|key| text(secret, key).is_none_or(|text| text.contains('\0'))) else {
+        return Ok(());
+    };
+    let remedy = match *key {
+        CHAIN | KEY => "SQL Server reads only PEM: convert DER with openssl",
+        _ => "> of Windows PowerShell writes UTF-16: use --from-literal",
+    };
+    Err(format!("Secret {name} has no UTF-8 text ({remedy}) in key {key}"))
+}
+
+/// The logins whose passwords have a character that nobody types.
+pub fn odd_passwords(access: &Access) -> Vec<String> {
+    let logins = access.logins.iter().map(|(login, password)| (login.as_str(), password));
+    let all = access.sa.iter().map(|password| ("sa", password)).chain(logins);
+    all.filter(|(_, password)| password.reveal().contains(['\r', '\n', crate::text::BOM]))
+        .map(|(login, _)| login.into())
+        .collect()
 }
 
 type Pods = BTreeMap<ReplicaName, Arc<WatchedPod>>;
@@ -67,7 +88,11 @@ impl Read {
         keys: &[&str],
         needed_by: Option<&str>,
     ) -> Result<(Data, String), String> {
-        let why = match (named(kube, group, name, keys).await, needed_by) {
+        let found = named(kube, group, name, keys).await.map(|found| {
+            let (secret, version) = found?;
+            check_encoding(name, &secret, keys).map(|()| (secret, version))
+        });
+        let why = match (found, needed_by) {
             (Ok(Ok((secret, version))), _) => {
                 self.named.extend(needed_by.map(|_| (name.into(), version.clone())));
                 return Ok((secret, version));

@@ -135,6 +135,10 @@ impl Credentials {
         self.certificate.as_ref().zip(pod.started).is_some_and(|((_, read), (made, _))| made < *read)
     }
 
+    pub fn odd_passwords(&self) -> Vec<String> {
+        self.access.as_deref().map(access::odd_passwords).unwrap_or_default()
+    }
+
     pub fn trust(&self) -> Option<&Trust> {
         self.access.as_ref().map(|access| &access.trust)
     }

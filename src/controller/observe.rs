@@ -193,6 +193,7 @@ fn add_object(observation: &mut Observation, object: &AvailabilityGroup, state: 
     observation.since_unplanned = stored::since_unplanned(object, wall);
     observation.update = UpdateFacts { crowded: observation.update.crowded, ..state.update.facts(object, group, wall) };
     observation.update.unusable_secrets = state.credentials.unusable_for_pods(group);
+    observation.odd_passwords = state.credentials.odd_passwords();
     observation.postponed = state.applied.is_postponed(object, group);
     forget_original(observation);
 }

@@ -1,6 +1,9 @@
 //! Reads the Secret with the servers' certificate, and checks it before a pod gets it.
 
-use crate::k8s::{Data, text};
+use crate::{
+    k8s::{Data, text},
+    text::certificates,
+};
 use jiff::Timestamp;
 use rustls::{
     InconsistentKeys, RootCertStore,
@@ -26,11 +29,11 @@ pub const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
 pub fn authorities(server: &Data) -> Option<Vec<u8>> {
     let Some(authority) = server.get(CA).filter(|pem| !pem.is_empty()) else {
         // A certificate that comes without an authority is its own authority.
-        return server.get(CHAIN).cloned();
+        return server.get(CHAIN).map(|chain| certificates(chain).into_bytes());
     };
     let chain = text(server, CHAIN).unwrap_or_default();
     let between = chain.match_indices(BEGIN).nth(1).and_then(|(second, _)| chain.get(second..));
-    Some([authority.as_slice(), b"\n", between.unwrap_or_default().as_bytes()].concat())
+    Some([certificates(authority).as_bytes(), b"\n", between.unwrap_or_default().as_bytes()].concat())
 }
 
 /// Fails if SQL Server could not start with this Secret, or if the operator would reject it for one of these hosts.

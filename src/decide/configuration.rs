@@ -90,9 +90,15 @@ pub fn wrong_values(configuration: &Configuration, former: &Configuration) -> Op
 
 /// A sentence about keys that are probably mistyped.
 pub fn unknown_keys(configuration: &Configuration) -> Option<String> {
-    let unknown = list(configuration.keys().filter(|key| values_of(key).is_none()))?;
+    let unknown = list(configuration.keys().filter(|key| values_of(key).is_none()).map(|key| with_nearest(key)))?;
     Some(format!(
         "spec.configuration has {unknown}, which Quorate does not know from mssql-conf and passes on unchecked; check the \
          spelling, unless your version of SQL Server documents it"
     ))
+}
+
+fn with_nearest(key: &str) -> String {
+    let lower = format!("{key:.100}").to_ascii_lowercase();
+    let nearest = SETTINGS.iter().map(|(known, _)| *known).min_by_key(|known| strsim::osa_distance(known, &lower));
+    format!("{key} (the nearest known key is {})", nearest.unwrap_or_default())
 }

@@ -93,6 +93,9 @@ pub struct Observation {
     /// The versions of the Secrets from which the passwords were read, without the passwords. Empty: not read yet.
     #[serde(default)]
     pub passwords: String,
+    /// The logins whose Secrets have a line end or a byte order mark in the password.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub odd_passwords: Vec<String>,
     /// Steps on instances or in Kubernetes that have failed every time since they were first tried.
     #[serde(default)]
     pub failing: Vec<Failing>,
@@ -266,6 +269,7 @@ impl Observation {
             upgrade_gone: false,
             request: None,
             passwords: String::new(),
+            odd_passwords: Vec::new(),
             failing: Vec::new(),
             staying: BTreeSet::new(),
             update: UpdateFacts::default(),

@@ -319,6 +319,10 @@ reasons! {
         "The tag of the image moves.",
         "Nothing.",
         "Pin a cumulative update.";
+    PasswordHasLineEnd: Warning,
+        "A password in a Secret has a line end or a byte order mark.",
+        "Sets it as it is, because clients may read the same Secret.",
+        "Create the Secret with `--from-literal`, or from a file without one.";
     UnknownSetting: Warning,
         "`spec.configuration` has a key that Quorate does not know from `mssql-conf`.",
         "Writes it into `mssql.conf` all the same: a newer SQL Server may know it.",

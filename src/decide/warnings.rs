@@ -52,6 +52,7 @@ pub fn warnings(view: &View<'_>) -> Vec<(Reason, String)> {
     warnings.extend(removed::unprotected(view).map(|message| (Reason::DatabaseNotInGroup, message)));
     warnings.extend(overdue(view).map(|message| (Reason::LogBackupOverdue, message)));
     warnings.extend(unlisted(&view.observation.unlisted_logins).map(|message| (Reason::UnlistedLogin, message)));
+    warnings.extend(odd_passwords(view).map(|message| (Reason::PasswordHasLineEnd, message)));
     warnings.extend(failing(&view.observation.failing).map(|message| (Reason::StepFails, message)));
     warnings.extend(logins::differing_logins(view).map(|message| (Reason::LoginsDiffer, message)));
     warnings.extend(routing::not_routed(view).map(|message| (Reason::NotRouted, message)));
@@ -126,6 +127,14 @@ fn unlisted(logins: &BTreeSet<LoginName>) -> Option<String> {
         "spec.logins no longer has {}, which can still connect with all rights; to end that: DROP LOGIN {} on every replica",
         list(logins)?,
         logins.first()?.quoted(),
+    ))
+}
+
+fn odd_passwords(view: &View<'_>) -> Option<String> {
+    Some(format!(
+        "the password of {} has a line end or a byte order mark, so it is refused when typed; to go on: create its Secret with \
+         --from-literal, or from a file without one",
+        list(&view.observation.odd_passwords)?
     ))
 }
 

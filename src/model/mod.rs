@@ -8,6 +8,7 @@ pub mod format;
 pub mod group;
 pub mod line;
 pub mod lsn;
+pub mod moment;
 pub mod name;
 pub mod position;
 pub mod protection;

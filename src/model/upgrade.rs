@@ -272,6 +272,16 @@ impl DesiredUpgrade {
 /// The init container in which a user's own Job waits for the stage.
 pub const WAIT_CONTAINER: &str = "quorate-wait";
 
+/// The names of a script's files, up to 1000 in each list.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ScriptStatus {
+    /// Those that run, in that order.
+    pub files: Vec<String>,
+    /// Those that do not run, such as undo files.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub skipped: Vec<String>,
+}
+
 /// What runs on the stage.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Script {
@@ -280,6 +290,8 @@ pub enum Script {
         config_map: String,
         /// The database in which the first file starts. `None`: the first database of production's group.
         database: Option<DatabaseName>,
+        #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
+        variables: std::collections::BTreeMap<String, String>,
     },
     /// The spec of a Job that the user wrote.
     Job(
@@ -363,7 +375,16 @@ pub struct Verification {
 impl Verification {
     /// Whether an upgrade expects this answer. `5.0` is the deprecated way to expect the whole number 5.
     pub fn accepts(&self, value: &str) -> bool {
-        self.expect == value || self.expect.strip_suffix(".0") == Some(value) && value.parse::<i128>().is_ok()
+        let is_bit = matches!((self.expect.as_str(), value), ("true", "1") | ("false", "0"));
+        // YAML drops the zeros at the end of `12.50`.
+        let is_decimal = value.contains('.') && value.chars().all(|c| c.is_ascii_digit() || "-.".contains(c));
+        let is_same_number = is_decimal
+            && value.parse::<f64>().is_ok()
+            && value.trim_end_matches('0').trim_end_matches('.') == self.expect;
+        self.expect == value
+            || is_bit
+            || is_same_number
+            || self.expect.strip_suffix(".0") == Some(value) && value.parse::<i128>().is_ok()
     }
 }
 

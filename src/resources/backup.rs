@@ -142,8 +142,7 @@ fn order(group: &Group, store: &Store, task: &Task) -> (Order, Value) {
 /// A pod that is restored into another namespace must neither call the original's instances nor write into its line.
 fn as_variable(group: &Group, order: &Order) -> String {
     let end_of_host = |namespace: &str| format!(".{}.{namespace}.svc\"", replicas_service(group));
-    // Kubernetes would take a dollar sign in a name or a query for the beginning of a variable.
-    let text = json!(order).to_string().replace('$', "\\u0024");
+    let text = super::verbatim(&json!(order).to_string());
     let owner = |namespace: &str| format!("\"namespace\":\"{namespace}\"");
     text.replace(&end_of_host(&group.namespace), &end_of_host(OWN_NAMESPACE))
         .replace(&owner(&group.namespace), &owner(OWN_NAMESPACE))

@@ -86,6 +86,11 @@ fn merged(own: Value, more: Value) -> Value {
 /// restored into another namespace then does not connect to the original's instances.
 const OWN_NAMESPACE: &str = "$(QUORATE_POD_NAMESPACE)";
 
+/// A user's text for an argument or a variable of a container, where Kubernetes replaces `$(NAME)` and `$$`.
+fn verbatim(text: &str) -> String {
+    text.replace('$', "$$")
+}
+
 /// It has to come before the variables that use it.
 fn namespace_variable() -> Value {
     let field = json!({ "apiVersion": "v1", "fieldPath": "metadata.namespace" });

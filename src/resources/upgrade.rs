@@ -7,7 +7,7 @@ use super::{
     INSTANCE, OWN_NAMESPACE, PASSWORD, manifest, merged, namespace_variable, owners, read_write_service,
     replicas_service,
     secrets::password,
-    server_secret_name, with,
+    server_secret_name, verbatim, with,
     workload::{LAST_WORDS, confined, mount, pod_spec, secret_volume},
 };
 use crate::model::{
@@ -135,7 +135,7 @@ pub fn bare_job(desired: &DesiredUpgrade, attempt: u32, rehearses: bool) -> Valu
 /// The Job that runs the files of a ConfigMap. Nothing connects to its pod, so there is no NetworkPolicy for it.
 ///
 /// It has no `ttlSecondsAfterFinished`. The operator deletes it, and takes a missing Job for one that has to be started.
-pub fn script_job(run: &ScriptRun<'_>, config_map: &str) -> Value {
+pub fn script_job(run: &ScriptRun<'_>, config_map: &str, variables: &BTreeMap<String, String>) -> Value {
     let (order, seconds, (host, port)) = (run.order, run.desired.script_time.as_secs(), run.server());
     let flags = [
         ("--folder", SCRIPT.to_string()),
@@ -145,16 +145,19 @@ pub fn script_job(run: &ScriptRun<'_>, config_map: &str) -> Value {
         ("--authorities", format!("{AUTHORITIES}/ca.crt")),
         ("--login", run.login.into()),
         ("--password-file", format!("{CREDENTIALS}/{PASSWORD}")),
-        ("--database", order.database.to_string()),
+        ("--database", verbatim(order.database.as_str())),
         ("--barrier", order.barrier.clone()),
         ("--attempt", order.barrier.clone()),
         ("--completion", order.completion.clone()),
         ("--timeout", seconds.to_string()),
     ];
-    let links = order.links.iter().map(|link| ("--link", link.to_string()));
+    let links = order.links.iter().map(|link| ("--link", verbatim(link.as_str())));
+    let variables = variables.iter().map(|(name, value)| ("--variable", verbatim(&format!("{name}={value}"))));
     let wait = order.waits.clone().map(|id| ("--wait", id));
     let arguments: Vec<_> = std::iter::once("script".to_string())
-        .chain(flags.into_iter().chain(links).chain(wait).map(|(flag, value)| format!("{flag}={value}")))
+        .chain(
+            flags.into_iter().chain(links).chain(variables).chain(wait).map(|(flag, value)| format!("{flag}={value}")),
+        )
         .collect();
     let mounts = [mount("script", SCRIPT), mount("credentials", CREDENTIALS), mount("authorities", AUTHORITIES)];
     let container = own_container(run.stage, "script", &arguments, &mounts);

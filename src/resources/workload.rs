@@ -267,7 +267,7 @@ pub(super) fn prepare(group: &Group) -> Value {
     ];
     let settings = DEFAULTS.map(String::from).into_iter().chain(wanted).chain(ours);
     let mut arguments = vec!["prepare".to_string(), "--to=/var/opt/mssql".into()];
-    arguments.extend(settings.map(|setting| format!("--set={setting}")));
+    arguments.extend(settings.map(|setting| format!("--set={}", super::verbatim(&setting))));
     arguments.extend(group.pods.store_authorities.iter().map(|certificate| format!("--trust={certificate}")));
     let resources = json!({ "cpu": "100m", "memory": "64Mi" });
     json!({

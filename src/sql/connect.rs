@@ -310,7 +310,7 @@ fn config(target: &Target) -> Config {
     config.host(&target.host);
     config.port(target.port);
     config.encryption(EncryptionLevel::Required);
-    config.trust_cert_ca_bundle(target.authorities.to_vec());
+    config.trust_cert_ca_bundle(crate::text::certificates(&target.authorities).into_bytes());
     config.hostname_in_certificate(&target.host);
     config.authentication(AuthMethod::sql_server(&target.login, target.password.reveal()));
     config.application_name(target.program);

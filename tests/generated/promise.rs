@@ -13,41 +13,7 @@ use serde_json::Value;
 use std::{collections::BTreeSet, fs, path::Path};
 
 /// Changes that refuse nothing that worked with a release. Say beside each one why.
-const HARMLESS: &[&str] = &[
-    // No ConfigMap can have another name.
-    r#"rollingupgrades.spec.script.configMap.name: pattern was null and is "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$""#,
-    // Only the operator writes these, and no release writes another value.
-    r#"availabilitygroups.status.upgrade.fence.state: enum was null and is ["Prepared","On","Kept","Lifted"]"#,
-    r#"availabilitygroups.status.upgrade.slot: enum was null and is ["Production","Stage","ProductionDr","StageDr"]"#,
-    // The same values are accepted. Each has one writer, whose apply replaces it as a whole.
-    r#"rollingupgrades.spec.script.job.template: x-kubernetes-map-type was null and is "atomic""#,
-    r#"rollingupgrades.status.record: x-kubernetes-map-type was null and is "atomic""#,
-    // Each asks for less than a rule of 4204bb0.
-    "availabilitygroups.spec has a new rule: !has(self.restoreFrom) || (has(oldSelf.restoreFrom) && has(self.restoreFrom.store) == has(oldSelf.restoreFrom.store) && (!has(self.restoreFrom.store) || self.restoreFrom.store == oldSelf.restoreFrom.store) && has(self.restoreFrom.group) == has(oldSelf.restoreFrom.group) && (!has(self.restoreFrom.group) || self.restoreFrom.group == oldSelf.restoreFrom.group) && has(self.restoreFrom.pointInTime) == has(oldSelf.restoreFrom.pointInTime) && (!has(self.restoreFrom.pointInTime) || self.restoreFrom.pointInTime == oldSelf.restoreFrom.pointInTime) && has(self.restoreFrom.orCreate) == has(oldSelf.restoreFrom.orCreate) && (!has(self.restoreFrom.orCreate) || self.restoreFrom.orCreate == oldSelf.restoreFrom.orCreate))",
-    // Each asks for less than a rule of c68f967.
-    "failovers.spec has a new rule: self.mode != 'Forced' || has(self.expectedEpoch) || has(self.leader)",
-    "failovers.spec has a new rule: self.mode != 'Forced' || has(self.target) || has(self.leader)",
-    "rollingupgrades.spec has a new rule: self.production == oldSelf.production && self.stage == oldSelf.stage && self.traffic == oldSelf.traffic && (!has(oldSelf.geo) || has(self.geo) && self.geo.production == oldSelf.geo.production && self.geo.stage == oldSelf.geo.stage)",
-    // It holds without `spec.geo`, which 4204bb0 does not have. So does the end of the rule above.
-    "rollingupgrades.spec has a new rule: !has(self.geo) || [self.production.availabilityGroup, self.stage.availabilityGroup, self.geo.production.availabilityGroup, self.geo.stage.availabilityGroup].all(one, [self.production.availabilityGroup, self.stage.availabilityGroup, self.geo.production.availabilityGroup, self.geo.stage.availabilityGroup].exists_one(other, other == one))",
-    // Each holds unless a field is set that c68f967 does not have.
-    "availabilitygroups has a new rule: !has(oldSelf.spec.restoreFrom) || has(self.spec.restoreFrom) || (has(oldSelf.status) && (has(oldSelf.status.restored) || has(oldSelf.status.twin) && oldSelf.status.twin.role.startsWith('follows ')))",
-    "availabilitygroups.spec has a new rule: !(has(self.backup) || has(self.restoreFrom)) || !self.image.matches('^[^@]*:201[79](-[^/]*)?$')",
-    "availabilitygroups.spec has a new rule: !has(self.backup) || !has(self.backup.drill) || !has(self.backup.drill.verify) || (has(self.databases) && self.backup.drill.verify.all(check, self.databases.exists(database, database.name == check.database)))",
-    "availabilitygroups.spec has a new rule: !has(self.restoreFrom) || (has(oldSelf.restoreFrom) && self.restoreFrom == oldSelf.restoreFrom)",
-    "availabilitygroups.spec has a new rule: !has(self.restoreFrom) || (has(self.databases) && self.databases.exists(database, !has(database.management) || database.management == 'Managed'))",
-    "availabilitygroups.spec has a new rule: !has(self.restoreFrom) || has(self.restoreFrom.store) || has(self.backup)",
-    "availabilitygroups.spec has a new rule: !has(self.twin) || !has(self.edition) || !(self.edition in ['Standard', 'StandardDeveloper'])",
-    "availabilitygroups.spec has a new rule: !has(self.twin) || !has(self.secondaryConnections) || self.secondaryConnections == 'All'",
-    "availabilitygroups.spec has a new rule: has(self.backup) || !has(self.databases) || self.databases.all(database, !has(database.restoreFrom))",
-    "availabilitygroups.spec.services.readOnly has a new rule: (has(self.type) && self.type != 'ClusterIP') || !has(self.externalTrafficPolicy)",
-    "availabilitygroups.spec.services.readOnly has a new rule: (has(self.type) && self.type == 'LoadBalancer') || (!has(self.loadBalancerClass) && !has(self.loadBalancerSourceRanges))",
-    "availabilitygroups.spec.services.readWrite has a new rule: (has(self.type) && self.type != 'ClusterIP') || !has(self.externalTrafficPolicy)",
-    "availabilitygroups.spec.services.readWrite has a new rule: (has(self.type) && self.type == 'LoadBalancer') || (!has(self.loadBalancerClass) && !has(self.loadBalancerSourceRanges))",
-    "availabilitygroups.spec.tls has a new rule: !has(self.names) || !has(self.secretName) || self.secretName == ''",
-    "failovers.spec has a new rule: !has(self.leader) || (!has(self.target) && !has(self.expectedEpoch))",
-    "failovers.spec has a new rule: has(self.leader) ? self.mode != 'Forced' || has(self.expectedEra) : !has(self.expectedEra)",
-];
+const HARMLESS: &str = include_str!("promise/harmless.txt");
 
 fn text(path: &str) -> String {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join(path);
@@ -89,7 +55,7 @@ fn broken_by(keyword: &str, at: &str, old: &Value, new: &Value) -> Vec<String> {
         "maximum" | "maxLength" | "maxItems" | "maxProperties" => {
             new.is_null() || old.as_f64().is_some_and(|old| new.as_f64() >= Some(old))
         }
-        "enum" | "pattern" => new.is_null(),
+        "enum" | "pattern" | "type" => new.is_null(),
         "format" => new.is_null() || old == "int32" && new == "int64",
         "x-kubernetes-preserve-unknown-fields" => new == true,
         _ => false,
@@ -202,7 +168,7 @@ fn what_the_definitions_of_a_release_accepted_is_still_accepted() {
             let old = read(&format!("{release}/{file}")).remove(0);
             let new = read(&format!("crds/{file}")).remove(0);
             let changes = broken_definition(&old["spec"], &new["spec"]).into_iter();
-            let harmful = changes.filter(|change| !HARMLESS.contains(&change.as_str()));
+            let harmful = changes.filter(|change| !HARMLESS.lines().any(|line| line == change));
             found.extend(harmful.map(|change| format!("{release}: {change}")));
         }
     }

@@ -29,7 +29,7 @@ pub(super) fn refusals(plural: &str, new: &Value, old: Option<&Value>) -> Vec<St
     }
 }
 
-fn group() -> Value {
+pub(super) fn group() -> Value {
     json!({
         "apiVersion": "quorate.dev/v1alpha1", "kind": "AvailabilityGroup",
         "metadata": {"name": "orders", "namespace": "shop"},
@@ -40,7 +40,7 @@ fn group() -> Value {
     })
 }
 
-fn set(mut manifest: Value, changes: &[(&str, Value)]) -> Value {
+pub(super) fn set(mut manifest: Value, changes: &[(&str, Value)]) -> Value {
     for (pointer, value) in changes {
         let (parent, key) = pointer.rsplit_once('/').unwrap();
         manifest.pointer_mut(parent).unwrap()[key] = value.clone();
@@ -170,10 +170,6 @@ fn databases_logins_and_configuration_are_checked() {
         refused(&[("/spec/logins", json!([{"name": name, "passwordSecret": secret}]))], "those are taken");
     }
     refused(&[("/spec/logins", json!([{"name": "a\\b", "passwordSecret": secret}]))], "a backslash");
-    refused(&[("/spec/configuration", json!({"sqlagent": "true"}))], "must be written section.key");
-    for key in ["hadr.hadrenabled", "network.tlscert", "Network.TcpPort", "EULA.accepteula", "filelocation.x"] {
-        refused(&[("/spec/configuration", json!({key: "1"}))], "they follow from other fields");
-    }
     accepted(&[("/spec/configuration", json!({"sqlagent.enabled": "true", "network.forceencryption": "1"}))]);
     refused(&[("/spec/pod", json!({"labels": {"quorate.dev/role": "x"}}))], "pod.labels must not begin with");
     refused(&[("/spec/metadata", json!({"labels": {"quorate.dev/role": "x"}}))], "metadata.labels must not begin with");
@@ -320,7 +316,7 @@ fn the_copies_of_an_upgrade_have_names_of_their_own_and_stay_as_they_are() {
 }
 
 /// A group with backups, and these changes.
-fn backed_up(changes: &[(&'static str, Value)]) -> Vec<(&'static str, Value)> {
+pub(super) fn backed_up(changes: &[(&'static str, Value)]) -> Vec<(&'static str, Value)> {
     let store =
         json!({"endpoint": "s3.example:9000", "bucket": "shop.backups", "path": "prod/a_b", "secretName": "key"});
     [&[("/spec/backup", json!({"store": store})), ("/spec/databases", json!([{"name": "orders"}]))], changes].concat()
@@ -334,8 +330,8 @@ fn backups_that_could_not_work_are_refused() {
         accepted(&backed_up(&[("/spec/image", json!(image))]));
     }
     for (field, value, words) in [
-        ("/spec/backup/store/endpoint", json!("https://s3.example"), "remove the scheme"),
-        ("/spec/backup/store/endpoint", json!("s3.example/bucket"), "remove the scheme"),
+        ("/spec/backup/store/endpoint", json!("http://s3.example"), "does not use HTTP"),
+        ("/spec/backup/store/endpoint", json!("s3.example/bucket"), "belongs into store.bucket"),
         ("/spec/backup/store/path", json!("p".repeat(94)), "120 characters together"),
         ("/spec/backup/store/path", json!("a/../b"), "store.path must"),
         ("/spec/backup/store/bucket", json!("Shop"), "store.bucket must"),
@@ -344,7 +340,7 @@ fn backups_that_could_not_work_are_refused() {
         ("/spec/backup/logIntervalSeconds", json!(3601), "from 30 to 3600"),
         ("/spec/backup/retentionDays", json!(0), "from 1 to 3650"),
         ("/spec/backup/schedule", json!("0 0 2 * * *"), "five fields"),
-        ("/spec/backup/drill", drill("@weekly", "orders"), "five fields"),
+        ("/spec/backup/drill", drill("weekly", "orders"), "five fields"),
         ("/spec/backup/drill", drill("0 4 * * 0", "stock"), "not in spec.databases"),
         ("/spec/image", json!("mssql:2019-CU28"), "2022 or later"),
         ("/spec/image", json!("mssql:2017-latest@sha256:abc"), "2022 or later"),

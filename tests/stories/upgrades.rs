@@ -429,6 +429,34 @@ async fn a_tool_that_does_not_end_is_stopped_after_its_time() {
     assert!(stage.plane.api.all("jobs", "shop").is_empty());
 }
 
+#[tokio::test(start_paused = true)]
+async fn migrations_of_flyway_run_in_its_order_with_the_variables_of_the_spec() {
+    let (stage, user) = staged(5_400).await;
+    let long = format!("V2__{}.sql", "x".repeat(200));
+    let files = json!({
+        "V1__a.sql": "CREATE TABLE dbo.invoice (id int, note nvarchar(99)); INSERT INTO dbo.invoice VALUES (1, N'${note}');",
+        &long: "UPDATE dbo.invoice SET id = 2;\nGO;",
+        "V10__c.sql": "UPDATE dbo.invoice SET id = $(price);",
+        "U1__a.sql": "DROP TABLE dbo.invoice;",
+    });
+    stage.with(("v1", "ConfigMap"), ("shop", "flyway"), ("data", files));
+    stage.upgrade(|spec| spec["script"] = json!({ "configMap": { "name": "flyway" } }));
+    stage.until("it is refused", seconds(20), |stage| told(stage).contains("V1__a.sql:1: ${note} has no value")).await;
+    let note = "it's $$ $(QUORATE_POD_NAMESPACE)";
+    stage.upgrade(|spec| {
+        spec["script"] = json!({ "configMap": { "name": "flyway", "variables": { "note": note, "price": 10 } } });
+        spec["verify"] = json!([
+            { "database": "orders", "query": "SELECT id FROM dbo.invoice", "expect": 10 },
+            { "database": "orders", "query": "SELECT note FROM dbo.invoice", "expect": note },
+        ]);
+    });
+    assert!(stage.comes_to("ReadyForUpgrade").await);
+    let order = json!({ "files": ["V1__a.sql", long, "V10__c.sql"], "skipped": ["U1__a.sql"] });
+    assert_eq!(stage.rolling_upgrade()["status"]["script"], order);
+    assert_eq!(stage.is_over_within(seconds(120)).await, "Succeeded", "{}", told(&stage));
+    stage.ends_on_one_side(user).await;
+}
+
 fn upgrade_with_tool(stage: &Stage, node_selector: serde_json::Value) {
     let containers = json!([{ "name": "tool", "image": TOOL }]);
     let pod = json!({ "serviceAccountName": "migrations", "nodeSelector": node_selector, "containers": containers });

@@ -2,13 +2,14 @@
 
 use super::validator::Validator;
 use crate::{
-    api::v1alpha1::availability_group::{ConfigurationValue, SecretKey},
+    api::v1alpha1::{Scalar, availability_group::SecretKey},
     model::{DatabaseName, GroupName, LoginName, name::normalized},
 };
 use std::collections::BTreeMap;
 
 /// Longest name of a group. The longest text that is built from it, a label of a pod, still fits into Kubernetes' limits.
 pub const LONGEST_NAME: usize = 40;
+const MOST_SETTINGS: usize = 64;
 /// SQL Server's own databases.
 const SYSTEM_DATABASES: &[&str] = &["master", "model", "msdb", "tempdb", "distribution"];
 
@@ -110,11 +111,15 @@ fn is_ours(key: &str) -> bool {
         )
 }
 
-pub(super) fn configuration(
-    validator: &mut Validator,
-    keys: &BTreeMap<String, ConfigurationValue>,
-) -> BTreeMap<String, String> {
-    for (key, value) in keys {
+pub(super) fn configuration(validator: &mut Validator, keys: &BTreeMap<String, Scalar>) -> BTreeMap<String, String> {
+    let flat = keys.iter().flat_map(|(key, value)| match value.0.as_object() {
+        Some(section) => section.iter().map(|(name, value)| (format!("{key}.{name}"), Scalar(value.clone()))).collect(),
+        None => vec![(key.clone(), value.clone())],
+    });
+    let flat: Vec<_> = flat.collect();
+    validator.require(flat.len() <= MOST_SETTINGS, "spec.configuration", "has more than 64 settings", "remove some");
+    let mut settings = BTreeMap::new();
+    for (key, value) in flat.iter().take(MOST_SETTINGS) {
         let field = format!("spec.configuration[{key:?}]");
         let shaped = key.split_once('.').is_some_and(|(section, name)| {
             !section.is_empty()
@@ -124,8 +129,10 @@ pub(super) fn configuration(
         });
         validator.require(shaped, &field, "is not written section.key", "write it as in 'sqlagent.enabled'");
         validator.require(!is_ours(key), &field, "follows from other fields", "remove it");
-        let clean = value.0.len() <= 1024 && !value.0.contains(char::is_control);
+        let value = validator.text(&field, value);
+        let clean = value.len() <= 1024 && !value.contains(char::is_control);
         validator.require(clean, &field, "must be one line of at most 1024 characters", "shorten it");
+        validator.require(settings.insert(key.clone(), value).is_none(), &field, "is there twice", "remove one");
     }
-    keys.iter().map(|(key, value)| (key.clone(), value.0.clone())).collect()
+    settings
 }

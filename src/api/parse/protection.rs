@@ -6,6 +6,7 @@ use crate::{
     model::{
         DatabaseName, GroupName,
         backup::{Policy, Source, Store},
+        moment,
         protection::{Backup, Drill, Protection, RestoreFrom},
         schedule::Schedule,
     },
@@ -28,7 +29,7 @@ pub(super) fn protection(validator: &mut Validator, object: &AvailabilityGroup, 
         Some(RestoreFrom {
             store: own.or_else(|| Some(backup.as_ref()?.store.clone()))?,
             group: group.ok()?,
-            moment: from.point_in_time.as_ref().map(|time| time.0),
+            moment: point_in_time(validator, "spec.restoreFrom", from.point_in_time.as_deref()),
             line: from.line.as_deref().map(str::to_lowercase),
             or_create: from.or_create.unwrap_or_default(),
         })
@@ -37,7 +38,7 @@ pub(super) fn protection(validator: &mut Validator, object: &AvailabilityGroup, 
         let (from, field) = (database.restore_from.as_ref()?, format!("spec.databases[{i}].restoreFrom"));
         validator.require(spec.backup.is_some(), &field, "reads the backups of this group", "set spec.backup");
         let source = names::database(validator, &format!("{field}.database"), &from.database)?;
-        let moment = from.point_in_time.as_ref().map(|time| time.0);
+        let moment = point_in_time(validator, &field, from.point_in_time.as_deref());
         let source = Source {
             database: source,
             moment,
@@ -48,6 +49,10 @@ pub(super) fn protection(validator: &mut Validator, object: &AvailabilityGroup, 
         Some((DatabaseName::new(&database.name).ok()?, (source, own.or_else(|| Some(backup.as_ref()?.store.clone()))?)))
     });
     Protection { sources: sources.collect(), backup, restore_from }
+}
+
+fn point_in_time(validator: &mut Validator, field: &str, text: Option<&str>) -> Option<Timestamp> {
+    moment::parse(text?).map_err(|why| validator.reject(format!("{field}.pointInTime"), why, "correct it")).ok()
 }
 
 fn backup(validator: &mut Validator, spec: &spec::BackupPolicy, namespace: &str) -> Option<Backup> {
@@ -73,19 +78,25 @@ fn schedule(validator: &mut Validator, field: &str, text: &str) -> Option<Schedu
 }
 
 fn store(validator: &mut Validator, field: &str, spec: &spec::Store, namespace: &str) -> Store {
-    let path = spec.path.clone().unwrap_or_else(|| namespace.into());
+    let endpoint = spec.endpoint.trim().to_ascii_lowercase();
+    let endpoint = endpoint.trim_start_matches("https://").trim_start_matches("s3://").trim_end_matches('/');
+    let place = [spec.bucket.trim().trim_start_matches("s3://"), spec.path.as_deref().unwrap_or_default().trim()];
+    let mut names = place.iter().flat_map(|text| text.split('/')).filter(|name| !name.is_empty());
+    let bucket = names.next().unwrap_or_default();
+    let folders: Vec<_> = names.collect();
+    let path = if folders.is_empty() { namespace.into() } else { folders.join("/") };
     validator.require(
-        spec.endpoint.len() + spec.bucket.len() + path.len() <= LONGEST_PLACE,
+        endpoint.len() + bucket.len() + path.len() <= LONGEST_PLACE,
         field,
         "has more than 120 characters in endpoint, bucket and path, and SQL Server takes URLs of 259",
         "set a shorter path",
     );
-    let has_port = spec.endpoint.split_once(':').is_none_or(|(_, port)| port.parse::<u16>().is_ok());
+    let has_port = endpoint.split_once(':').is_none_or(|(_, port)| port.parse::<u16>().is_ok());
     validator.require(has_port, &format!("{field}.endpoint"), "must be a host or host:port", "correct it");
     names::object(validator, &format!("{field}.secretName"), &spec.secret_name);
     Store {
-        endpoint: spec.endpoint.clone(),
-        bucket: spec.bucket.clone(),
+        endpoint: endpoint.into(),
+        bucket: bucket.into(),
         region: spec.region.clone().unwrap_or_else(|| "us-east-1".into()),
         path,
         secret: spec.secret_name.clone(),

@@ -132,7 +132,7 @@ fn script(validator: &mut Validator, script: &spec::Script) -> Option<Script> {
                 Some(name) => Some(names::database(validator, "spec.script.configMap.database", name)?),
                 None => None,
             };
-            Some(Script::Files { config_map: files.name.clone(), database })
+            Some(Script::Files { config_map: files.name.clone(), database, variables: variables(validator, files) })
         }
         (None, Some(job)) => Some(Script::Job(job.template.clone())),
         _ => {
@@ -142,10 +142,29 @@ fn script(validator: &mut Validator, script: &spec::Script) -> Option<Script> {
     }
 }
 
+fn variables(validator: &mut Validator, files: &spec::ScriptFiles) -> std::collections::BTreeMap<String, String> {
+    let mut seen = BTreeSet::new();
+    let read = files.variables.iter().map(|(name, value)| {
+        let field = format!("spec.script.configMap.variables[{name:?}]");
+        let is_name =
+            (1..=128).contains(&name.len()) && name.chars().all(|c| c.is_alphanumeric() || "_-.:".contains(c));
+        validator.require(is_name, &field, "is no name of a variable", "write environment for $(environment)");
+        validator.require(
+            seen.insert(name.to_lowercase()),
+            &field,
+            "is there twice",
+            "remove one; case does not count",
+        );
+        (name.clone(), validator.text(&field, value))
+    });
+    read.collect()
+}
+
 pub(super) fn verifications(validator: &mut Validator, field: &str, all: &[spec::Verification]) -> Vec<Verification> {
     let found = all.iter().enumerate().filter_map(|(i, wanted)| {
         let database = names::database(validator, &format!("{field}[{i}].database"), &wanted.database)?;
-        Some(Verification { database, query: wanted.query.clone(), expect: wanted.expect.clone() })
+        let expect = validator.text(&format!("{field}[{i}].expect"), &wanted.expect);
+        Some(Verification { database, query: wanted.query.clone(), expect })
     });
     found.collect()
 }

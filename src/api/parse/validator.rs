@@ -24,6 +24,12 @@ pub struct FieldErrors(pub Vec<FieldError>);
 pub struct Validator(pub Vec<FieldError>);
 
 impl Validator {
+    pub fn text(&mut self, field: &str, value: &crate::api::v1alpha1::Scalar) -> String {
+        let text = value.text().filter(|text| !text.contains('\0'));
+        self.require(text.is_some(), field, "must be a text, a number, true or false", "put it in quotes");
+        text.unwrap_or_default()
+    }
+
     pub fn reject(&mut self, field: impl Into<String>, message: impl Into<String>, remedy: impl Into<String>) {
         self.0.push(FieldError { field: field.into(), message: message.into(), remedy: remedy.into() });
     }

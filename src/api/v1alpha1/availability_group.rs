@@ -3,12 +3,12 @@
 use super::{
     backup::{BackupPolicy, DatabaseRestore, RestoreFrom},
     pods::{ConfigurationOnlyReplicas, DataReplicas, ObjectMetadata, PodTemplate, Resources, Services, Storage},
+    scalar::Scalar,
     status::AvailabilityGroupStatus,
     twin::Twin,
 };
 use crate::model::{FailoverMode, Management, SecondaryConnections, update::UpdateMode};
 use kube::{CustomResource, KubeSchema};
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 use std::collections::BTreeMap;
@@ -48,9 +48,9 @@ use std::collections::BTreeMap;
 #[x_kube(validation = Rule::new("self.synchronous.replicas >= 1").message("spec.synchronous.replicas must be at least 1: only a synchronous replica can be primary; set it to 3 for automatic failover without loss").field_path(".synchronous.replicas"))]
 #[x_kube(validation = Rule::new("self.synchronous.replicas + (has(self.asynchronous) ? self.asynchronous.replicas : 0) >= 2").message("spec.synchronous.replicas and spec.asynchronous.replicas together must be at least 2: a primary needs a secondary that holds data, and a configuration-only replica holds none; add a synchronous replica").field_path(".synchronous.replicas"))]
 #[x_kube(validation = Rule::new("self.synchronous.replicas + (has(self.asynchronous) ? self.asynchronous.replicas : 0) <= 9").message("spec.synchronous.replicas and spec.asynchronous.replicas together must be at most 9: SQL Server allows no more; remove replicas").field_path(".synchronous.replicas"))]
-#[x_kube(validation = Rule::new("!has(self.edition) || !(self.edition in ['Standard', 'StandardDeveloper']) || self.synchronous.replicas + (has(self.asynchronous) ? self.asynchronous.replicas : 0) <= 2").message("spec.edition Standard allows 2 data replicas, and a configuration-only one beside them: its groups are basic ones; remove replicas or set spec.edition to Enterprise").field_path(".edition"))]
-#[x_kube(validation = Rule::new("!has(self.edition) || !(self.edition in ['Standard', 'StandardDeveloper']) || !has(self.databases) || size(self.databases) <= 1").message("spec.databases must hold one database with edition Standard, whose groups are basic ones; make a group for each database, or set spec.edition to Enterprise").field_path(".databases"))]
-#[x_kube(validation = Rule::new("!has(self.edition) || !(self.edition in ['Standard', 'StandardDeveloper']) || !has(self.secondaryConnections) || self.secondaryConnections == 'No'").message("spec.secondaryConnections must be No with edition Standard, whose secondaries cannot be read; leave it out, or set spec.edition to Enterprise").field_path(".secondaryConnections"))]
+#[x_kube(validation = Rule::new("!has(self.edition) || !self.edition.matches('(?i)standard') || self.synchronous.replicas + (has(self.asynchronous) ? self.asynchronous.replicas : 0) <= 2").message("spec.edition Standard allows 2 data replicas, and a configuration-only one beside them: its groups are basic ones; remove replicas or set spec.edition to Enterprise").field_path(".edition"))]
+#[x_kube(validation = Rule::new("!has(self.edition) || !self.edition.matches('(?i)standard') || !has(self.databases) || size(self.databases) <= 1").message("spec.databases must hold one database with edition Standard, whose groups are basic ones; make a group for each database, or set spec.edition to Enterprise").field_path(".databases"))]
+#[x_kube(validation = Rule::new("!has(self.edition) || !self.edition.matches('(?i)standard') || !has(self.secondaryConnections) || self.secondaryConnections == 'No'").message("spec.secondaryConnections must be No with edition Standard, whose secondaries cannot be read; leave it out, or set spec.edition to Enterprise").field_path(".secondaryConnections"))]
 #[x_kube(validation = Rule::new("!has(self.configurationOnly) || self.configurationOnly.replicas <= 1").message("spec.configurationOnly.replicas must be 0 or 1: SQL Server allows one; set it to 1").field_path(".configurationOnly.replicas"))]
 #[x_kube(validation = Rule::new("!has(self.requiredSynchronizedSecondariesToCommit) || (self.requiredSynchronizedSecondariesToCommit >= 0 && self.requiredSynchronizedSecondariesToCommit <= self.synchronous.replicas - 1)").message("spec.requiredSynchronizedSecondariesToCommit must be from 0 to spec.synchronous.replicas - 1; lower it, or leave it out to have it computed").field_path(".requiredSynchronizedSecondariesToCommit"))]
 #[x_kube(validation = Rule::new("(has(self.collation) ? self.collation : 'SQL_Latin1_General_CP1_CI_AS') == (has(oldSelf.collation) ? oldSelf.collation : 'SQL_Latin1_General_CP1_CI_AS')").message("spec.collation is immutable: SQL Server takes it when its system databases are made; make another group and move the databases"))]
@@ -66,7 +66,7 @@ use std::collections::BTreeMap;
 #[x_kube(validation = Rule::new("!has(self.restoreFrom) || has(self.restoreFrom.store) || has(self.backup)").message("spec.restoreFrom needs a store; set spec.restoreFrom.store or spec.backup"))]
 #[x_kube(validation = Rule::new("has(self.backup) || !has(self.databases) || self.databases.all(database, !has(database.restoreFrom))").message("restoreFrom of a database reads the backups of this group; set spec.backup, or remove it"))]
 #[x_kube(validation = Rule::new("!has(self.backup) || !has(self.backup.drill) || !has(self.backup.drill.verify) || (has(self.databases) && self.backup.drill.verify.all(check, self.databases.exists(database, database.name == check.database)))").message("spec.backup.drill.verify names a database that is not in spec.databases; add it there, or correct the name"))]
-#[x_kube(validation = Rule::new("!has(self.twin) || !has(self.edition) || !(self.edition in ['Standard', 'StandardDeveloper'])").message("spec.twin needs distributed availability groups, which edition Standard lacks; set spec.edition to Enterprise"))]
+#[x_kube(validation = Rule::new("!has(self.twin) || !has(self.edition) || !self.edition.matches('(?i)standard')").message("spec.twin needs distributed availability groups, which edition Standard lacks; set spec.edition to Enterprise"))]
 #[x_kube(validation = Rule::new("!has(self.twin) || !has(self.secondaryConnections) || self.secondaryConnections == 'All'").message("spec.twin needs spec.secondaryConnections All, because the operator reads the copies; leave that out"))]
 #[serde(rename_all = "camelCase")]
 pub struct AvailabilityGroupSpec {
@@ -77,7 +77,11 @@ pub struct AvailabilityGroupSpec {
     /// that always stands for the same image.
     #[schemars(length(min = 1, max = 512))]
     pub image: String,
-    /// Edition of the data replicas (`MSSQL_PID`). Default: Developer, which is not licensed for production.
+    /// Edition of the data replicas (`MSSQL_PID`): Developer, Evaluation, Standard, StandardDeveloper, Enterprise,
+    /// EnterpriseCore or EnterpriseDeveloper. Default: Developer, which is not licensed for production.
+    #[serde(default, deserialize_with = "super::scalar::edition")]
+    #[schemars(with = "Option<String>", length(max = 40))]
+    #[x_kube(validation = Rule::new("self.lowerAscii().matches('^(developer( ?standard)?|evaluation|standard( ?developer)?|enterprise( ?core| ?developer)?)( edition)?$')").message("edition must be Developer, Evaluation, Standard, StandardDeveloper, Enterprise, EnterpriseCore or EnterpriseDeveloper; write one of these"))]
     pub edition: Option<Edition>,
     /// Collation of the instances. It cannot be changed later. Default: SQL_Latin1_General_CP1_CI_AS.
     #[schemars(length(min = 1, max = 128), regex(pattern = "^[A-Za-z0-9_]+$"))]
@@ -105,7 +109,7 @@ pub struct AvailabilityGroupSpec {
     #[schemars(length(max = 100))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     pub logins: Vec<Login>,
-    /// Which clients may connect to secondaries: All, ReadIntentOnly (those with `ApplicationIntent=ReadOnly`) or No.
+    /// Which clients may connect to secondaries: All, ReadIntentOnly (those with `ApplicationIntent=ReadOnly`) or "No" in quotes.
     /// Default: All, or No with edition Standard.
     pub secondary_connections: Option<SecondaryConnections>,
     /// When the operator promotes a secondary without being asked.
@@ -139,13 +143,11 @@ pub struct AvailabilityGroupSpec {
     /// Labels and annotations for every object that the operator creates for the group. Policies of a cluster may
     /// require such labels. Existing volume claims keep theirs.
     pub metadata: Option<ObjectMetadata>,
-    /// Settings of `mssql.conf`: keys in the form `section.key`, and their values as text, such as
-    /// `sqlagent.enabled: "true"`. Defaults: `network.tlsprotocols` is 1.2, and `network.forceencryption` is 1.
+    /// Settings of `mssql.conf`: as `sqlagent.enabled: true`, or by sections as
+    /// `sqlagent: {enabled: true}`. Defaults: `network.tlsprotocols` is 1.2, and `network.forceencryption` is 1.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("maxProperties" = 64))]
-    #[x_kube(validation = Rule::new("self.all(key, key.matches('^[a-zA-Z]+[.][a-zA-Z0-9_]+$'))").message("spec.configuration keys must be written section.key, as in 'sqlagent.enabled'; correct the key"))]
-    #[x_kube(validation = Rule::new("self.all(key, !key.matches('^(?i)(hadr[.].*|eula[.].*|filelocation[.].*|memory[.]memorylimitmb|network[.](tcpport|tlscert|tlskey|ipaddress))$'))").message("spec.configuration must not set hadr.*, eula.*, filelocation.*, memory.memorylimitmb, network.tcpport, network.ipaddress, network.tlscert or network.tlskey: they follow from other fields; remove the key"))]
-    pub configuration: BTreeMap<String, ConfigurationValue>,
+    pub configuration: BTreeMap<String, Scalar>,
     /// Settings of the Services for clients, such as type and annotations.
     pub services: Option<Services>,
     /// Deprecated: use `spec.twin`. Other namespaces whose `RollingUpgrade`s may name this group in `spec.geo`, such as
@@ -157,17 +159,9 @@ pub struct AvailabilityGroupSpec {
     pub paused: Option<bool>,
 }
 
-/// The value of one setting in `mssql.conf`.
-#[derive(Serialize, Deserialize, Clone, Debug, PartialEq, Eq, JsonSchema)]
-#[serde(transparent)]
-pub struct ConfigurationValue(
-    /// The text after `=`.
-    #[schemars(length(max = 1024), regex(pattern = "^[^\\x00-\\x1f]*$"))]
-    pub String,
-);
-
 /// Edition of a data replica (`MSSQL_PID`).
-#[derive(Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq, JsonSchema, strum::Display)]
+#[derive(Serialize, Clone, Copy, Debug, Default, PartialEq, Eq, strum::Display, strum::EnumString)]
+#[strum(ascii_case_insensitive)]
 #[allow(missing_docs, reason = "the words are SQL Server's own; descriptions of variants make no structural schema")]
 pub enum Edition {
     #[default]
@@ -178,7 +172,7 @@ pub enum Edition {
     EnterpriseCore,
     EnterpriseDeveloper,
     // Its value for `MSSQL_PID` differs from the name in SQL Server's own tables of editions.
-    #[strum(serialize = "DeveloperStandard")]
+    #[strum(to_string = "DeveloperStandard", serialize = "StandardDeveloper")]
     StandardDeveloper,
 }
 
@@ -302,8 +296,7 @@ pub struct UpdatePolicy {
     pub mode: Option<UpdateMode>,
     /// A text of your choice, such as `"2026-12-02"`. When it changes, every pod restarts in the same way as for
     /// another image.
-    #[schemars(length(min = 1, max = 40))]
-    pub restart: Option<String>,
+    pub restart: Option<Scalar>,
     /// When pods may restart for an update. Default: at any time.
     pub window: Option<UpdateWindow>,
 }

@@ -18,9 +18,9 @@ pub struct BackupPolicy {
     /// Seconds between two log backups, which is what may be lost when every volume is: 30 to 3600. Default: 300.
     #[x_kube(validation = Rule::new("self >= 30 && self <= 3600").message("spec.backup.logIntervalSeconds must be from 30 to 3600; leave it out for 300"))]
     pub log_interval_seconds: Option<i32>,
-    /// When full or differential backups are taken, in the five fields of a CronJob and in UTC. Default: `0 2 * * *`.
+    /// When full or differential backups are taken, as for a CronJob, in UTC unless it begins with `CRON_TZ=Europe/Berlin`. Default: `0 2 * * *`.
     #[schemars(length(max = 100))]
-    #[x_kube(validation = Rule::new("self.matches('^ *[^ ]+( +[^ ]+){4} *$')").message("spec.backup.schedule must have five fields; write '0 2 * * *' for each day at 2:00 UTC"))]
+    #[x_kube(validation = Rule::new("self.contains('@') || self.contains('TZ=') || self.matches('^[[:space:]]*[^[:space:]]+([[:space:]]+[^[:space:]]+){4}[[:space:]]*$')").message("spec.backup.schedule must have five fields; write '0 2 * * *' for each day at 2:00 UTC"))]
     pub schedule: Option<String>,
     /// Any moment of so many days can be restored. Older files are deleted: 1 to 3650. Default: 14.
     #[x_kube(validation = Rule::new("self >= 1 && self <= 3650").message("spec.backup.retentionDays must be from 1 to 3650; leave it out for 14"))]
@@ -37,18 +37,18 @@ pub struct BackupPolicy {
 pub struct Store {
     /// Host of the S3 server, which has to speak HTTPS: `s3.eu-central-1.amazonaws.com`, or with a port `s3.example:9000`.
     #[schemars(length(max = 120))]
-    #[x_kube(validation = Rule::new("self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?(:[0-9]{1,5})?$')").message("store.endpoint must be a host or host:port in lower case; remove the scheme and the path"))]
+    #[x_kube(validation = Rule::new("self.matches('^(?i)[[:space:]]*((https|s3)://)?[a-z0-9]([-a-z0-9.]*[a-z0-9])?(:[0-9]{1,5})?/*[[:space:]]*$')").message("store.endpoint must be a host that speaks HTTPS, such as https://s3.example:9000; SQL Server does not use HTTP, and the bucket belongs into store.bucket"))]
     pub endpoint: String,
-    /// Name of a bucket that exists, such as `shop-backups`.
-    #[schemars(length(max = 63))]
-    #[x_kube(validation = Rule::new("self.matches('^[a-z0-9][-a-z0-9.]+[a-z0-9]$') && !self.contains('..')").message("store.bucket must have 3 to 63 lower-case letters, digits, '-' and '.'; write a folder into store.path"))]
+    /// Name of a bucket that exists, such as `shop-backups`. A folder behind it, as in `s3://shop-backups/prod`, begins `path`.
+    #[schemars(length(max = 120))]
+    #[x_kube(validation = Rule::new("self.matches('^[[:space:]]*(s3://|/)?[a-z0-9][-a-z0-9.]{1,61}[a-z0-9](/+[a-zA-Z0-9][-a-zA-Z0-9_.]*)*/*[[:space:]]*$') && !self.contains('..')").message("store.bucket must have 3 to 63 lower-case letters, digits, '-' and '.'; write shop-backups, or s3://shop-backups/folder"))]
     pub bucket: String,
     /// Region of the bucket. Default: us-east-1.
     #[schemars(length(max = 40), regex(pattern = "^[-a-zA-Z0-9_]+$"))]
     pub region: Option<String>,
     /// Folder in the bucket, such as `prod/shop`. Each group has a folder of its own in it. Default: the namespace.
     #[schemars(length(max = 120))]
-    #[x_kube(validation = Rule::new("self.matches('^[a-zA-Z0-9][-a-zA-Z0-9_.]*(/[a-zA-Z0-9][-a-zA-Z0-9_.]*)*$')").message("store.path must consist of names with letters, digits, '-', '_' and '.', with '/' between them; remove other characters"))]
+    #[x_kube(validation = Rule::new("self.matches('^[[:space:]]*/*[a-zA-Z0-9][-a-zA-Z0-9_.]*(/+[a-zA-Z0-9][-a-zA-Z0-9_.]*)*/*[[:space:]]*$')").message("store.path must consist of names with letters, digits, '-', '_' and '.', with '/' between them; remove other characters"))]
     pub path: Option<String>,
     /// Secret with the keys `accessKeyId`, `secretAccessKey` and, for a private CA, `ca.crt`. SQL Server reads a CA only
     /// when it starts, so a new one restarts the pods, one after another.
@@ -60,10 +60,10 @@ pub struct Store {
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Drill {
-    /// When it runs, in the five fields of a CronJob and in UTC: `0 4 * * 0` is each Sunday at 4:00. It also runs at once
+    /// When it runs, as for a CronJob, in UTC unless it begins with `CRON_TZ=Europe/Berlin`: `0 4 * * 0` is each Sunday at 4:00. It also runs at once
     /// when it is new or changed.
     #[schemars(length(max = 100))]
-    #[x_kube(validation = Rule::new("self.matches('^ *[^ ]+( +[^ ]+){4} *$')").message("spec.backup.drill.schedule must have five fields; write '0 4 * * 0' for each Sunday at 4:00 UTC"))]
+    #[x_kube(validation = Rule::new("self.contains('@') || self.contains('TZ=') || self.matches('^[[:space:]]*[^[:space:]]+([[:space:]]+[^[:space:]]+){4}[[:space:]]*$')").message("spec.backup.drill.schedule must have five fields; write '0 4 * * 0' for each Sunday at 4:00 UTC"))]
     pub schedule: String,
     /// Queries that the restored databases have to answer as expected. DBCC CHECKDB runs in any case.
     #[schemars(length(max = 10))]
@@ -83,7 +83,9 @@ pub struct RestoreFrom {
     #[schemars(length(min = 1, max = 40), regex(pattern = "^[a-z]([-a-z0-9]*[a-z0-9])?$"))]
     pub group: Option<String>,
     /// The moment to go back to, such as `2026-03-01T02:10:00Z`. Default: each database gets all that the store has of it.
-    pub point_in_time: Option<Time>,
+    #[schemars(length(max = 64))]
+    #[x_kube(validation = Rule::new("self.matches('^(?i) *[0-9]{4}-[0-9]{2}-[0-9]{2}[t ]+[0-9:.,]+ *(z|utc|gmt|[-+][0-9:]+( utc)?) *$')").message("pointInTime must be a date and a time with a zone; write 2026-03-01T02:10:00Z for UTC, or '2026-03-01 03:10 +01:00'"))]
+    pub point_in_time: Option<String>,
     /// The line of backups to read, in quotes, as `kubectl quorate lines` lists it. It may be set later. Default: that of
     /// this namespace, or the only one.
     #[schemars(length(max = 8), regex(pattern = "^[0-9a-fA-F]{8}$"))]
@@ -102,7 +104,9 @@ pub struct DatabaseRestore {
     #[schemars(length(min = 1, max = 128))]
     pub database: String,
     /// The moment to go back to, such as `2026-03-01T02:10:00Z`. Default: the last one that the backups reach.
-    pub point_in_time: Option<Time>,
+    #[schemars(length(max = 64))]
+    #[x_kube(validation = Rule::new("self.matches('^(?i) *[0-9]{4}-[0-9]{2}-[0-9]{2}[t ]+[0-9:.,]+ *(z|utc|gmt|[-+][0-9:]+( utc)?) *$')").message("pointInTime must be a date and a time with a zone; write 2026-03-01T02:10:00Z for UTC, or '2026-03-01 03:10 +01:00'"))]
+    pub point_in_time: Option<String>,
     /// For a group with a twin: only the backups of this era are read, those of the group that led in it. They have the
     /// commits that a forced change of the leader has lost. Default: all backups of this group.
     #[schemars(range(min = 1))]

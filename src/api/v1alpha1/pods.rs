@@ -38,6 +38,9 @@ pub struct ConfigurationOnlyReplicas {
     #[x_kube(validation = Rule::new("self >= 0").message("replicas must not be negative; set it to 0 or 1"))]
     pub replicas: i32,
     /// Edition of this replica (`MSSQL_PID`). Default: Express.
+    #[serde(default, deserialize_with = "super::scalar::edition")]
+    #[schemars(with = "Option<String>", length(max = 40))]
+    #[x_kube(validation = Rule::new("self.lowerAscii().matches('^(express|developer( ?standard)?|evaluation|standard( ?developer)?|enterprise( ?core| ?developer)?)( edition)?$')").message("edition must be Express, Developer, Evaluation, Standard, StandardDeveloper, Enterprise, EnterpriseCore or EnterpriseDeveloper; write one of these"))]
     pub edition: Option<ConfigurationOnlyEdition>,
     /// Volumes of this replica. Default: `spec.storage`.
     pub storage: Option<Storage>,
@@ -48,7 +51,8 @@ pub struct ConfigurationOnlyReplicas {
 }
 
 /// Edition of a configuration-only replica. Express is enough.
-#[derive(Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq, JsonSchema, strum::Display)]
+#[derive(Serialize, Clone, Copy, Debug, Default, PartialEq, Eq, strum::Display, strum::EnumString)]
+#[strum(ascii_case_insensitive)]
 #[allow(missing_docs, reason = "the words are SQL Server's own")]
 pub enum ConfigurationOnlyEdition {
     #[default]
@@ -60,7 +64,7 @@ pub enum ConfigurationOnlyEdition {
     EnterpriseCore,
     EnterpriseDeveloper,
     // Its value for `MSSQL_PID` differs from the name in SQL Server's own tables of editions.
-    #[strum(serialize = "DeveloperStandard")]
+    #[strum(to_string = "DeveloperStandard", serialize = "StandardDeveloper")]
     StandardDeveloper,
 }
 

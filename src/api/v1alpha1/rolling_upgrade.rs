@@ -1,13 +1,14 @@
 //! `RollingUpgrade`: a new version of an application and its databases. One write switches users to it, and until then
 //! the upgrade can be undone without loss.
 
-use super::upgrade_status::RollingUpgradeStatus;
+use super::{scalar::Scalar, upgrade_status::RollingUpgradeStatus};
 use crate::model::upgrade::Approval;
 use crate::model::upgrade::RehearsalMode;
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
+use std::collections::BTreeMap;
 
 /// A staged upgrade of an application and its databases.
 #[skip_serializing_none]
@@ -140,7 +141,7 @@ pub struct Traffic {
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Script {
-    /// T-SQL files (`*.sql`), which run in the order of their names. Lines with GO separate batches.
+    /// T-SQL files (`*.sql`), which run in the order of the numbers in their names (`status.script`). Lines with GO separate batches.
     pub config_map: Option<ScriptFiles>,
     /// The template of your own Job. It finds the stage by the variables `QUORATE_SERVER`, `QUORATE_DATABASE`,
     /// `QUORATE_LOGIN`, `QUORATE_PASSWORD_FILE` and `QUORATE_AUTHORITIES_FILE`. `QUORATE_REHEARSAL` is true or false.
@@ -174,6 +175,11 @@ pub struct ScriptFiles {
     /// The database in which every file starts. Default: the first one of production's group, by name.
     #[schemars(length(min = 1, max = 128))]
     pub database: Option<String>,
+    /// Values for `$(name)`, `${name}` and `$name$` in the files, such as `environment: prod`. They win over `:setvar`.
+    /// They are shown in the status and the Job, so they must not be secret.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(extend("maxProperties" = 100))]
+    pub variables: BTreeMap<String, Scalar>,
 }
 
 /// A Job that the user defines.
@@ -196,9 +202,8 @@ pub struct Verification {
     /// The query, such as `SELECT COUNT(*) FROM dbo.invoice`. Only the first column of its first row is compared.
     #[schemars(length(min = 1, max = 8192))]
     pub query: String,
-    /// The expected value, as text. A number needs quotation marks: `"1"`.
-    #[schemars(length(max = 1024))]
-    pub expect: String,
+    /// The expected value: a text, a number, or true or false for a bit.
+    pub expect: Scalar,
 }
 
 /// How long production may be read-only, and which logins may still connect to its primary.

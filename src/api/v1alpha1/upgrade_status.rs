@@ -1,5 +1,6 @@
 //! The status of a staged upgrade, which also contains the record from which the next operator continues.
 
+use crate::model::upgrade::ScriptStatus;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
@@ -29,6 +30,8 @@ pub struct RollingUpgradeStatus {
     pub endpoints: Vec<EndpointStatus>,
     /// How long production has been read-only. After that time: how long it was.
     pub read_only: Option<ReadOnlyStatus>,
+    /// The files of `spec.script.configMap`.
+    pub script: Option<ScriptStatus>,
     /// The last rehearsal of this attempt.
     pub rehearsal: Option<RehearsalStatus>,
     /// The last moment of the old version, for `restoreFrom.pointInTime`. Only if production has `spec.backup`.

@@ -5,12 +5,13 @@ use crate::{
         access::{SECRETS, named},
         tls::BEGIN,
     },
-    k8s::{Kube, text},
+    k8s::Kube,
     model::{
         Group,
         backup::{ACCESS_KEY_ID, SECRET_ACCESS_KEY, STORE_AUTHORITIES},
         group::Pods,
     },
+    text,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::Instant;
@@ -41,7 +42,9 @@ impl Secrets {
             // An API server that does not answer is reported for the other Secrets of the group.
             let Ok(found) = named(kube, group, name, &[ACCESS_KEY_ID, SECRET_ACCESS_KEY]).await else { continue };
             let remedy = |why| format!("{why}; to go on: give it the keys {ACCESS_KEY_ID} and {SECRET_ACCESS_KEY}");
-            let bundle = found.map(|(secret, _)| text(&secret, STORE_AUTHORITIES).unwrap_or_default());
+            let bundle = found.map(|(secret, _)| {
+                secret.get(STORE_AUTHORITIES).map(|file| text::certificates(file)).unwrap_or_default()
+            });
             match bundle.map_err(remedy).and_then(|bundle| certificates(name, &bundle)) {
                 Ok(certificates) => {
                     self.wrong.remove(name);
@@ -71,7 +74,7 @@ fn certificates(secret: &str, bundle: &str) -> Result<Vec<String>, String> {
     let found: Vec<_> = blocks.filter(is_base64).map(|block| format!("{BEGIN}{block}{END}\n")).collect();
     if bundle.len() > LONGEST || found.is_empty() && !bundle.trim().is_empty() {
         return Err(format!(
-            "{STORE_AUTHORITIES} of Secret {secret} is no PEM file of at most 12 KiB; to go on: put only the CA of the store there"
+            "{STORE_AUTHORITIES} of Secret {secret} is no PEM or DER file of at most 12 KiB; to go on: put only the CA of the store there"
         ));
     }
     Ok(found)

@@ -269,7 +269,7 @@ impl Actor<'_> {
         let login = runner(&sql_step::attempt(&desired.name, attempt));
         let run = ScriptRun { desired, attempt, stage, login: &login, order };
         let job = match &desired.script {
-            Script::Files { config_map, .. } => resources::upgrade::script_job(&run, config_map),
+            Script::Files { config_map, variables, .. } => resources::upgrade::script_job(&run, config_map, variables),
             Script::Job(template) => resources::upgrade::own::job(&run, template),
         };
         self.shared.kube.create_if_absent(&self.labelled(job)).await

@@ -4,6 +4,7 @@ mod act;
 mod logins;
 mod observe;
 mod publish;
+mod script;
 mod slot;
 mod spec;
 mod state;

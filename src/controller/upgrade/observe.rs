@@ -22,14 +22,13 @@ use crate::{
     },
     model::{
         ReplicaName, Slot,
-        name::hash,
         upgrade::{self as model, DesiredUpgrade, Place},
     },
     resources::{
         PASSWORD,
         upgrade::{STANDBY, job_name, script_name},
     },
-    sql::{self, Secret, script},
+    sql::{self, Secret},
 };
 use futures::future::{join_all, join3};
 use std::{
@@ -51,6 +50,7 @@ struct Surroundings {
     services: BTreeMap<String, ServiceView>,
     /// The script as it is now.
     script: Script,
+    script_files: Option<model::ScriptStatus>,
 }
 
 /// The observation of a pass, and access to the instances.
@@ -154,6 +154,7 @@ impl Observer {
             geo,
             traffic: traffic(&surroundings, &desired),
             script: surroundings.script,
+            script_files: surroundings.script_files,
             job,
             lasting,
             answers: Vec::new(),
@@ -208,7 +209,8 @@ impl Observer {
             let found = shared.kube.services_with_pods(&place.namespace, std::slice::from_ref(&place.endpoint)).await?;
             services.extend(found.into_values().map(|service| (service_name(desired, place), service)));
         }
-        let surroundings = Surroundings { services, script: script(shared, desired).await };
+        let (script, script_files) = super::script::read(shared, desired).await;
+        let surroundings = Surroundings { services, script, script_files };
         self.surroundings = Some((Instant::now(), surroundings.clone()));
         Ok(surroundings)
     }
@@ -264,40 +266,6 @@ async fn read_logs(
 /// The rehearsal that is under way.
 fn rehearsal(record: &Record) -> Option<&Rehearsal> {
     record.open_rehearsal().filter(|_| record.step == UpgradeStep::Rehearsing)
-}
-
-async fn script(shared: &Shared, desired: &DesiredUpgrade) -> Script {
-    match &desired.script {
-        model::Script::Files { config_map, .. } => match shared.kube.files(&desired.namespace, config_map).await {
-            Err(error) => Script::Unknown(error.to_string()),
-            Ok(None) => Script::Wrong(format!("ConfigMap {config_map} does not exist; apply it")),
-            Ok(Some(files)) => match script::Script::new(files) {
-                Ok(script) => Script::Ready(script.sha256),
-                Err(faults) => Script::Wrong(faults.join("; ")),
-            },
-        },
-        model::Script::Job(template) => {
-            let template = serde_json::Value::Object(template.clone());
-            match flaw(&template) {
-                None => Script::Ready(hash(&template.to_string())),
-                Some(flaw) => Script::Wrong(flaw.into()),
-            }
-        }
-    }
-}
-
-/// What the template of a Job lacks. The user has to name the service account, so that the Job never runs
-/// with the default one by mistake.
-fn flaw(template: &serde_json::Value) -> Option<&'static str> {
-    let containers = template.pointer("/template/spec/containers").and_then(serde_json::Value::as_array);
-    let account = template.pointer("/template/spec/serviceAccountName").and_then(serde_json::Value::as_str);
-    if containers.is_none_or(Vec::is_empty) {
-        Some("job.template has no template.spec.containers; name the container that runs")
-    } else if account.is_none_or(str::is_empty) {
-        Some("job.template has no template.spec.serviceAccountName; name the service account that it runs as")
-    } else {
-        None
-    }
 }
 
 /// The name of a copy's Service, with its namespace if that is another one.

@@ -48,6 +48,11 @@ pub fn status(
         online: online(observation),
         endpoints: endpoints(observation),
         read_only: record.and_then(|record| read_only(record, observation.at)),
+        // Later changes of the ConfigMap are not what this attempt has run.
+        script: match record.is_none_or(Record::is_preparing) {
+            true => observation.script_files.clone(),
+            false => object.status.as_ref().and_then(|status| status.script.clone()),
+        },
         rehearsal: record.and_then(|record| rehearsal(record, observation.at)),
         restore_point: own.and_then(|record| restore_point(object, observation, record)),
         databases: own.map(|record| databases(observation, record)).unwrap_or_default(),

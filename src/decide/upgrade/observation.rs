@@ -27,6 +27,9 @@ pub struct Observation {
     pub traffic: Option<Traffic>,
     /// The script as it is now, which may differ from the one that the attempt began with.
     pub script: Script,
+    /// The names of its files, for the status.
+    #[serde(skip)]
+    pub script_files: Option<crate::model::upgrade::ScriptStatus>,
     /// The Job that runs the script in this step: that of the rehearsal, or that of the real run.
     pub job: Job,
     /// How long this operator process has seen this step with this state of the Job.

@@ -3,7 +3,7 @@
 use super::{AUTHORITIES, CREDENTIALS, ScriptRun, UPGRADE, authorities, complete, credentials, own_container, stays};
 use crate::model::upgrade::WAIT_CONTAINER;
 use crate::resources::{
-    PASSWORD, merged, namespace_variable,
+    PASSWORD, merged, namespace_variable, verbatim,
     workload::{USER, mount},
 };
 use serde_json::{Map, Value, json};
@@ -24,7 +24,7 @@ pub fn job(run: &ScriptRun<'_>, template: &Map<String, Value>) -> Value {
     let variables = [
         ("QUORATE_SERVER", format!("{host},{port}")),
         ("QUORATE_REHEARSAL", run.order.lent.is_some().to_string()),
-        ("QUORATE_DATABASE", run.order.database.to_string()),
+        ("QUORATE_DATABASE", verbatim(run.order.database.as_str())),
         ("QUORATE_LOGIN", run.login.into()),
         ("QUORATE_PASSWORD_FILE", format!("{CREDENTIALS}/{PASSWORD}")),
         ("QUORATE_AUTHORITIES_FILE", format!("{AUTHORITIES}/ca.crt")),

@@ -1,12 +1,16 @@
 //! The files of a script: which ones belong to it, their order, and one hash over all of them.
 
-use super::split::{self, Batch};
+use super::{
+    names,
+    split::{self, Batch, MOST_FAULTS},
+    variables::Variables,
+};
 use crate::sql::hex;
 use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Longest name of a file. With the prefix `quorate_file:` it becomes the name of an extended property, a `sysname`.
-const LONGEST_NAME: usize = 115;
+/// Longest name of a file, as for any key of a ConfigMap.
+const LONGEST_NAME: usize = 253;
 
 /// One file, checked and cut into batches.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,30 +25,59 @@ pub struct File {
 /// A script whose files are all checked and can be run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Script {
-    /// In the order of the bytes of their names.
+    /// In the order in which they run.
     pub files: Vec<File>,
-    /// [`sha256`] of the script.
+    /// The names of `*.sql` files that do not run, such as undo files.
+    pub skipped: Vec<String>,
+    /// [`sha256`] of the files, in which each variable counts as a file `$NAME.sql`.
     pub sha256: String,
 }
 
 impl Script {
-    /// Selects the files that belong to the script (see [`counts`]) and checks all of them. Errors: a sentence for each
-    /// file that cannot be run, or a single one if there is no file.
+    /// A script without variables from outside.
     pub fn new<N: AsRef<str>, B: AsRef<[u8]>>(files: impl IntoIterator<Item = (N, B)>) -> Result<Self, Vec<String>> {
-        let files = in_order(files);
-        if files.is_empty() {
-            return Err(vec!["*.sql: there is no such file: a script has at least one".into()]);
+        Self::with_variables(files, &BTreeMap::new())
+    }
+
+    /// Selects the files that belong to the script (see [`counts`]) and checks those that run. Errors: a sentence for each
+    /// of the first faults.
+    pub fn with_variables<N: AsRef<str>, B: AsRef<[u8]>>(
+        files: impl IntoIterator<Item = (N, B)>,
+        given: &BTreeMap<String, String>,
+    ) -> Result<Self, Vec<String>> {
+        let all = in_order(files);
+        let sequence = names::sequence(all.keys().map(String::as_str)).map_err(first_faults)?;
+        if sequence.is_empty() {
+            let apart = if all.is_empty() { "" } else { " but undo files" };
+            return Err(vec![format!("*.sql: there is no such file{apart}: a script has at least one")]);
         }
-        let (mut checked, mut faults, mut names) = (Vec::new(), Vec::new(), BTreeSet::new());
-        for (name, bytes) in &files {
-            let named = check_name(name, names.insert(name.to_ascii_lowercase()));
-            match named.and_then(|()| split::batches(name, bytes.as_ref())) {
-                Ok(batches) => checked.push(File { name: name.clone(), sha256: hex(&Sha256::digest(bytes)), batches }),
-                Err(fault) => faults.push(fault),
+        let mut variables = Variables::new(given);
+        let mut files = Vec::new();
+        let mut faults = Vec::new();
+        let mut seen = BTreeSet::new();
+        for (name, bytes) in sequence.into_iter().filter_map(|name| all.get_key_value(name)) {
+            faults.extend(check_name(name, seen.insert(name.to_ascii_lowercase())).err());
+            match split::batches(name, bytes.as_ref(), &mut variables) {
+                Ok(batches) => files.push(File { name: name.clone(), sha256: hex(&Sha256::digest(bytes)), batches }),
+                Err(more) => faults.extend(more),
             }
         }
-        if faults.is_empty() { Ok(Self { files: checked, sha256: sha256(files) }) } else { Err(faults) }
+        if !faults.is_empty() {
+            return Err(first_faults(faults));
+        }
+        let skipped = all.keys().filter(|name| !seen.contains(&name.to_ascii_lowercase())).cloned().collect();
+        let contents = all.iter().map(|(name, bytes)| (name.clone(), bytes.as_ref()));
+        let values = given.iter().map(|(name, value)| (format!("${name}.sql"), value.as_bytes()));
+        Ok(Self { files, skipped, sha256: sha256(contents.chain(values)) })
     }
+}
+
+fn first_faults(mut faults: Vec<String>) -> Vec<String> {
+    if faults.len() > MOST_FAULTS {
+        faults.truncate(MOST_FAULTS);
+        faults.push("there is more".into());
+    }
+    faults
 }
 
 /// Whether a file of this name belongs to a script: `*.sql` in any case, unless it begins with a dot. Other files in
@@ -117,6 +150,16 @@ mod tests {
     }
 
     #[test]
+    fn variables_last_from_file_to_file_and_change_the_hash() {
+        let all = [("V10__b.sql", "SELECT $(a)"), ("V9__a.sql", ":setvar A 1"), ("U9__a.sql", "SELECT '")];
+        let plain = Script::new(all).unwrap();
+        let given = Script::with_variables(all, &[("a".into(), "2".into())].into()).unwrap();
+        assert_eq!([&plain, &given].map(|it| it.files[1].batches[0].text.as_str()), ["SELECT 1", "SELECT 2"]);
+        assert_ne!(plain.sha256, given.sha256);
+        assert_eq!(plain.skipped, ["U9__a.sql"]);
+    }
+
+    #[test]
     fn a_hash_of_a_file_is_what_sha256sum_prints() {
         let script = Script::new(files(&[("a.sql", "SELECT 1\n")])).unwrap();
         assert_eq!(script.files[0].sha256, "a0a22c9dfa428cdce6fb3e58a40d4052335e17e5fbe42efc2f17f9ca813be62c");
@@ -124,7 +167,7 @@ mod tests {
 
     #[test]
     fn every_file_that_cannot_be_run_is_named() {
-        let long = format!("{}.sql", "x".repeat(112));
+        let long = format!("{}.sql", "x".repeat(250));
         let bad =
             [("a.sql", "SELECT '"), ("b.sql", "SELECT 1"), ("B.SQL", "SELECT 1"), ("ä.sql", "SELECT 1"), (&long, "")];
         let faults = Script::new(files(&bad)).unwrap_err();

@@ -3,8 +3,8 @@
 //!
 //! | File | What it holds |
 //! |---|---|
-//! | `split.rs` | cuts a file into batches, as sqlcmd does; pure |
-//! | `files.rs` | which files belong to the script, their order and their hash; pure |
+//! | `split.rs`, `directive.rs`, `variables.rs` | cuts a file into batches, as sqlcmd does; pure |
+//! | `files.rs`, `names.rs` | which files belong to the script, their order and their hash; pure |
 //! | `statements.rs` | guard, lock and journal as T-SQL |
 //! | `client.rs` | the single session, which ends at its deadline and at SIGTERM |
 //! | `wait.rs` | the session in which a pod waits for the promotion |
@@ -27,12 +27,15 @@
 //! see distributed groups, and the guard refuses to run.
 
 mod client;
+mod directive;
 mod failed;
 mod files;
+mod names;
 mod order;
 mod run;
 mod split;
 mod statements;
+mod variables;
 mod wait;
 
 pub use files::{File, Script, counts, sha256};

@@ -1,14 +1,18 @@
-//! Cuts a file of T-SQL into batches at lines with GO, as sqlcmd does. The batches are sent one by one.
+//! Cuts a file of T-SQL into batches at lines with GO, and replaces its variables, as sqlcmd does.
 //!
 //! GO belongs to the client, not to T-SQL (SQL Server docs, "SQL Server utilities statements - GO"). Inside a comment
-//! (comments nest), a string or a quoted identifier it has no meaning. Directives that only sqlcmd understands are
-//! refused, because the script would mean something else without them.
+//! (comments nest), a string or a quoted identifier it has no meaning.
 
-/// Most times that `GO n` may run a batch.
-const MOST_TIMES: u32 = 10_000;
+use super::{
+    directive::{self, Directive},
+    variables::Variables,
+};
+use crate::text::{BOM, unicode};
 
-/// Most bytes of a variable's name that are read. No name in SQL Server is longer.
-const LONGEST_NAME: usize = 128;
+/// Reading ends after so many faults.
+pub const MOST_FAULTS: usize = 10;
+/// Ctrl-Z, with which `copy` of Windows ends a file.
+const END_OF_FILE: char = '\u{1a}';
 
 /// The text between two lines with GO.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,32 +28,31 @@ pub struct Batch {
 }
 
 /// Cuts a file into batches. Those that only contain blanks and comments are left out. Errors: why the file cannot be run
-/// and how to correct it, in a sentence that begins with `file:line`.
-pub fn batches(file: &str, bytes: &[u8]) -> Result<Vec<Batch>, String> {
-    let fault = |(line, what): (u32, String)| format!("{file}:{line}: {what}");
-    let text = text(bytes).map_err(fault)?;
-    let mut cut = Cut::default();
-    for line in text.split_inclusive('\n') {
-        cut.line(line).map_err(|what| fault((cut.number, what)))?;
+/// and how to correct it, in sentences that begin with `file:line`.
+pub fn batches(file: &str, bytes: &[u8], variables: &mut Variables) -> Result<Vec<Batch>, Vec<String>> {
+    let decoded = unicode(bytes);
+    let mut cut = Cut { number: 1, has_code_page: decoded.is_none(), ..Cut::default() };
+    let text = decoded.unwrap_or_else(|| encoding_rs::WINDOWS_1252.decode_without_bom_handling(bytes).0);
+    if text.contains('\0') {
+        return Err(vec![format!("{file}:1: it has a character of zero, so it is no text: save it as UTF-8")]);
     }
-    cut.end().map_err(fault)
-}
-
-/// The text of a file without its byte order mark. Errors: the line, and what is wrong there.
-fn text(bytes: &[u8]) -> Result<&str, (u32, String)> {
-    let bytes = bytes.strip_prefix(b"\xEF\xBB\xBF").unwrap_or(bytes);
-    let at = |end: usize| 1 + lines(bytes.get(..end).unwrap_or_default());
-    let remedy = "save the file as UTF-8; UTF-16 and code pages are not read";
-    let text = std::str::from_utf8(bytes).map_err(|error| (at(error.valid_up_to()), format!("not UTF-8: {remedy}")))?;
-    match text.find('\0') {
-        Some(found) => Err((at(found), format!("a character of zero: {remedy}"))),
-        None => Ok(text),
+    let mut rest = &*text;
+    while !rest.is_empty() && !cut.gives_up(variables) {
+        // A byte order mark stands where two files were joined.
+        let (line, after) = rest.split_at(rest.find(['\r', '\n', BOM, END_OF_FILE]).unwrap_or(rest.len()));
+        let length = if after.starts_with("\r\n") { 2 } else { after.chars().next().map_or(0, char::len_utf8) };
+        let (end, after) = after.split_at(length);
+        cut.line(line, end, variables);
+        cut.number += u32::from(end.starts_with(['\r', '\n']));
+        rest = after;
     }
-}
-
-/// Number of line ends in a text.
-fn lines(bytes: &[u8]) -> u32 {
-    u32::try_from(bytes.iter().filter(|byte| **byte == b'\n').count()).unwrap_or(u32::MAX - 1)
+    if !cut.gives_up(variables) {
+        cut.end();
+    }
+    match cut.faults.is_empty() {
+        true => Ok(cut.batches),
+        false => Err(cut.faults.iter().map(|(line, what)| format!("{file}:{line}: {what}")).collect()),
+    }
 }
 
 /// What surrounds the current position.
@@ -60,166 +63,170 @@ enum Within {
     /// Block comments, which nest. The number is their depth.
     Comment(u32),
     /// A string or a quoted identifier that ends with this character. Two of these characters in a row belong to the text.
-    Quoted(u8),
+    Quoted(char),
 }
 
 #[derive(Default)]
 struct Cut {
     batches: Vec<Batch>,
+    /// Each with its line.
+    faults: Vec<(u32, String)>,
     /// Text of the batch so far.
     text: String,
+    /// The same in capitals, without blanks, comments and what stands in quotes.
+    code: String,
     /// First line of the batch.
     first: u32,
-    /// Whether the batch contains anything to run.
-    code: bool,
+    /// Its last line that is not blank.
+    last: u32,
     /// Number of the current line.
     number: u32,
     within: Within,
     /// Line in which the comment or the quotes began.
     opened: u32,
+    /// The file is not Unicode, so only ASCII is known to be read right.
+    has_code_page: bool,
+    is_in_undo: bool,
 }
 
 impl Cut {
-    /// Reads the next line, including its line end.
-    fn line(&mut self, line: &str) -> Result<(), String> {
-        self.number += 1;
-        if self.within == Within::Code {
-            refuse_directive(line)?;
-            if let Some(times) = separator(line) {
-                self.close(times?);
-                return Ok(());
-            }
+    fn fault(&mut self, line: u32, what: String) {
+        if self.faults.iter().all(|(_, known)| *known != what) {
+            self.faults.push((line, what));
         }
+    }
+
+    fn gives_up(&self, variables: &Variables) -> bool {
+        self.faults.len() >= MOST_FAULTS || variables.is_exhausted()
+    }
+
+    fn line(&mut self, line: &str, end: &str, variables: &mut Variables) {
         if self.text.is_empty() {
             self.first = self.number;
         }
-        self.scan(line)?;
-        self.text.push_str(line);
-        Ok(())
-    }
-
-    /// Follows comments and quotes through a line.
-    fn scan(&mut self, line: &str) -> Result<(), String> {
-        let bytes = line.as_bytes();
-        let (mut at, mut blank) = (0, true);
-        while let Some(&byte) = bytes.get(at) {
-            let next = bytes.get(at + 1).copied();
-            let mut taken = 1;
-            match (self.within, byte, next) {
-                (Within::Comment(depth), b'/', Some(b'*')) => (self.within, taken) = (Within::Comment(depth + 1), 2),
-                (Within::Comment(depth), b'*', Some(b'/')) => {
-                    (self.within, taken) = (if depth > 1 { Within::Comment(depth - 1) } else { Within::Code }, 2);
-                    if depth == 1 && blank {
-                        refuse_late_separator(line.get(at + 2..).unwrap_or_default())?;
-                    }
-                }
-                (Within::Comment(_), ..) => {}
-                (Within::Quoted(end), ..) if byte != end => refuse_variable(line.get(at..).unwrap_or_default())?,
-                (Within::Quoted(end), _, Some(twice)) if twice == end => taken = 2,
-                (Within::Quoted(_), ..) => self.within = Within::Code,
-                (Within::Code, b'-', Some(b'-')) => return Ok(()),
-                (Within::Code, b'/', Some(b'*')) => (self.within, taken) = (self.open(Within::Comment(1)), 2),
-                (Within::Code, b'\'' | b'"', _) => self.within = self.open(Within::Quoted(byte)),
-                (Within::Code, b'[', _) => self.within = self.open(Within::Quoted(b']')),
-                (Within::Code, ..) => refuse_variable(line.get(at..).unwrap_or_default())?,
+        let is_code = self.within == Within::Code;
+        self.is_in_undo = directive::begins_undo(line).filter(|_| is_code).unwrap_or(self.is_in_undo);
+        match if is_code { directive::read(line) } else { Ok(None) } {
+            _ if self.is_in_undo => {}
+            Ok(None) => self.scan(line, variables),
+            Ok(Some(Directive::Go(times))) => return self.close(times),
+            Ok(Some(Directive::Set(arguments))) => {
+                self.check_code_page(arguments.is_ascii());
+                variables.set(arguments).unwrap_or_else(|what| self.fault(self.number, what));
             }
-            let code = !matches!(self.within, Within::Comment(_)) && taken == 1 && !byte.is_ascii_whitespace();
-            blank &= !code;
-            self.code |= code;
-            at += taken;
+            Ok(Some(Directive::Needless)) => {}
+            Err(what) => self.fault(self.number, what),
         }
-        Ok(())
+        if end.is_empty() || end.ends_with('\n') || matches!(self.within, Within::Quoted(_)) {
+            self.text.push_str(end);
+        } else if end == "\r" || !line.is_empty() {
+            self.text.push('\n');
+        }
     }
 
-    fn open(&mut self, within: Within) -> Within {
-        self.opened = self.number;
-        within
+    /// Follows comments and quotes through a line, and adds it to the batch.
+    fn scan(&mut self, line: &str, variables: &mut Variables) {
+        if !line.trim().is_empty() {
+            self.last = self.number;
+        }
+        let code_before = self.code.len();
+        let mut rest = line;
+        while !rest.is_empty() && !self.gives_up(variables) {
+            if let Some(length) = self.variable(rest, variables) {
+                rest = rest.split_at(length).1;
+                continue;
+            }
+            let (taken, after) = rest.split_at(self.advance(rest));
+            self.text.push_str(taken);
+            rest = after;
+            // Tools do not agree whether it ends a batch there.
+            let follows_comment = taken == "*/" && self.within == Within::Code && self.code.len() == code_before;
+            if follows_comment && directive::separator(rest).is_some() {
+                self.fault(self.number, "GO stands behind a comment on its line: give it a line of its own".into());
+            }
+        }
+    }
+
+    /// Adds the value of the placeholder with which `rest` begins, and returns the length of the placeholder.
+    fn variable(&mut self, rest: &str, variables: &mut Variables) -> Option<usize> {
+        let quote = match self.within {
+            Within::Comment(_) => return None,
+            Within::Quoted(end) => Some(end),
+            Within::Code => None,
+        };
+        let (length, value) = variables.replace(self.text.chars().next_back(), rest, quote)?;
+        match value {
+            Ok(value) => self.text.push_str(&value),
+            Err(what) => self.fault(self.number, what),
+        }
+        self.code.push('$');
+        Some(length)
+    }
+
+    /// Reads the next character, or several that belong together. Returns their length.
+    fn advance(&mut self, rest: &str) -> usize {
+        let mut chars = rest.chars();
+        let first = chars.next().unwrap_or_default();
+        let (next, length) = match (self.within, first, chars.next()) {
+            (Within::Comment(depth), '/', Some('*')) => (Within::Comment(depth + 1), 2),
+            (Within::Comment(1), '*', Some('/')) => (Within::Code, 2),
+            (Within::Comment(depth), '*', Some('/')) => (Within::Comment(depth - 1), 2),
+            (Within::Quoted(end), _, Some(second)) if first == end && second == end => return 2,
+            (Within::Quoted(end), ..) if first == end => (Within::Code, 1),
+            (Within::Code, '-', Some('-')) => return rest.len(),
+            (Within::Code, '/', Some('*')) => (Within::Comment(1), 2),
+            (Within::Code, '\'' | '"', _) => (Within::Quoted(first), 1),
+            (Within::Code, '[', _) => (Within::Quoted(']'), 1),
+            (same, ..) => (same, first.len_utf8()),
+        };
+        let is_comment = matches!(next, Within::Comment(_));
+        self.check_code_page(is_comment || first.is_ascii());
+        if self.within == Within::Code {
+            self.opened = self.number;
+            self.code.extend((!is_comment && !first.is_ascii_whitespace()).then(|| first.to_ascii_uppercase()));
+        }
+        self.within = next;
+        length
+    }
+
+    fn check_code_page(&mut self, is_harmless: bool) {
+        if self.has_code_page && !is_harmless {
+            let what = "a character here is in a code page, and nothing says in which: save the file as UTF-8";
+            self.fault(self.number, what.into());
+        }
     }
 
     /// Ends the batch before the current line.
     fn close(&mut self, times: u32) {
         let text = std::mem::take(&mut self.text);
-        if std::mem::take(&mut self.code) {
-            let last = self.first + lines(text.trim_end().as_bytes());
-            self.batches.push(Batch { text, first: self.first, last, times });
+        let code = std::mem::take(&mut self.code);
+        if code.split("RAISERROR(").skip(1).any(stops_only_sqlcmd) {
+            let what = "this batch has a RAISERROR with state 127, which ends the classic sqlcmd but is no error: give it \
+                severity 16, as in RAISERROR('..', 16, 127)";
+            self.fault(self.first, what.into());
+        }
+        if !code.is_empty() {
+            self.batches.push(Batch { text, first: self.first, last: self.last, times });
         }
     }
 
-    fn end(mut self) -> Result<Vec<Batch>, (u32, String)> {
+    fn end(&mut self) {
         let (open, end) = match self.within {
-            Within::Code => {
-                self.close(1);
-                return Ok(self.batches);
-            }
+            Within::Code => return self.close(1),
             Within::Comment(_) => ("comment", "*/"),
-            Within::Quoted(b'\'') => ("string", "'"),
-            Within::Quoted(b'"') => ("quoted name", "\""),
+            Within::Quoted('\'') => ("string", "'"),
+            Within::Quoted('"') => ("quoted name", "\""),
             Within::Quoted(_) => ("name in brackets", "]"),
         };
-        Err((self.opened, format!("the {open} that begins here has no end: close it with {end}")))
+        self.fault(self.opened, format!("the {open} that begins here has no end: close it with {end}"));
     }
 }
 
-/// How often a line with GO says that the batch before it runs. `None`: the line is no such line.
-fn separator(line: &str) -> Option<Result<u32, String>> {
-    // The end is only trimmed once the line is known to be a GO line. A line may be long and contain many comments.
-    let line = line.trim_start();
-    let rest = line.get(..2).filter(|word| word.eq_ignore_ascii_case("GO")).and_then(|_| line.get(2..))?;
-    if rest.starts_with(|c: char| c.is_alphanumeric() || "_@#$".contains(c)) {
-        return None;
-    }
-    let count = rest.split("--").next().unwrap_or_default().trim();
-    if count.is_empty() {
-        return Some(Ok(1));
-    }
-    let times = count.parse().ok().filter(|times| (1..=MOST_TIMES).contains(times));
-    Some(times.ok_or_else(|| {
-        format!(
-            "only a count from 1 to {MOST_TIMES} and a line comment may follow GO, and {count:?} does: \
-             give GO a line of its own, or write [GO] if it is a name"
-        )
-    }))
-}
-
-/// Refuses a line with GO after a comment, because tools do not agree whether it ends a batch.
-fn refuse_late_separator(rest: &str) -> Result<(), String> {
-    match separator(rest) {
-        Some(_) => Err("GO stands behind a comment on its line: give it a line of its own".into()),
-        None => Ok(()),
-    }
-}
-
-/// Refuses a line that sqlcmd would interpret itself.
-fn refuse_directive(line: &str) -> Result<(), String> {
-    let line = line.trim();
-    let word = line.split_whitespace().next().unwrap_or_default();
-    let remedy = match word.to_ascii_lowercase().as_str() {
-        ":r" => "put that file's text here, or the file beside this one: files are run in the order of their names",
-        ":setvar" => "write the value where it is used",
-        ":on" => "leave it out: the first error ends the run",
-        ":connect" => "leave it out: the script runs in the database of the upgrade and nowhere else",
-        "quit" | "exit" if word == line => {
-            "leave it out, or use RAISERROR to end the run; write it in brackets if it is a name"
-        }
-        _ if word.starts_with("!!") => "run programs in a Job of your own",
-        // `::` is T-SQL, as in ENDPOINT::name.
-        _ if word.starts_with(':') && word.chars().nth(1).is_some_and(char::is_alphabetic) => "leave it out",
-        _ => return Ok(()),
-    };
-    Err(format!("{word} is a directive of sqlcmd, which does not run here: {remedy}"))
-}
-
-/// Refuses `$(name)`, which sqlcmd replaces everywhere, even in strings.
-fn refuse_variable(rest: &str) -> Result<(), String> {
-    let Some(rest) = rest.strip_prefix("$(") else { return Ok(()) };
-    let end = rest.bytes().take(LONGEST_NAME + 1).position(|byte| byte == b')');
-    let Some(name) = end.and_then(|end| rest.get(..end)) else { return Ok(()) };
-    if name.is_empty() || !name.chars().all(|c| c.is_alphanumeric() || "_-".contains(c)) {
-        return Ok(());
-    }
-    Err(format!(
-        "$({name}) is a variable of sqlcmd, which does not run here: write the value, or N'$' + N'({name})' where the text itself is meant"
-    ))
+/// Whether these arguments of RAISERROR give state 127 to a mere message, which the driver does not pass on
+/// (microsoft/go-sqlcmd issue 76).
+fn stops_only_sqlcmd(arguments: &str) -> bool {
+    let mut numbers = arguments.split([',', ')']).skip(1).map(|number| number.parse::<u8>().ok());
+    matches!([numbers.next(), numbers.next()], [Some(Some(..=10)), Some(Some(127))])
 }
 
 #[cfg(test)]

@@ -3,7 +3,10 @@
 
 use super::{BARRIER, DONE, JOURNAL, Order, STAGE};
 use crate::{
-    model::{DatabaseName, name::literal},
+    model::{
+        DatabaseName,
+        name::{hash, literal},
+    },
     sql::catalog,
 };
 
@@ -92,8 +95,10 @@ pub fn set(database: &DatabaseName, name: &str, value: &str) -> String {
     )
 }
 
+/// The name of an extended property has at most 128 characters.
 fn entry(file: &str) -> String {
-    format!("{JOURNAL}{file}")
+    let whole = format!("{JOURNAL}{file}");
+    if whole.len() <= 128 { whole } else { format!("{whole:.100}~{}", hash(file)) }
 }
 
 fn property(name: &str) -> String {

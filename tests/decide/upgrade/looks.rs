@@ -44,6 +44,7 @@ impl World {
             heard: None,
             traffic,
             script: self.script.clone(),
+            script_files: None,
             job: match self.step() {
                 UpgradeStep::Rehearsing => self.lent.job.clone().unwrap_or(Job::Absent),
                 _ => self.job.clone(),

@@ -116,7 +116,11 @@ impl World {
             uid: "u".into(),
             slots: [SIDES[PRODUCTION], SIDES[STAGE]].map(|name| (GroupName::new(name).unwrap(), String::new())),
             traffic: "shop".into(),
-            script: upgrade::Script::Files { config_map: "shop-v2-sql".into(), database: None },
+            script: upgrade::Script::Files {
+                config_map: "shop-v2-sql".into(),
+                database: None,
+                variables: Default::default(),
+            },
             script_time: Duration::from_secs(600),
             pauses: false,
             read_only: Duration::from_secs(60),

@@ -100,7 +100,10 @@ impl Containers {
     fn order(&self, container: &Container) -> Result<(Script, Order), String> {
         let argument = |name: &str| argument(container, name);
         let folder = volume_at(container, &argument("folder")?)?;
-        let script = Script::new(self.files(container, &folder)?).map_err(|faults| format!("{faults:?}"))?;
+        let given = values(container, "variable");
+        let given = given.iter().filter_map(|it| it.split_once('=')).map(|(name, value)| (name.into(), value.into()));
+        let script = Script::with_variables(self.files(container, &folder)?, &given.collect())
+            .map_err(|faults| format!("{faults:?}"))?;
         if argument("sha256")? != script.sha256 {
             return Err("nothing was run: the files are not those that the upgrade was started with".into());
         }
@@ -301,7 +304,8 @@ fn with_namespace(container: &Container) -> Container {
     let mut env = container.object["spec"]["containers"][0]["env"].as_array().into_iter().flatten();
     let variable = env.find(|it| it["valueFrom"]["fieldRef"]["fieldPath"] == "metadata.namespace");
     let Some(name) = variable.and_then(|it| it["name"].as_str()) else { return container.clone() };
-    let text = container.object.to_string().replace(&format!("$({name})"), &container.namespace);
+    let expand = |part: &str| part.replace(&format!("$({name})"), &container.namespace);
+    let text = container.object.to_string().split("$$").map(expand).collect::<Vec<_>>().join("$");
     Container { object: Arc::new(serde_json::from_str(&text).unwrap()), ..container.clone() }
 }
 

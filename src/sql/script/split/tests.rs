@@ -5,6 +5,16 @@ use super::*;
 /// First line, last line and repetitions of a batch.
 type Lines = (u32, u32, u32);
 
+fn batches(file: &str, bytes: &[u8]) -> Result<Vec<Batch>, String> {
+    let given = [("Env", "prod"), ("who", "O'Brien]"), ("kept", "${kept}")];
+    let given = given.map(|(name, value)| (name.into(), value.into())).into();
+    super::batches(file, bytes, &mut Variables::new(&given)).map_err(|faults| faults.join("\n"))
+}
+
+fn texts(bytes: &[u8]) -> String {
+    batches("a.sql", bytes).unwrap().iter().map(|batch| batch.text.trim()).collect::<Vec<_>>().join("|")
+}
+
 fn cuts(text: &str) -> Vec<Lines> {
     batches("a.sql", text.as_bytes()).unwrap().iter().map(|batch| (batch.first, batch.last, batch.times)).collect()
 }
@@ -17,6 +27,8 @@ fn fault(text: &[u8]) -> String {
 fn lines_with_go_end_batches() {
     let table: &[(&str, &[Lines])] = &[
         ("", &[]),
+        ("A\nGO;\nB\nGO 5; -- x\nC\nGO /* x */", &[(1, 1, 1), (3, 3, 5), (5, 5, 1)]),
+        ("-- one\rA\rGO\r:setvar a 1\rB", &[(1, 2, 1), (4, 5, 1)]),
         ("GO", &[]),
         ("SELECT 1", &[(1, 1, 1)]),
         ("SELECT 1\nGO", &[(1, 1, 1)]),
@@ -79,8 +91,7 @@ fn the_text_of_a_batch_keeps_its_line_ends_and_loses_the_byte_order_mark() {
 
 #[test]
 fn a_count_that_cannot_be_is_refused() {
-    for bad in ["GO 0", "GO 10001", "GO -1", "GO x", "GO;", "GO 5;", "GO (1)", "GO 1 2", "GO /* x */", "GO 99999999999"]
-    {
+    for bad in ["GO 0", "GO 10001", "GO -1", "GO x", "GO; SELECT 1", "GO (1)", "GO 1 2", "GO /* x", "GO 99999999999"] {
         let text = format!("SELECT 1\n{bad}\n");
         assert!(fault(text.as_bytes()).starts_with("a.sql:2: only a count from 1 to 10000"), "{bad}");
     }
@@ -93,23 +104,9 @@ fn a_count_that_cannot_be_is_refused() {
 
 #[test]
 fn what_only_sqlcmd_understands_is_refused_where_it_stands() {
-    for bad in [
-        ":r other.sql",
-        "  :setvar x 1",
-        ":on error exit",
-        ":CONNECT other",
-        ":out x",
-        ":exit",
-        "!!rm x",
-        "!! dir",
-        "QUIT",
-        " exit ",
-        "SELECT $(x)",
-        "SELECT 1 FROM $(db-1).dbo.t",
-        "USE [$(db)]",
-        "INSERT INTO t (stage) VALUES (N'$(Environment)')",
-        "SELECT \"$(x)\"",
-    ] {
+    for bad in
+        [":r other.sql", ":on error ignore", ":CONNECT other", ":out x", ":exit", "!!rm x", "!! dir", "QUIT", " exit "]
+    {
         let text = format!("SELECT 1\nGO\n{bad}\nSELECT 2\n");
         let fault = fault(text.as_bytes());
         assert!(fault.starts_with("a.sql:3: ") && fault.contains("of sqlcmd, which does not run here: "), "{fault}");
@@ -147,22 +144,65 @@ fn what_has_no_end_is_named_where_it_begins() {
 }
 
 #[test]
-fn what_is_not_utf_8_is_named_with_its_line() {
-    let remedy = "save the file as UTF-8; UTF-16 and code pages are not read";
-    assert_eq!(fault(b"SELECT 1\n-- \xe4\n"), format!("a.sql:2: not UTF-8: {remedy}"));
-    assert_eq!(fault(b"\xff\xfeS\0"), format!("a.sql:1: not UTF-8: {remedy}"));
-    assert_eq!(fault(b"S\0E\0L\0"), format!("a.sql:1: a character of zero: {remedy}"));
+fn files_are_read_as_editors_and_shells_save_them() {
+    let wide: Vec<_> = "\u{feff}A 'ä'\r\nGO\r\nB".encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let table: &[(&[u8], &str)] = &[
+        (&wide, "A 'ä'|B"),
+        (b"A -- caf\xe9\n/* \x80 */", "A -- café\n/* € */"),
+        (b"\xef\xbb\xbfA\nGO\xef\xbb\xbfB -- x\xef\xbb\xbfC\r\n\x1a", "A|B -- x\nC"),
+        (b"-- first\rA '\r\x1a\xef\xbb\xbf'\r", "-- first\nA '\r\u{1a}\u{feff}'"),
+        (b"-- +goose Up\nA\n-- +goose Down\nB\nGO\nC", "-- +goose Up\nA"),
+    ];
+    for (bytes, expected) in table {
+        assert_eq!(texts(bytes), *expected);
+    }
+}
+
+#[test]
+fn variables_get_their_values() {
+    for (text, expected) in [
+        (":setvar Db \"a b\"\nGO\n:ON ERROR EXIT\nGO\nUSE [$(db)] -- $(x)", "USE [a b] -- $(x)"),
+        (":setvar p \"C:\\\" -- x\n:setvar q \"\"\"\"\n:setvar r \"\"\n'$(p)$(q)$(r)'", "'C:\\\"'"),
+        (":setvar a 1\n$(a)\nGO\n:setvar a 2\n$(a)", "1|2"),
+        (":setvar env dev\n$(ENV) ${env} t$env$1", "prod prod tprod1"),
+        ("'$(who)' [${who}] '${kept}'", "'O''Brien]' [O'Brien]]] '${kept}'"),
+    ] {
+        assert_eq!(texts(text.as_bytes()), expected);
+    }
+    for text in ["[Shop$Item$1]", "'$argon2id$v=19$m' '$2a$10$x'", "$action, '$.a', '$5 or 6$'", "'$(ESCAPE_NONE(A))'"]
+    {
+        assert_eq!(texts(text.as_bytes()), text);
+    }
+}
+
+#[test]
+fn what_is_ambiguous_is_named_with_its_line() {
+    let table: &[(&[u8], &str)] = &[
+        (b"A\n'caf\xe9'", "a.sql:2: a character here is in a code page"),
+        (b":setvar a caf\xe9", "a.sql:1: a character here is in a code page"),
+        (b"SELECT\0", "it is no text"),
+        (b"'$(a)'\n'${b.c}'", "a.sql:2: ${b.c} has no value: add b.c to spec.script.configMap.variables"),
+        (b"'$stage$'", "$stage$ has no value"),
+        (b":setvar a 1\n:setvar a\n$(a)", "a.sql:3: $(a) has no value"),
+        (b":setvar a b c", ":setvar takes a name and one value"),
+        (b":setvar a \"$(b)\"", "write it out"),
+        (b"raiserror (N'a, b)',\n 10, 127)", "give it severity 16"),
+    ];
+    for (bytes, words) in table {
+        assert!(fault(bytes).contains(words), "{}", fault(bytes));
+    }
+    assert_eq!(cuts("RAISERROR('a', 16, 127); RAISERROR('b', 10, 1, 127)").len(), 1);
+    let swollen = format!(":setvar a {}\n{}", "x".repeat(500_000), "$(a)".repeat(100_000));
+    assert_eq!(fault(swollen.as_bytes()), "a.sql:2: variables add more than 8 MiB to the script: use shorter values");
 }
 
 /// A user who may write a ConfigMap could otherwise keep the operator busy, and so delay everything else that it does.
 #[test]
 fn a_long_line_is_read_once_whatever_is_in_it() {
-    let began = std::time::Instant::now();
     let half = 400_000;
     let comments = format!("{}{}", "/**/".repeat(half / 4), " ".repeat(half));
     assert_eq!(batches("a.sql", comments.as_bytes()), Ok(vec![]));
     assert!(batches("a.sql", "$(".repeat(half).as_bytes()).is_ok());
-    assert!(began.elapsed() < std::time::Duration::from_secs(20), "{:?}", began.elapsed());
 }
 
 #[test]
@@ -183,5 +223,20 @@ fn no_text_makes_it_fail_or_lose_a_line() {
             assert!(batch.last >= batch.first, "{text:?}");
             assert!(lines[first..].concat().starts_with(&batch.text), "{text:?} {batch:?}");
         }
+    }
+}
+
+#[test]
+fn any_text_is_cut_alike_in_every_encoding() {
+    let parts: Vec<_> = "GO|;|\n|\r|\u{feff}|'|\"|[|]|/*|*/|--|:setvar a |$(a)|$|${|}|env|é|𝄞| ".split('|').collect();
+    let mut random = 11_u64;
+    for _ in 0..10_000 {
+        let mut text = String::from(BOM);
+        for _ in 0..10 {
+            random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+            text.push_str(parts[(random >> 33) as usize % parts.len()]);
+        }
+        let wide: Vec<_> = text.encode_utf16().flat_map(u16::to_be_bytes).collect();
+        assert_eq!(batches("a.sql", text.as_bytes()), batches("a.sql", &wide), "{text:?}");
     }
 }

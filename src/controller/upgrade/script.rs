@@ -1,0 +1,53 @@
+//! Reads and checks the script of an upgrade.
+
+use crate::{
+    controller::shared::Shared,
+    decide::upgrade::observation::Script,
+    model::{
+        name::hash,
+        upgrade::{self as model, DesiredUpgrade, ScriptStatus},
+    },
+    sql::script,
+};
+
+/// Most names in a list of the status.
+const MOST_NAMES: usize = 1_000;
+
+pub async fn read(shared: &Shared, desired: &DesiredUpgrade) -> (Script, Option<ScriptStatus>) {
+    let without_files = match &desired.script {
+        model::Script::Files { config_map, variables, .. } => {
+            match shared.kube.files(&desired.namespace, config_map).await {
+                Err(error) => Script::Unknown(error.to_string()),
+                Ok(None) => Script::Wrong(format!("ConfigMap {config_map} does not exist; apply it")),
+                Ok(Some(files)) => match script::Script::with_variables(files, variables) {
+                    Ok(script) => {
+                        let files = script.files.into_iter().map(|file| file.name).take(MOST_NAMES).collect();
+                        let skipped = script.skipped.into_iter().take(MOST_NAMES).collect();
+                        return (Script::Ready(script.sha256), Some(ScriptStatus { files, skipped }));
+                    }
+                    Err(faults) => Script::Wrong(faults.join("; ")),
+                },
+            }
+        }
+        model::Script::Job(template) => {
+            let template = serde_json::Value::Object(template.clone());
+            flaw(&template)
+                .map_or_else(|| Script::Ready(hash(&template.to_string())), |flaw| Script::Wrong(flaw.into()))
+        }
+    };
+    (without_files, None)
+}
+
+/// What the template of a Job lacks. The user has to name the service account, so that the Job never runs
+/// with the default one by mistake.
+fn flaw(template: &serde_json::Value) -> Option<&'static str> {
+    let containers = template.pointer("/template/spec/containers").and_then(serde_json::Value::as_array);
+    let account = template.pointer("/template/spec/serviceAccountName").and_then(serde_json::Value::as_str);
+    if containers.is_none_or(Vec::is_empty) {
+        Some("job.template has no template.spec.containers; name the container that runs")
+    } else if account.is_none_or(str::is_empty) {
+        Some("job.template has no template.spec.serviceAccountName; name the service account that it runs as")
+    } else {
+        None
+    }
+}
