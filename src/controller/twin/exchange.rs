@@ -29,7 +29,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// How often the two exchange heartbeats, and how often while the leader changes or an upgrade waits for them.
-const EVERY: (Duration, Duration) = (Duration::from_secs(5), Duration::from_millis(250));
+const EVERY: (Duration, Duration) = (Duration::from_secs(5), Duration::from_millis(100));
 /// How long a pass waits for an answer, while the primary serves.
 pub const WAIT: Duration = Duration::from_millis(300);
 /// Time limit for reading the twin, login included.

@@ -209,7 +209,11 @@ impl Observer {
             let found = shared.kube.services_with_pods(&place.namespace, std::slice::from_ref(&place.endpoint)).await?;
             services.extend(found.into_values().map(|service| (service_name(desired, place), service)));
         }
-        let (script, script_files) = super::script::read(shared, desired).await;
+        let (script, script_files) = match &self.surroundings {
+            // A change of the script counts no more then.
+            Some((_, known)) if step.is_read_only() => (known.script.clone(), known.script_files.clone()),
+            _ => super::script::read(shared, desired).await,
+        };
         let surroundings = Surroundings { services, script, script_files };
         self.surroundings = Some((Instant::now(), surroundings.clone()));
         Ok(surroundings)

@@ -168,7 +168,8 @@ pub fn terminate(view: &View<'_>) -> Plan {
         return view.wait(Reason::Terminating, format!("waiting for the databases of {forwarder} to open"));
     }
     // A commit quorum keeps the promoted databases closed (error 988) until the secondaries of the stage follow.
-    if !resumes(view.stage).is_empty() {
+    let is_closed = view.record.inputs.databases.iter().any(|name| its.marks(name).is_none());
+    if is_closed && !resumes(view.stage).is_empty() {
         return view.wait(Reason::Terminating, "the secondaries of the stage go on");
     }
     if let Some(plan) = proven(view, forwarder, its) {

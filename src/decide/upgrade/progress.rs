@@ -37,7 +37,7 @@ pub struct Following {
 }
 
 impl Progress {
-    /// Whether production is read-only, or about to be. The twins then exchange heartbeats four times a second.
+    /// Whether production is read-only, or about to be. The twins then exchange heartbeats ten times a second.
     pub fn is_urgent(&self) -> bool {
         match self {
             Self::Leads(leading, reason) => leading.step.is_read_only() || *reason == Reason::Starting,

@@ -71,7 +71,9 @@ pub fn verify(view: &View<'_>) -> Plan {
         let message = format!("{} of {} pods of Service {} are ready", endpoint.ready, endpoint.pods, endpoint.name);
         return view.wait(Reason::Verifying, message);
     }
-    view.next(UpgradeStep::Switching, Reason::Verifying, "every check passed")
+    let record = view.record.to(UpgradeStep::Switching, view.observation.at);
+    let claim = record.allows(Approval::Switch).then(|| View { record: &record, ..*view }.claim(FenceState::On));
+    Plan::write(record, Reason::Verifying, "every check passed").wave(claim)
 }
 
 /// Makes the fence permanent, checks the logins and production's last commit, and routes users to the stage.

@@ -73,8 +73,7 @@ impl<'a> View<'a> {
     pub fn wait(&self, reason: Reason, message: impl Into<String>) -> Plan {
         let plan = Plan::new(reason, message);
         let is_urgent = self.record.step.is_read_only() || self.record.step == UpgradeStep::RollingBack;
-        let pause = if self.observation.lasting < FIRST_SECONDS { QUICK } else { SOON };
-        if is_urgent { plan.recheck(pause) } else { plan }
+        if is_urgent { plan.recheck(quick_pause(self.observation)) } else { plan }
     }
 
     /// Asks production's group for a fence in this state.
@@ -182,4 +181,9 @@ pub fn link_name(uid: &str) -> GroupName {
 
 pub fn write_mark(group: &Group, name: &ReplicaName, database: &DatabaseName, mark: Mark, value: &str) -> Step {
     Step::Sql(SqlStep::WriteMark { at: at(group, name), database: database.clone(), mark, value: value.into() })
+}
+
+/// The pause between two passes that production's writers wait for.
+pub fn quick_pause(observation: &Observation) -> Duration {
+    if observation.lasting < FIRST_SECONDS { QUICK } else { SOON }
 }
