@@ -92,7 +92,7 @@ fn engine(name: &str) -> Result<FailoverEngine, String> {
 }
 
 /// The switches that are on or off, by their variable.
-fn on_or_off(switches: &mut Switches) -> [(&'static str, &mut bool); 48] {
+fn on_or_off(switches: &mut Switches) -> [(&'static str, &mut bool); 49] {
     [
         ("STANDIN_FOLLOWS_LOWER_NUMBERS", &mut switches.follows_lower_numbers),
         ("STANDIN_RESTARTS_AS_PRIMARY", &mut switches.restarts_as_primary),
@@ -124,6 +124,7 @@ fn on_or_off(switches: &mut Switches) -> [(&'static str, &mut bool); 48] {
         ("STANDIN_FAILOVER_FORKS", &mut switches.failover_forks),
         ("STANDIN_LOG_BACKUP_BREAKS_SEEDING", &mut switches.log_backup_breaks_seeding),
         ("STANDIN_BACKUP_DELAYS_OFFLINE", &mut switches.backup_delays_offline),
+        ("STANDIN_TOO_LARGE_IS_3236", &mut switches.too_large_is_3236),
         ("STANDIN_SECOND_BACKUP_WAITS", &mut switches.second_backup_waits),
         ("STANDIN_IDLE_LOG_STANDS_STILL", &mut switches.idle_log_stands_still),
         ("STANDIN_URL_NEEDS_SYSADMIN", &mut switches.url_needs_sysadmin),

@@ -190,8 +190,11 @@ pub struct Switches {
     /// A URL without a credential fails with error 86 of the operating system, as users report. Otherwise it fails with
     /// 50, as the documentation says.
     pub missing_credential_is_86: bool,
-    /// Bytes of a backup that fit into one S3 object (3236, 3238). `None`: 10,000 parts, as the documentation says.
+    /// Bytes of a backup that fit into one S3 object. `None`: 10,000 parts, as the documentation says.
     pub object_holds: Option<usize>,
+    /// A backup that does not fit fails with 3236 or 3238, whose texts say so. Otherwise with 3202 and system error 87 (SQL
+    /// Server docs, "Back up to URL for S3: best practices and troubleshooting").
+    pub too_large_is_3236: bool,
     /// The scripts fail (912), and the instance ends at every start. Seen (N): microsoft/mssql-docker issue 267.
     pub upgrade_fails: bool,
     /// While these scripts run, logins get 17187 (not ready for connections) and not 18401. The documentation lists both
@@ -329,6 +332,7 @@ const DEFAULTS: Switches = Switches {
     keys_are_alphanumeric: false,
     missing_credential_is_86: false,
     object_holds: None,
+    too_large_is_3236: false,
     upgrade_fails: false,
     upgrade_is_not_ready: false,
     prints_version: true,

@@ -83,7 +83,22 @@ pub struct Chain {
     /// `None`: all data backups went to NUL, so that nobody can restore anything.
     pub kept: Option<u64>,
     pub key: Option<Key>,
+    #[serde(default)]
+    pub settings: Settings,
 }
+
+/// Settings that go with a database into its backups and to its copies.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Settings {
+    /// The SID of `dbo`, which RESTORE does not change (SQL Server docs, "MSSQLSERVER_15517"). `None`: that of `sa`.
+    pub owner: Option<Vec<u8>>,
+    pub is_contained: bool,
+    /// An index into [`DURABILITIES`]. Commits are durable all the same.
+    pub delayed_durability: u8,
+}
+
+/// SQL Server docs, "Control transaction durability".
+pub const DURABILITIES: [&str; 3] = ["DISABLED", "ALLOWED", "FORCED"];
 
 impl Chain {
     pub fn new(name: &str) -> Self {

@@ -103,6 +103,10 @@ impl Device {
         Ok(Reader { stripes: self.stripes(&known, size)?, device: self, known })
     }
 
+    pub fn cannot_write(&self, error: OsError) -> Message {
+        Message::new(3202, 16, format!("Write on \"{}\" failed: {error}", self.name))
+    }
+
     /// Opens one of `count` devices. A file grows by the new set unless INIT or FORMAT is said. An object cannot grow, and
     /// only FORMAT replaces it.
     pub async fn writer(self, count: usize, init: bool, format: bool) -> SqlResult<Writer> {
@@ -146,7 +150,7 @@ pub fn other_count(name: &str, has: usize, named: usize) -> Message {
 
 impl Writer {
     pub async fn write(&self, label: &Label, content: Bytes, part: usize, moved: Moved<'_>) -> SqlResult<()> {
-        let failed = |error| Message::new(3202, 16, format!("Write on \"{}\" failed: {error}", self.device.name));
+        let failed = |error| self.device.cannot_write(error);
         let label = label.write().map_err(|_| failed(OsError::DEVICE))?;
         match &self.device.place {
             Place::Nowhere => Ok(()),

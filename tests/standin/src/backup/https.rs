@@ -39,6 +39,7 @@ impl OsError {
     pub const END_OF_FILE: Self = Self(38);
     pub const NOT_SUPPORTED: Self = Self(50);
     pub const WRONG_PASSWORD: Self = Self(86);
+    pub const WRONG_PARAMETER: Self = Self(87);
     pub const FULL: Self = Self(112);
     pub const DEVICE: Self = Self(1117);
     const TIMEOUT: Self = Self(12_002);
@@ -56,6 +57,7 @@ impl fmt::Display for OsError {
             Self::END_OF_FILE => "Reached the end of the file.",
             Self::NOT_SUPPORTED => "The request is not supported.",
             Self::WRONG_PASSWORD => "The specified network password is not correct.",
+            Self::WRONG_PARAMETER => "The parameter is incorrect.",
             Self::FULL => "There is not enough space on the disk.",
             Self::DEVICE => "The request could not be performed because of an I/O device error.",
             _ => "failed to retrieve text for this error. Reason: 15105",
@@ -142,9 +144,12 @@ impl Https {
 #[async_trait::async_trait]
 impl HttpService for Https {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        let is_upload = request.method() == "PUT";
         let answer = timeout(PATIENCE, self.send(request)).await.unwrap_or(Err(OsError::TIMEOUT));
         let failure = match answer.as_ref().map(|answer| answer.status().as_u16()) {
             Ok(401 | 403) => OsError::DENIED,
+            // As with Object Lock (SQL Server docs, "Back up to URL for S3: best practices and troubleshooting").
+            Ok(400) if is_upload => OsError::WRONG_PARAMETER,
             Ok(300..500) => OsError::NOT_SUPPORTED,
             Ok(507) => OsError::FULL,
             Ok(_) => OsError::DEVICE,

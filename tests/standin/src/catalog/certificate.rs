@@ -107,6 +107,10 @@ impl Catalog {
         let year = 365 * 86_400_000_000;
         let (der, key) = match source {
             CertificateSource::New { subject, start, expiry } => {
+                // The limit on Linux (SQL Server docs, CREATE CERTIFICATE). Which error it gives is a guess.
+                if subject.chars().count() > 64 {
+                    return Err(invalid());
+                }
                 let start = date(start.as_ref(), now)?;
                 let expiry = date(expiry.as_ref(), start.saturating_add(year))?;
                 if expiry <= start {

@@ -127,6 +127,10 @@ impl Data {
 }
 
 impl Identity for Catalog {
+    fn takes_contained(&self) -> bool {
+        self.read().contained_in_use
+    }
+
     fn endpoint(&self) -> Option<Endpoint> {
         let data = self.read();
         let endpoint = data.endpoint.as_ref()?;

@@ -80,6 +80,12 @@ pub struct Data {
     /// "Configure a distributed availability group"). `None`: `sa`.
     #[serde(default)]
     pub seeds_as: Option<Vec<u8>>,
+    /// The option `contained database authentication`, as `sp_configure` has set it.
+    #[serde(default)]
+    pub contained_configured: bool,
+    /// The same after RECONFIGURE.
+    #[serde(default)]
+    pub contained_in_use: bool,
 }
 
 pub struct Catalog {

@@ -20,7 +20,14 @@ pub(super) struct Arriving {
 }
 
 impl Following<'_> {
-    pub(super) fn image(&mut self, database: String, lsn: u64, fork: u64, size: u64) -> io::Result<Vec<Frame>> {
+    pub(super) fn image(
+        &mut self,
+        database: String,
+        is_contained: bool,
+        lsn: u64,
+        fork: u64,
+        size: u64,
+    ) -> io::Result<Vec<Frame>> {
         let mut row = Seeding::new(&database, self.partner, false, size, self.shared.now());
         let taken = self.shared.database(&database).is_some();
         // A forwarder needs no GRANT CREATE ANY DATABASE: seen (N, 2025), DocteurAtomic/sqlserver-hadr, module 14.
@@ -42,7 +49,7 @@ impl Following<'_> {
             let refused = match (granted, taken && (!ours || is_stuck)) {
                 (false, _) => Some(203),
                 (true, true) => Some(223),
-                (true, false) => None,
+                (true, false) => (is_contained && !self.shared.identity.takes_contained()).then_some(215),
             };
             if let Some(failure) = refused {
                 (row.state, row.failure, row.ended) = ("FAILED", failure, Some(row.started));

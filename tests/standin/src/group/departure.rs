@@ -83,7 +83,9 @@ impl Serving<'_> {
         let size = bytes.len() as u64;
         // After a failover, the new copy has to back up the log from where the last backup ended.
         let mut earlier = database.stretch(self.shared.chain(name).kept.unwrap_or(lsn), lsn);
-        send_within(&mut self.writer, &Frame::Image { database: name.into(), lsn, fork, size }, limit).await?;
+        let is_contained = self.shared.chain(name).settings.is_contained;
+        send_within(&mut self.writer, &Frame::Image { database: name.into(), is_contained, lsn, fork, size }, limit)
+            .await?;
         for records in std::mem::take(&mut earlier.records).chunks(BATCH) {
             earlier.records = records.to_vec();
             send_within(&mut self.writer, &Frame::Earlier(earlier.clone()), limit).await?;

@@ -191,7 +191,9 @@ impl<'a> Following<'a> {
                     Ok(vec![])
                 })
             }
-            Frame::Image { database, lsn, fork, size } => self.image(database, lsn, fork, size),
+            Frame::Image { database, is_contained, lsn, fork, size } => {
+                self.image(database, is_contained, lsn, fork, size)
+            }
             Frame::Earlier(stretch) => {
                 if let Some(image) = &mut self.arriving {
                     image.earlier.push(stretch);

@@ -28,4 +28,8 @@ pub trait Identity: Send + Sync {
     /// Whether this certificate was imported here, no matter which permissions its owner has. The side that opens a
     /// connection checks only this while `Switches::checks_outbound` is off.
     fn knows(&self, certificate: &[u8]) -> bool;
+    /// Whether a contained database may arrive (SQL Server docs, "Contained databases with Always On availability groups").
+    fn takes_contained(&self) -> bool {
+        false
+    }
 }

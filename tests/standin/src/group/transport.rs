@@ -104,6 +104,7 @@ pub enum Frame {
     /// The image of a database follows.
     Image {
         database: String,
+        is_contained: bool,
         /// Position of the image in the log.
         lsn: u64,
         /// Fork at that position.

@@ -32,7 +32,11 @@ impl Session {
         let (security, own) = self.security(&database)?;
         let may = security.is_member(own, "db_owner") || self.holds("IMPERSONATE ANY LOGIN", &On::Server);
         let found = security.principal(name).filter(|user| user.kind == 'S' && (may || user.id == own));
-        let user = found.map(|user| user.id).ok_or_else(|| {
+        // SQL Server docs, "MSSQLSERVER_15517".
+        let owner = self.server.instance.shared().chain(&database).settings.owner;
+        let has_owner =
+            owner.is_none_or(|sid| self.server.catalog.read().logins.values().any(|login| login.sid == sid));
+        let user = found.map(|user| user.id).filter(|id| *id != 1 || has_owner).ok_or_else(|| {
             Message::new(
                 15_517,
                 16,

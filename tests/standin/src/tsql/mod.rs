@@ -25,6 +25,7 @@ mod run;
 pub mod schema;
 mod secure;
 pub mod session;
+mod settings;
 pub mod state;
 mod trigger;
 mod whole;

@@ -32,15 +32,15 @@ impl Session {
             | "ANSI_NULL_DFLT_ON"
             | "NUMERIC_ROUNDABORT"
             | "TEXTSIZE"
-            | "LANGUAGE"
-            | "DATEFORMAT"
-            | "DATEFIRST"
             | "TRANSACTION"
             | "DEADLOCK_PRIORITY"
             | "CURSOR_CLOSE_ON_COMMIT"
             | "STATISTICS"
             | "ANSI_DEFAULTS" => {}
             "IMPLICIT_TRANSACTIONS" | "FMTONLY" | "NOEXEC" | "PARSEONLY" if !on => {}
+            "LANGUAGE" if value.to_ascii_uppercase().trim_end_matches(['\'', ']']).ends_with("US_ENGLISH") => {}
+            "DATEFORMAT" if value.trim_matches('\'').eq_ignore_ascii_case("MDY") => {}
+            "DATEFIRST" if value == "7" => {}
             "ROWCOUNT" if value == "0" => {}
             _ => return Err(not_supported(&format!("SET {option} {value}"))),
         }

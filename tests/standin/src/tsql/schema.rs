@@ -49,6 +49,8 @@ pub struct Schema {
     pub objects: Vec<ObjectInfo>,
     /// The schemas other than dbo, each with the `principal_id` of its owner.
     pub schemas: Vec<(String, i32)>,
+    /// The names of its DDL triggers.
+    pub triggers: Vec<String>,
 }
 
 fn failed(error: rusqlite::Error) -> Message {
@@ -99,6 +101,8 @@ impl Schema {
             let names = statement.query_map([], |row| row.get(0))?.collect::<rusqlite::Result<Vec<String>>>()?;
             let procedure = |name| ObjectInfo { name, kind: 'P', columns: vec![] };
             schema.objects.extend(names.into_iter().map(procedure));
+            let mut statement = connection.prepare_cached("SELECT name FROM `~modules` WHERE kind = 'T'")?;
+            schema.triggers = statement.query_map([], |row| row.get(0))?.collect::<rusqlite::Result<_>>()?;
             let mut statement = connection.prepare_cached("SELECT name, owner FROM `~schemas` ORDER BY name")?;
             let rows = statement.query_map([], |row| Ok((row.get(0)?, row.get(1)?)))?;
             schema.schemas = rows.collect::<rusqlite::Result<_>>()?;

@@ -23,7 +23,7 @@ impl Session {
                     Message::new(262, 14, "CREATE DATABASE permission denied in database 'master'.")
                 })?;
                 instance.create_database(name).await?;
-                self.server.catalog.own_database(name, &self.login)
+                self.set_owner(name, &self.login)
             }
             DatabaseStatement::Drop { names, if_exists } => {
                 for name in names {
@@ -55,6 +55,16 @@ impl Session {
             DatabaseStatement::CreateKey(certificate, bits) => self.create_encryption_key(certificate, *bits),
             DatabaseStatement::Encryption(name, used) => {
                 self.alters(name).and_then(|()| self.set_encryption(name, *used))
+            }
+            DatabaseStatement::Reconfigure => self.reconfigure(),
+            DatabaseStatement::Containment(name, is_contained) => {
+                self.alters(name)?;
+                self.may_contain(*is_contained, "alter")?;
+                self.change_settings(name, |settings| settings.is_contained = *is_contained)
+            }
+            DatabaseStatement::DelayedDurability(name, level) => {
+                self.alters(name)?;
+                self.change_settings(name, |settings| settings.delayed_durability = *level)
             }
             DatabaseStatement::Checkpoint => {
                 let database = self.database.clone();

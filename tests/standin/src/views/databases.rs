@@ -1,7 +1,9 @@
 //! `sys.databases` and related views.
 
 use super::{Rows, View, groups::STATE, int, lsn, maybe, text};
-use crate::{instance::DatabaseMoment, store::whole::FIRST_SIZE, tsql::state::State, value::Value};
+use crate::{
+    backup::chain::DURABILITIES, instance::DatabaseMoment, store::whole::FIRST_SIZE, tsql::state::State, value::Value,
+};
 use std::sync::LazyLock;
 
 /// The columns of `sys.databases` (SQL Server docs, the page of that name).
@@ -56,6 +58,7 @@ fn databases(state: &State, _: &str) -> Rows {
 fn value(state: &State, name: &str, database: &DatabaseMoment, column: &str) -> Option<Value> {
     let major = i64::from(state.server.major());
     let model = if database.entry.full { (1, "FULL") } else { (3, "SIMPLE") };
+    let settings = &database.entry.chain.settings;
     Some(match column {
         "name" | "physical_database_name" => text(name),
         "database_id" => int(database.entry.id),
@@ -83,15 +86,13 @@ fn value(state: &State, name: &str, database: &DatabaseMoment, column: &str) -> 
         "replica_id" => maybe(database.group, |(replica, _)| Value::Guid(replica)),
         "group_database_id" => maybe(database.group, |(_, id)| Value::Guid(id)),
         "is_encrypted" => Value::Bit(database.entry.chain.key.as_ref().is_some_and(|key| key.used)),
-        "containment_desc" => text("NONE"),
+        "containment" => int(settings.is_contained),
+        "containment_desc" => text(if settings.is_contained { "PARTIAL" } else { "NONE" }),
         "target_recovery_time_in_seconds" => int(60),
-        "delayed_durability_desc" => text("DISABLED"),
+        "delayed_durability" => int(settings.delayed_durability),
+        "delayed_durability_desc" => text(*DURABILITIES.get(usize::from(settings.delayed_durability))?),
         "catalog_collation_type_desc" => text("DATABASE_DEFAULT"),
-        "user_access"
-        | "snapshot_isolation_state"
-        | "containment"
-        | "delayed_durability"
-        | "catalog_collation_type" => int(0),
+        "user_access" | "snapshot_isolation_state" | "catalog_collation_type" => int(0),
         _ => return None,
     })
 }

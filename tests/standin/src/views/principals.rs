@@ -18,6 +18,15 @@ pub(super) const VIEWS: &[View] = &[
         rows: principals,
     },
     View {
+        key: "sys.triggers",
+        columns: "name sysname, parent_class tinyint, is_disabled bit",
+        permission: None,
+        rows: |state, database| {
+            let names = of(state, database).into_iter().flat_map(|described| &described.schema.triggers);
+            names.map(|name| vec![text(name), int(0), Value::Bit(false)]).collect()
+        },
+    },
+    View {
         key: "sys.database_role_members",
         columns: "role_principal_id int, member_principal_id int",
         permission: None,
@@ -44,6 +53,8 @@ fn of<'a>(state: &'a State, database: &str) -> Option<&'a Described> {
 fn principals(state: &State, database: &str) -> Rows {
     let Some(described) = of(state, database) else { return vec![] };
     let created = Value::DateTime(state.data.created);
+    let shared = state.server.instance.shared();
+    let owner = shared.database(database).and_then(|database| shared.chain(database.name()).settings.owner);
     let rows = described.security.principals.iter().map(|principal| {
         let role = principal.kind == 'R';
         let fixed = role && principal.id >= 16_384;
@@ -57,7 +68,7 @@ fn principals(state: &State, database: &str) -> Rows {
             created.clone(),
             created.clone(),
             if role { int(1) } else { Value::Null },
-            maybe(principal.sid.clone(), Value::Binary),
+            maybe(owner.as_ref().filter(|_| principal.id == 1).or(principal.sid.as_ref()).cloned(), Value::Binary),
             Value::Bit(fixed),
             int(authentication),
             text(if authentication == 1 { "INSTANCE" } else { "NONE" }),

@@ -55,14 +55,14 @@ fn host_info(_: &State, _: &str) -> Rows {
     vec![vec![text("Linux"), text("Ubuntu"), text("22.04"), text(""), Value::Null, int(0)]]
 }
 
-fn configurations(_: &State, _: &str) -> Rows {
+fn configurations(state: &State, _: &str) -> Rows {
     let known = [
         (101, "recovery interval (min)", 0, 0, 32_767, true),
         (518, "show advanced options", 0, 0, 1, false),
         (1539, "max degree of parallelism", 0, 0, 32_767, true),
         (1543, "min server memory (MB)", 0, 0, i32::MAX, true),
         (1544, "max server memory (MB)", i32::MAX, 128, i32::MAX, true),
-        (16_393, "contained database authentication", 0, 0, 1, false),
+        (16_393, "contained database authentication", i32::from(state.data.contained_in_use), 0, 1, false),
     ];
     let rows = known.into_iter().map(|(id, name, value, least, most, advanced)| {
         vec![

@@ -189,6 +189,7 @@ impl Job<'_> {
             return Err(Message::new(3135, 16, text));
         }
         ends_before(header, stop)?;
+        self.session.may_contain(header.chain.settings.is_contained, "restore")?;
         if header.order.kind != Kind::Full {
             return restore.continues(header, stop);
         }

@@ -6,6 +6,7 @@ use crate::{
         device::{Device, Place, Writer},
         file::{Header, Kind, Label, Order, checksum},
         history::Taken,
+        https::OsError,
     },
     errors::{Message, SqlResult},
     instance::{backup::Backup, disk_error},
@@ -120,6 +121,9 @@ impl Job<'_> {
         let most = self.session.server.instance.faults().get().object_holds.unwrap_or(PARTS * self.part()?);
         if size <= most || self.media.urls.is_empty() {
             return Ok(());
+        }
+        if !self.session.server.instance.faults().get().too_large_is_3236 {
+            return Err(device.cannot_write(OsError::WRONG_PARAMETER));
         }
         if self.has("COMPRESSION") {
             let text = format!(

@@ -74,6 +74,12 @@ fn alter(c: &mut Cursor, name: String) -> SqlResult<DatabaseStatement> {
         return Ok(DatabaseStatement::Encryption(name, word == "ON"));
     }
     let option = c.keyword()?;
+    if option == "CONTAINMENT" {
+        return Ok(DatabaseStatement::Containment(name, choice(c, &["NONE", "PARTIAL"])? == 1));
+    }
+    if option == "DELAYED_DURABILITY" {
+        return Ok(DatabaseStatement::DelayedDurability(name, choice(c, &crate::backup::chain::DURABILITIES)?));
+    }
     let harmless = [
         "READ_COMMITTED_SNAPSHOT",
         "ALLOW_SNAPSHOT_ISOLATION",
@@ -103,6 +109,13 @@ fn alter(c: &mut Cursor, name: String) -> SqlResult<DatabaseStatement> {
     }
     termination(c)?;
     Ok(DatabaseStatement::Ignored(name))
+}
+
+/// Parses `= WORD`, and returns its index.
+fn choice(c: &mut Cursor, words: &[&str]) -> SqlResult<u8> {
+    c.expect_symbol(&Token::Eq)?;
+    let index = words.iter().position(|word| c.accept(&[word])).ok_or_else(|| c.wrong())?;
+    termination(c).map(|()| index as u8)
 }
 
 /// Parses `WITH NO_WAIT | ROLLBACK IMMEDIATE`. It has no effect, because nothing here waits for other sessions.

@@ -158,7 +158,7 @@ fn one(c: &mut Cursor) -> SqlResult<Statement> {
         "SHUTDOWN" => flow::shutdown(c),
         "ENABLE" | "DISABLE" if c.is_at(1, "TRIGGER") => trigger::switch(c),
         "CHECKPOINT" => keyword(c, Statement::Database(DatabaseStatement::Checkpoint)),
-        "RECONFIGURE" => keyword(c, Statement::Block(vec![])),
+        "RECONFIGURE" => keyword(c, Statement::Database(super::ast::DatabaseStatement::Reconfigure)),
         "RESTORE" => backup::restore(c),
         "BACKUP" if !c.is_at(1, "CERTIFICATE") => backup::backup(c),
         "DBCC" if c.is_at(1, "CHECKDB") => backup::check(c),

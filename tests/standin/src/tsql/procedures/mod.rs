@@ -60,7 +60,12 @@ impl Session {
         match lower.as_str() {
             "sp_executesql" => self.execute_sql(parameters, out).await,
             "sp_configure" => {
-                system::configure(out);
+                let given =
+                    Given { procedure: &lower, parameters: &parameters, names: &["@configname", "@configvalue"] };
+                match given.text("@configname").zip(given.integer("@configvalue")) {
+                    Some((option, value)) => self.configure(&option, value)?,
+                    None => system::configure(out),
+                }
                 Ok((0, Outputs::new()))
             }
             "sp_reset_connection" | "xp_logevent" => Ok((0, Outputs::new())),

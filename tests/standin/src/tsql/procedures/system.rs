@@ -180,7 +180,7 @@ impl Session {
     }
 }
 
-/// Runs `sp_configure`. It returns no rows, because no option can be changed.
+/// Runs `sp_configure` without a value. It returns no rows.
 pub(super) fn configure(out: Out<'_>) {
     let names = ["name", "minimum", "maximum", "config_value", "run_value"];
     let kinds = [SqlType::NVarChar(35), SqlType::Int, SqlType::Int, SqlType::Int, SqlType::Int];

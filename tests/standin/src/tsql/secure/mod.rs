@@ -206,7 +206,7 @@ impl Session {
             let text = "The proposed new database owner is already a user or aliased in the database.";
             return Err(Message::new(15_110, 16, text));
         }
-        catalog.own_database(name, owner)
+        self.set_owner(name, owner)
     }
 
     /// Checks that the session may use certificates and the master key. They exist only in `master`.

@@ -93,6 +93,28 @@ async fn leaving_the_full_recovery_model_ends_the_log_chain() {
 }
 
 #[tokio::test]
+async fn a_setting_works_or_is_refused() {
+    let server = server().await;
+    let mut session = login(&server, "sa", "").await.unwrap();
+    let contain = "ALTER DATABASE shop SET CONTAINMENT = PARTIAL";
+    for (sql, number) in [
+        ("CREATE DATABASE shop; EXEC sp_configure 'contained database authentication', 1", None),
+        (contain, Some(12_824)),
+        ("RECONFIGURE", None),
+        (contain, None),
+        ("ALTER DATABASE shop SET DELAYED_DURABILITY = FORCED", None),
+        ("EXEC sp_configure 'max degree of parallelism', 1", Some(40_517)),
+        ("SET LANGUAGE us_english; SET DATEFORMAT mdy; SET DATEFIRST 7", None),
+        ("SET LANGUAGE German", Some(40_517)),
+        ("SET DATEFORMAT dmy", Some(40_517)),
+    ] {
+        assert_eq!(run(&mut session, sql).await.numbers().first().copied(), number, "{sql}");
+    }
+    let shown = "SELECT containment_desc, delayed_durability, (SELECT COUNT(*) FROM shop.sys.triggers) FROM sys.databases WHERE name = 'shop'";
+    assert_eq!(run(&mut session, shown).await.row(), ["PARTIAL", "2", "0"]);
+}
+
+#[tokio::test]
 async fn set_recovery_raises_the_documented_numbers() {
     let server = server().await;
     let mut session = login(&server, "sa", "").await.unwrap();

@@ -1,0 +1,61 @@
+//! Settings of databases, and the one option of the server that can be changed (SQL Server docs, "Server configuration:
+//! contained database authentication").
+
+use super::{parse::not_supported, session::Session};
+use crate::{
+    backup::chain::Settings,
+    errors::{Message, SqlResult},
+    group,
+};
+
+impl Session {
+    pub(super) fn change_settings(&self, name: &str, change: impl FnOnce(&mut Settings)) -> SqlResult<()> {
+        let shared = self.server.instance.shared();
+        let database = self.server.instance.open(name, false)?;
+        if let Some(group) = shared.group_of(database.name()) {
+            group::primary::owner(&group).admit(database.name(), true)?;
+        }
+        shared.change_chain(database.name(), |chain| change(&mut chain.settings))?;
+        group::backups::tell(shared, database.name());
+        Ok(())
+    }
+
+    /// Makes a login the owner of a database, in the database and on this instance.
+    pub(super) fn set_owner(&self, name: &str, login: &str) -> SqlResult<()> {
+        let sid = self.server.catalog.read().login(login).map(|login| login.sid.clone());
+        self.change_settings(name, |settings| settings.owner = sid)?;
+        self.server.catalog.own_database(name, login)
+    }
+
+    pub(super) fn may_contain(&self, is_contained: bool, verb: &str) -> SqlResult<()> {
+        if !is_contained || self.server.catalog.read().contained_in_use {
+            return Ok(());
+        }
+        let text = format!(
+            "The sp_configure value 'contained database authentication' must be set to 1 in order to {verb} a contained database. You may need to use RECONFIGURE to set the value_in_use."
+        );
+        Err(Message::new(12_824, 16, text))
+    }
+
+    /// Runs `sp_configure` with a value.
+    pub(super) fn configure(&self, option: &str, value: i64) -> SqlResult<()> {
+        if !option.eq_ignore_ascii_case("contained database authentication") {
+            return Err(not_supported(&format!("sp_configure of '{option}'")));
+        }
+        self.change_options(|data| data.contained_configured = value == 1)
+    }
+
+    pub(super) fn reconfigure(&self) -> SqlResult<()> {
+        self.change_options(|data| data.contained_in_use = data.contained_configured)
+    }
+
+    fn change_options(&self, change: impl FnOnce(&mut crate::catalog::Data)) -> SqlResult<()> {
+        self.need_server("ALTER SETTINGS", || {
+            Message::new(15_247, 16, "User does not have permission to perform this action.")
+        })?;
+        self.server.catalog.change(|data| {
+            change(data);
+            Ok(())
+        })
+    }
+}
