@@ -70,7 +70,7 @@ struct Year<'a> {
     twins: Option<&'a Regions>,
     bucket: Bucket,
     random: Random,
-    is_busy: bool,
+    seed: u64,
     /// The last number that a client, a request, a database or a namespace has got.
     serial: i64,
     snapshot: Option<Snapshot>,
@@ -125,7 +125,7 @@ impl<'a> Year<'a> {
             twins,
             bucket,
             random,
-            is_busy: seed >= BUSY,
+            seed,
             serial,
             snapshot: None,
             follower_snapshot: None,
@@ -167,14 +167,15 @@ impl<'a> Year<'a> {
 
     async fn happen(&mut self, event: Event) {
         self.stage.plane.history.note("year", format!("{event:?}"));
+        println!("seed {} after {} s: {event:?}", self.seed, self.stage.plane.clock.elapsed().as_secs());
         self.count(&format!("{event:?}"), 1);
         match event {
             Event::Failovers => self.failovers(3, 4).await,
-            Event::QuickFailovers if self.is_busy => self.quick_failovers(120, 60).await,
+            Event::QuickFailovers if self.seed >= BUSY => self.quick_failovers(120, 60).await,
             Event::QuickFailovers => self.quick_failovers(30, 15).await,
             Event::Faults => self.faults().await,
             Event::ClocksJump => self.clocks_jump().await,
-            Event::RestoreMoment if self.is_busy => {
+            Event::RestoreMoment if self.seed >= BUSY => {
                 for _ in 0..6 {
                     self.restore_moment().await;
                 }

@@ -41,14 +41,16 @@ fn disown(server: &ApiServer) {
     let owned: Vec<(Key, Value)> = {
         let store = server.store();
         let leaving = |metadata: &Value| has_finalizer(metadata, "orphan") && metadata["deletionTimestamp"].is_string();
-        let owners =
-            store.objects.values().map(|stored| &stored.object["metadata"]).filter(|metadata| leaving(metadata));
+        let owners = collectable(&store.objects)
+            .map(|(_, stored)| stored)
+            .map(|stored| &stored.object["metadata"])
+            .filter(|metadata| leaving(metadata));
         let owners: Vec<_> = owners.map(|metadata| metadata["uid"].clone()).collect();
         let left = |object: &Value| {
             let references = object["metadata"]["ownerReferences"].as_array()?;
             references.iter().map(|owner| &owner["uid"]).find(|uid| owners.contains(uid)).cloned()
         };
-        store.objects.iter().filter_map(|(key, stored)| Some((key.clone(), left(&stored.object)?))).collect()
+        collectable(&store.objects).filter_map(|(key, stored)| Some((key.clone(), left(&stored.object)?))).collect()
     };
     for (key, owner) in owned {
         server.change("garbage", plural(&key), &key.namespace, &key.name, |object| {
@@ -59,6 +61,11 @@ fn disown(server: &ApiServer) {
     }
 }
 
+/// Events have no owners and own nothing, and a long story has thousands.
+fn collectable<V>(objects: &BTreeMap<Key, V>) -> impl Iterator<Item = (&Key, &V)> {
+    objects.iter().filter(|(key, _)| !key.resource.starts_with("events"))
+}
+
 fn plural(key: &Key) -> &str {
     key.resource.split('.').next().unwrap_or_default()
 }
@@ -66,9 +73,8 @@ fn plural(key: &Key) -> &str {
 /// Objects that have to be deleted: each of their owners is gone or is being deleted in the foreground.
 fn orphans(server: &ApiServer) -> Vec<Key> {
     let store = server.store();
-    let alive: BTreeMap<&str, &Value> = store
-        .objects
-        .values()
+    let alive: BTreeMap<&str, &Value> = collectable(&store.objects)
+        .map(|(_, stored)| stored)
         .filter_map(|s| Some((s.object["metadata"]["uid"].as_str()?, &s.object["metadata"])))
         .collect();
     let left_behind = |owner: &Value| {
@@ -80,14 +86,14 @@ fn orphans(server: &ApiServer) -> Vec<Key> {
         owners.is_some_and(|owners| !owners.is_empty() && owners.iter().all(left_behind))
             && object["metadata"]["deletionTimestamp"].is_null()
     };
-    store.objects.iter().filter(|(_, stored)| concerns(&stored.object)).map(|(key, _)| key.clone()).collect()
+    collectable(&store.objects).filter(|(_, stored)| concerns(&stored.object)).map(|(key, _)| key.clone()).collect()
 }
 
 /// Objects under deletion that no other object names as its owner any more. Their finalizer can go.
 fn released(server: &ApiServer) -> Vec<(Key, &'static str)> {
     let store = server.store();
     let blocked = |uid: &Value| {
-        store.objects.values().any(|stored| {
+        collectable(&store.objects).map(|(_, stored)| stored).any(|stored| {
             let owners = stored.object["metadata"]["ownerReferences"].as_array();
             owners.is_some_and(|owners| owners.iter().any(|owner| owner["uid"] == *uid))
         })
@@ -97,7 +103,7 @@ fn released(server: &ApiServer) -> Vec<(Key, &'static str)> {
         let free = metadata["deletionTimestamp"].is_string() && !blocked(&metadata["uid"]);
         ["foregroundDeletion", "orphan"].into_iter().find(|name| free && has_finalizer(metadata, name))
     };
-    store.objects.iter().filter_map(|(key, stored)| Some((key.clone(), waits(&stored.object)?))).collect()
+    collectable(&store.objects).filter_map(|(key, stored)| Some((key.clone(), waits(&stored.object)?))).collect()
 }
 
 fn has_finalizer(metadata: &Value, name: &str) -> bool {
