@@ -54,8 +54,10 @@ crds:
 
 policies:
   # Rules that say who may do what with groups, and roles for people. Without the rules, everybody who can create a
-  # group can read every Secret of its namespace.
+  # group can read every Secret of its namespace. The rules stay when you uninstall the chart.
   enabled: true
+  # Users who may not read Secrets can create groups only with images that begin with one of these. [""] allows all.
+  images: [mcr.microsoft.com/mssql/]
 
 monitoring:
   # Metrics and alerts, for clusters with the Prometheus operator.

@@ -5,7 +5,7 @@
 # Elections and upgrades are recorded in statuses: only the operator's role has the right that is asked for here.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
-metadata: {name: quorate-status}
+metadata: {name: quorate-status, annotations: {helm.sh/resource-policy: keep}}
 spec:
   matchConstraints:
     matchPolicy: Equivalent
@@ -23,14 +23,14 @@ spec:
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
-metadata: {name: quorate-status}
+metadata: {name: quorate-status, annotations: {helm.sh/resource-policy: keep}}
 spec: {policyName: quorate-status, validationActions: [Deny]}
 ---
 # Pods of the image that a group names get the Secrets that it names, and those that Quorate made for the group: whoever names one, or
 # changes the image of a group that is there, must be able to read Secrets anyway.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
-metadata: {name: quorate-secrets}
+metadata: {name: quorate-secrets, annotations: {helm.sh/resource-policy: keep}}
 spec:
   matchConstraints:
     matchPolicy: Equivalent
@@ -39,28 +39,32 @@ spec:
     resourceRules:
       - {apiGroups: [quorate.dev], apiVersions: ["*"], resources: [availabilitygroups], operations: [CREATE, UPDATE], scope: "*"}
   variables:
+    # A new group gets the volumes and Secrets that one of its name has left. Everybody may use images that begin like this.
+    - name: images
+      expression: '["mcr.microsoft.com/mssql/"]'
     - name: now
       expression: >-
         [object.spec.image] + (has(object.spec.adminSecret) ? [object.spec.image + ' sa ' + object.spec.adminSecret.name + ' ' + object.spec.adminSecret.key] : [])
         + (has(object.spec.tls) && has(object.spec.tls.secretName) && object.spec.tls.secretName != ''
         ? [object.spec.image + ' tls ' + object.spec.tls.secretName] : [])
         + (has(object.spec.logins) ? object.spec.logins.map(login,
-        object.spec.image + ' login ' + login.passwordSecret.name + ' ' + login.passwordSecret.key) : [])
+        object.spec.image + ' login ' + login.passwordSecret.name + ' ' + login.passwordSecret.key + ' ' + login.name) : [])
     - name: before
       expression: >-
-        oldObject == null ? [object.spec.image] : [oldObject.spec.image] + (has(oldObject.spec.adminSecret) ? [oldObject.spec.image + ' sa ' + oldObject.spec.adminSecret.name + ' ' + oldObject.spec.adminSecret.key] : [])
+        oldObject == null ? (variables.images.exists(start, object.spec.image.startsWith(start)) ? [object.spec.image] : [])
+        : [oldObject.spec.image] + (has(oldObject.spec.adminSecret) ? [oldObject.spec.image + ' sa ' + oldObject.spec.adminSecret.name + ' ' + oldObject.spec.adminSecret.key] : [])
         + (has(oldObject.spec.tls) && has(oldObject.spec.tls.secretName) && oldObject.spec.tls.secretName != ''
         ? [oldObject.spec.image + ' tls ' + oldObject.spec.tls.secretName] : [])
         + (has(oldObject.spec.logins) ? oldObject.spec.logins.map(login,
-        oldObject.spec.image + ' login ' + login.passwordSecret.name + ' ' + login.passwordSecret.key) : [])
+        oldObject.spec.image + ' login ' + login.passwordSecret.name + ' ' + login.passwordSecret.key + ' ' + login.name) : [])
   validations:
     - expression: >-
         variables.now.all(name, name in variables.before)
         || authorizer.group('').resource('secrets').namespace(request.namespace)
         .check('get').allowed()
       message: >-
-        pods of spec.image get the Secrets of the group: to name one, or to change the image, needs the right to get secrets in this
-        namespace
+        pods of spec.image get the Secrets of the group: to name one or a login, to change the image, or to begin with one that the
+        policy quorate-secrets does not list, needs the right to get secrets in this namespace
       reason: Forbidden
     - expression: >-
         (oldObject == null ? !has(object.spec.backup) && !has(object.spec.restoreFrom)
@@ -73,12 +77,13 @@ spec:
       reason: Forbidden
     - expression: >-
         ((!has(object.spec.restoreFrom) || oldObject != null && has(oldObject.spec.restoreFrom) && object.spec.restoreFrom == oldObject.spec.restoreFrom)
-        && (!has(object.spec.databases) || object.spec.databases.all(database, !has(database.restoreFrom) || !has(database.restoreFrom.line)
+        && (!has(object.spec.databases) || object.spec.databases.all(database, !has(database.restoreFrom)
+        || !has(database.restoreFrom.line) && !has(database.restoreFrom.store)
         || oldObject != null && has(oldObject.spec.databases) && database in oldObject.spec.databases)))
         || authorizer.group('').resource('secrets').namespace(request.namespace)
         .check('get').allowed()
       message: >-
-        restoreFrom.line may name the backups of another group: to set it needs the right to get secrets in this namespace
+        restoreFrom.line and restoreFrom.store may name the backups of another group: to set them needs the right to get secrets in this namespace
       reason: Forbidden
     - expression: >-
         !has(object.spec.storage.deletionPolicy) || object.spec.storage.deletionPolicy != 'Delete'
@@ -101,13 +106,13 @@ spec:
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
-metadata: {name: quorate-secrets}
+metadata: {name: quorate-secrets, annotations: {helm.sh/resource-policy: keep}}
 spec: {policyName: quorate-secrets, validationActions: [Deny]}
 ---
 # The script of an upgrade may be a Job of one's own, which runs as any service account of the namespace.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
-metadata: {name: quorate-jobs}
+metadata: {name: quorate-jobs, annotations: {helm.sh/resource-policy: keep}}
 spec:
   matchConstraints:
     matchPolicy: Equivalent
@@ -127,13 +132,13 @@ spec:
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
-metadata: {name: quorate-jobs}
+metadata: {name: quorate-jobs, annotations: {helm.sh/resource-policy: keep}}
 spec: {policyName: quorate-jobs, validationActions: [Deny]}
 ---
 # Whoever may switch over need not be one who may lose data.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
-metadata: {name: quorate-data-loss}
+metadata: {name: quorate-data-loss, annotations: {helm.sh/resource-policy: keep}}
 spec:
   matchConstraints:
     matchPolicy: Equivalent
@@ -162,14 +167,14 @@ spec:
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
-metadata: {name: quorate-data-loss}
+metadata: {name: quorate-data-loss, annotations: {helm.sh/resource-policy: keep}}
 spec: {policyName: quorate-data-loss, validationActions: [Deny]}
 ---
-# Whoever has the token of the operator's account changes only what belongs to Quorate. Where the operator runs in another namespace than
-# quorate-system, name that one below.
+# Whoever has the token of the operator's account changes only what belongs to Quorate. It holds for every installation. The
+# name keeps it away from administrators and GitOps tools, whose wildcards include that right.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
-metadata: {name: quorate-account}
+metadata: {name: quorate-account, annotations: {helm.sh/resource-policy: keep}}
 spec:
   matchConstraints:
     matchPolicy: Equivalent
@@ -184,7 +189,9 @@ spec:
         scope: "*"
   matchConditions:
     - name: by-the-operator
-      expression: request.userInfo.username == 'system:serviceaccount:quorate-system:quorate'
+      expression: >-
+        request.userInfo.username.matches('^system:serviceaccount:[^:]+:quorate$')
+        && authorizer.group('internal.quorate.dev').resource('statuses').namespace(request.namespace).check('update').allowed()
   variables:
     - name: labels
       expression: "(oldObject == null ? object : oldObject).metadata.?labels.orValue({})"
@@ -196,14 +203,14 @@ spec:
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
-metadata: {name: quorate-account}
+metadata: {name: quorate-account, annotations: {helm.sh/resource-policy: keep}}
 spec: {policyName: quorate-account, validationActions: [Deny]}
 ---
 # A manifest that was pruned by mistake costs a message, not an outage. Label the namespace, too: while a namespace is deleted, its
 # pods and Secrets go, whatever labels the group has.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
-metadata: {name: quorate-deletion}
+metadata: {name: quorate-deletion, annotations: {helm.sh/resource-policy: keep}}
 spec:
   matchConstraints:
     matchPolicy: Equivalent
@@ -220,5 +227,36 @@ spec:
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
-metadata: {name: quorate-deletion}
+metadata: {name: quorate-deletion, annotations: {helm.sh/resource-policy: keep}}
 spec: {policyName: quorate-deletion, validationActions: [Deny]}
+---
+# The schema cannot have this rule: the values of spec.configuration have no single type. Without it, the status names the key.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: quorate-configuration, annotations: {helm.sh/resource-policy: keep}}
+spec:
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - {apiGroups: [quorate.dev], apiVersions: ["*"], resources: [availabilitygroups], operations: [CREATE, UPDATE], scope: "*"}
+  variables:
+    - name: settings
+      expression: "has(dyn(object.spec).configuration) ? dyn(object.spec).configuration : {}"
+    - name: keys
+      expression: "variables.settings.map(key, type(variables.settings[key]) == map ? variables.settings[key].map(name, key + '.' + name) : [key])"
+  validations:
+    - expression: "variables.keys.all(keys, keys.all(key, key.matches('^[a-zA-Z]+[.][a-zA-Z0-9_]+$')))"
+      message: spec.configuration keys must be written section.key, as in 'sqlagent.enabled'; correct the key
+    - expression: >-
+        variables.keys.all(keys, keys.all(key,
+        !key.matches('^(?i)(hadr[.].*|eula[.].*|filelocation[.].*|memory[.]memorylimitmb|network[.](tcpport|tlscert|tlskey|ipaddress))$')))
+      message: >-
+        spec.configuration must not set hadr.*, eula.*, filelocation.*, memory.memorylimitmb, network.tcpport, network.ipaddress,
+        network.tlscert or network.tlskey: they follow from other fields; remove the key
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: quorate-configuration, annotations: {helm.sh/resource-policy: keep}}
+spec: {policyName: quorate-configuration, validationActions: [Deny]}

@@ -5,6 +5,13 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomRe
 use kube::CustomResourceExt;
 use serde_json::{Value, json};
 
+/// Without its definition, Kubernetes would delete every group, and no policy could refuse that.
+const KEPT: [(&str, &str); 3] = [
+    ("argocd.argoproj.io/sync-options", "Prune=false,Delete=false"),
+    ("helm.sh/resource-policy", "keep"),
+    ("kustomize.toolkit.fluxcd.io/prune", "disabled"),
+];
+
 /// All CustomResourceDefinitions by plural name. Error: the derive macro produced something that is not JSON, which
 /// tests rule out.
 pub fn crds() -> Result<Vec<(String, Value)>, serde_json::Error> {
@@ -12,7 +19,8 @@ pub fn crds() -> Result<Vec<(String, Value)>, serde_json::Error> {
 }
 
 /// One CustomResourceDefinition with its plural name. Error: see [`crds`].
-pub fn crd_of(made: CustomResourceDefinition) -> Result<(String, Value), serde_json::Error> {
+pub fn crd_of(mut made: CustomResourceDefinition) -> Result<(String, Value), serde_json::Error> {
+    made.metadata.annotations = Some(KEPT.map(|(name, value)| (name.into(), value.into())).into());
     let plural = made.spec.names.plural.clone();
     let mut value = serde_json::to_value(made)?;
     clean(&mut value);

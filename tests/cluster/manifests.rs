@@ -18,7 +18,7 @@ fn group() -> Value {
         "apiVersion": "quorate.dev/v1alpha1", "kind": "AvailabilityGroup",
         "metadata": { "name": "orders", "namespace": NAMESPACE },
         "spec": {
-            "acceptEula": true, "image": "mssql:1", "edition": "Developer", "synchronous": { "replicas": 3 },
+            "acceptEula": true, "image": "mcr.microsoft.com/mssql/server:1", "paused": true, "edition": "Developer", "synchronous": { "replicas": 3 },
             "databases": [{ "name": "orders" }],
             "storage": { "size": "20Gi" }, "resources": { "limits": { "memory": "4Gi" } },
         },
@@ -140,8 +140,13 @@ fn a_status_is_written_by_the_operator_alone() {
 #[ignore = "needs the lab"]
 fn whoever_has_the_operators_token_changes_nothing_that_is_not_quorates() {
     let _namespace = with_policies();
-    let account = "system:serviceaccount:quorate-system:quorate";
+    let account = "system:serviceaccount:second-installation:quorate";
     bind(account, "edit");
+    apply(&format!(
+        "{{apiVersion: rbac.authorization.k8s.io/v1, kind: Role, metadata: {{name: statuses, namespace: {NAMESPACE}}},
+          rules: [{{apiGroups: [internal.quorate.dev], resources: [statuses], verbs: [update]}}]}}"
+    ));
+    kubectl(&["create", "rolebinding", "statuses", "-n", NAMESPACE, "--role=statuses", "--user", account]);
     kubectl(&["create", "configmap", "theirs", "-n", NAMESPACE]);
     let of_theirs = |verb: &str, what: &str| {
         try_kubectl(&[verb, "configmap", "theirs", "-n", NAMESPACE, "--overwrite", what, "--as", account])
@@ -169,6 +174,23 @@ fn volumes_and_the_backups_of_others_are_not_for_every_editor() {
     ask(&deleting).unwrap();
     deleting["spec"]["databases"][1]["restoreFrom"]["line"] = "26b4db2c".into();
     is_refused(&deleting, "restoreFrom.line");
+    let theirs = json!({ "endpoint": "s3.invalid", "bucket": "backups", "path": "team-b", "secretName": "key" });
+    deleting["spec"]["databases"][1]["restoreFrom"] = json!({ "database": "orders", "store": theirs });
+    is_refused(&deleting, "restoreFrom.store");
+}
+
+#[test]
+#[ignore = "needs the lab"]
+fn settings_are_taken_as_people_write_them_unless_they_are_quorates() {
+    let _namespace = with_policies();
+    is_refused(&with("configuration", json!({ "sqlagent": true })), "must be written section.key");
+    for settings in [json!({ "hadr.hadrenabled": "1" }), json!({ "Network": { "TcpPort": 1 } })] {
+        is_refused(&with("configuration", settings), "they follow from other fields");
+    }
+    let settings = json!({ "sqlagent": { "enabled": true }, "network.tlsprotocols": 1.2 });
+    ask(&with("configuration", settings.clone())).unwrap();
+    let stored = kubectl(&["get", "ag", "orders", "-n", NAMESPACE, "-o=jsonpath={.spec.configuration}"]);
+    assert_eq!(serde_json::from_str::<Value>(&stored).unwrap(), settings);
 }
 
 #[test]
@@ -178,12 +200,14 @@ fn a_secret_is_named_by_those_who_may_read_it() {
     let logins = json!([{ "name": "shop", "passwordSecret": { "name": "of-others", "key": "password" } }]);
     let named = with("logins", logins);
     is_refused(&named, "the right to get secrets");
+    is_refused(&with("image", json!("of-the-editor:1")), "the right to get secrets");
     apply(&named.to_string());
     // A Secret that the spec already names is not checked again.
     let mut wider = named.clone();
     wider["spec"]["databases"] = json!([{ "name": "orders" }, { "name": "more" }]);
     ask(&wider).unwrap();
-    let changes: [fn(&mut Value); 3] = [
+    let changes: [fn(&mut Value); 4] = [
+        |spec| spec["logins"][0]["name"] = json!("dba"),
         |spec| spec["logins"][0]["passwordSecret"]["key"] = json!("other"),
         |spec| spec["image"] = json!("of-the-editor:1"),
         |spec| spec["adminSecret"] = json!({ "name": "of-others", "key": "password" }),
@@ -211,7 +235,7 @@ fn where_backups_go_is_decided_by_those_who_may_read_secrets() {
     is_refused(&saved, why);
     // It is applied with the same field manager as the editor uses, so that a manifest without it removes it.
     try_apply_as("admin", &["--as-group=system:masters"], &saved.to_string()).unwrap();
-    saved["spec"]["paused"] = json!(true);
+    saved["spec"]["failover"] = json!({ "mode": "Manual" });
     ask(&saved).unwrap();
     is_refused(&with("backup", store("theirs")), why);
     is_refused(&group(), why);

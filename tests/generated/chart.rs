@@ -1,10 +1,10 @@
 //! The Helm chart installs what `deploy/` does. `QUORATE_HELM` and `QUORATE_KUBECTL` name the programs for this.
 
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::{collections::BTreeMap, env, fs, path::Path, process::Command};
 
 /// Every value of the chart, another one than its default, and a text that either the default or the other one causes.
-const VALUES: [(&str, &str, &str); 16] = [
+const VALUES: [(&str, &str, &str); 17] = [
     ("affinity", r#"{"nodeAffinity": {}}"#, r#""nodeAffinity":{}"#),
     ("crds.install", "false", "kind: CustomResourceDefinition"),
     ("image.repository", r#""registry.local/quorate""#, "image: registry.local/quorate:dev"),
@@ -15,6 +15,7 @@ const VALUES: [(&str, &str, &str); 16] = [
     ("monitoring.labels", r#"{"release": "metrics"},monitoring.enabled=true"#, "release: metrics"),
     ("nodeSelector", r#"{"disk": "fast"}"#, r#""disk":"fast""#),
     ("policies.enabled", "false", "kind: ValidatingAdmissionPolicy"),
+    ("policies.images", r#"["mirror.example/"]"#, r#"["mirror.example/"]"#),
     ("pullSecrets", r#"[{"name": "registry"}]"#, r#"imagePullSecrets: [{"name":"registry"}]"#),
     ("replicas", "3", "replicas: 3"),
     ("resources", r#"{"limits": {"memory": "1Gi"}}"#, r#""memory":"1Gi""#),
@@ -51,11 +52,6 @@ fn expected(kubectl: &str, folder: &str) -> BTreeMap<String, Value> {
     let mut expected = objects(&said(kubectl, &["kustomize", folder]).unwrap());
     // `helm install --create-namespace` makes it.
     expected.retain(|_, object| object["kind"] != "Namespace");
-    for object in expected.values_mut() {
-        if object["kind"] == "CustomResourceDefinition" {
-            object["metadata"]["annotations"]["helm.sh/resource-policy"] = json!("keep");
-        }
-    }
     expected
 }
 
@@ -92,6 +88,7 @@ fn every_value_of_the_chart_changes_something_and_a_misspelt_one_is_refused() {
         let changed = template(&helm, &format!("{name}={value}")).unwrap();
         assert!(default.contains(text) != changed.contains(text), "{name} does not change {text}");
     }
+    compare(&objects(&template(&helm, "enabled=true").unwrap()), &objects(&default));
     for misspelt in ["replica", "image.tags", "log.level"] {
         let refusal = template(&helm, &format!("{misspelt}=3")).unwrap_err();
         let name = misspelt.rsplit('.').next().unwrap();
@@ -112,8 +109,8 @@ fn every_value_in_the_schema_of_the_chart_has_a_default_and_a_test() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("deploy/chart");
     let schema = fs::read_to_string(folder.join("values.schema.json")).unwrap();
     let mut known = pointers(&serde_json::from_str(&schema).unwrap(), "");
-    // Helm adds it when the chart is part of another one.
-    known.retain(|pointer| pointer != "/global");
+    // Helm adds them when the chart is part of another one.
+    known.retain(|pointer| pointer != "/global" && pointer != "/enabled");
     known.sort();
     let tested: Vec<String> = VALUES.iter().map(|(name, _, _)| format!("/{}", name.replace('.', "/"))).collect();
     assert_eq!(known, tested);

@@ -1,7 +1,8 @@
 {{- if .Values.policies.enabled }}
-{{- $account := printf "system:serviceaccount:%s:quorate" .Release.Namespace }}
+{{- $listed := `["mcr.microsoft.com/mssql/"]` }}
+{{- $images := hasKey .Values.policies "images" | ternary (toJson .Values.policies.images) $listed }}
 {{- range .Files.Glob "files/policies/*.yaml" }}
 ---
-{{ toString . | replace "system:serviceaccount:quorate-system:quorate" $account }}
+{{ toString . | replace $listed $images }}
 {{- end }}
 {{- end }}
