@@ -10,6 +10,8 @@ pub mod failover;
 pub mod force;
 #[cfg(unix)]
 mod job;
+#[cfg(unix)]
+mod listen;
 pub mod operator;
 mod plugin;
 #[cfg(unix)]
@@ -33,7 +35,7 @@ pub mod why;
 pub use cluster::Session;
 pub use exit::Exit;
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use exit::print_answer;
 
 /// An operator for SQL Server Always On availability groups.
@@ -82,6 +84,17 @@ enum Command {
 }
 
 impl Cli {
+    /// Parses the command line. As a plugin of kubectl, the program lists only the commands for people.
+    pub fn of_process() -> Self {
+        let program = std::path::PathBuf::from(std::env::args_os().next().unwrap_or_default());
+        let is_plugin = program.file_name().is_some_and(|name| name.to_string_lossy().starts_with("kubectl"));
+        let command = Self::command().mut_subcommands(|it| {
+            let is_hidden = it.is_hide_set() || is_plugin && !plugin::Command::has_subcommand(it.get_name());
+            it.hide(is_hidden)
+        });
+        Self::from_arg_matches(&command.get_matches()).unwrap_or_else(|error| error.exit())
+    }
+
     pub fn run(self) -> Exit {
         // Connections to the API server and to SQL Server share one TLS provider. An error means that it is installed already.
         let _ = rustls::crypto::ring::default_provider().install_default();

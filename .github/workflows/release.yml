@@ -8,12 +8,13 @@ jobs:
     strategy:
       matrix:
         include:
-          # On Linux the plugin needs a C library that is at least as new as that of its runner.
-          - {platform: linux-amd64, runner: ubuntu-22.04}
-          - {platform: linux-arm64, runner: ubuntu-22.04-arm}
+          # On Linux the plugin needs a C library that is at least as new as that of its container.
+          - {platform: linux-amd64, runner: ubuntu-24.04, container: "rust:1.95.0-bullseye"}
+          - {platform: linux-arm64, runner: ubuntu-24.04-arm, container: "rust:1.95.0-bullseye"}
           - {platform: darwin-arm64, runner: macos-15}
           - {platform: windows-amd64, runner: windows-2022}
     runs-on: ${{ matrix.runner }}
+    container: ${{ matrix.container }}
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2

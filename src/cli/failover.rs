@@ -28,7 +28,7 @@ pub async fn ask(session: &Session, spec: FailoverSpec) -> Result<String, String
     let name = session.create(&group, Failover::new("", spec)).await?;
     let began = Instant::now();
     print_progress(&format!(
-        "Failover {name} asks for it; to take it back: kubectl delete failover {name} -n {namespace}"
+        "Failover {name} asks for it; to cancel it while it waits: kubectl delete failover {name} -n {namespace}"
     ));
     let mut last = String::new();
     let ended = loop {

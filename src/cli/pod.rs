@@ -12,8 +12,8 @@ use crate::{
     telemetry::http::serve_metrics,
 };
 use jiff::Timestamp;
-use std::sync::Arc;
-use tokio::{net::TcpListener, sync::watch};
+use std::{net::Ipv6Addr, sync::Arc};
+use tokio::sync::watch;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum Verb {
@@ -58,11 +58,7 @@ fn order(verb: Verb, text: Option<String>) -> Result<Order, String> {
 async fn operate(order: Order, mut stop: watch::Receiver<bool>) -> Result<Option<Outcome>, String> {
     let (is_stream, metrics) = (matches!(order.task, Task::Stream(_)), Metrics::default());
     if is_stream {
-        let listener = match TcpListener::bind(("::", METRICS_PORT)).await {
-            Ok(both) => Ok(both),
-            // The node has no IPv6.
-            Err(_) => TcpListener::bind(("0.0.0.0", METRICS_PORT)).await,
-        };
+        let listener = super::listen::listen((Ipv6Addr::UNSPECIFIED, METRICS_PORT).into()).await;
         let (listener, metrics) = (listener.map_err(|error| format!("port {METRICS_PORT}: {error}"))?, metrics.clone());
         tokio::spawn(serve_metrics(listener, move || metrics.text()));
     }

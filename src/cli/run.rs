@@ -11,7 +11,6 @@ use k8s_openapi::{api::core::v1::Pod, jiff::Timestamp};
 use kube::Api;
 use std::{net::SocketAddr, os::unix::process::CommandExt as _, process::Command, sync::Arc, time::Duration};
 use tokio::{
-    net::TcpListener,
     signal::unix::{SignalKind, signal},
     sync::watch,
     time::timeout,
@@ -41,7 +40,7 @@ pub struct Arguments {
     #[arg(long, env = "QUORATE_UPDATES_AT_ONCE", default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..))]
     updates_at_once: u16,
     /// Address that serves health, metrics and saved observations
-    #[arg(long, env = "QUORATE_LISTEN", default_value = "0.0.0.0:8080")]
+    #[arg(long, env = "QUORATE_LISTEN", default_value = "[::]:8080")]
     listen: SocketAddr,
     /// Filter for the log, such as `info` or `quorate=debug`
     #[arg(long, env = "QUORATE_LOG", default_value = "info")]
@@ -82,7 +81,8 @@ async fn operate(arguments: Arguments) -> Result<Exit, Exit> {
     let (client, watch_client) = clients.map_err(|error| failed("no way to the API server", error))?;
     let image = own_image(&arguments, &client).await;
     let image = image.map_err(|error| failed("the image of this program is not known: pass --image", error))?;
-    let listener = TcpListener::bind(arguments.listen).await.map_err(|error| format!("{}: {error}", arguments.listen));
+    let listener =
+        super::listen::listen(arguments.listen).await.map_err(|error| format!("{}: {error}", arguments.listen));
     let listener = listener.map_err(|error| failed("the health port cannot be opened", error))?;
     let stop = stop().map_err(|error| failed("signals cannot be heard", error))?;
     let mut health = Health::default();

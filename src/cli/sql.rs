@@ -22,11 +22,11 @@ use std::{
 
 /// Hands the password over through a named pipe, so that it is in no argument and in no file, and the terminal stays
 /// free for `sqlcmd`. The first argument is the name of the pipe. Either side may be first.
-const GIVE: &str = r#"mkfifo -m 600 "$0" 2>/dev/null; timeout 20 tee "$0" > /dev/null; rm -f "$0""#;
+const GIVE: &str = r#"mkfifo -m 600 "$0" 2>/dev/null; timeout 20 tee "$0" > /dev/null; rm -f "$0" 2>/dev/null"#;
 /// The other end of the pipe. `sqlcmd` reads the password from this variable.
 const TAKE: &str = r#"mkfifo -m 600 "$0" 2>/dev/null
 SQLCMDPASSWORD=$(timeout 20 cat "$0")
-rm -f "$0"
+rm -f "$0" 2>/dev/null
 [ "$SQLCMDPASSWORD" ] || { echo "the password did not arrive; try again" >&2; exit 1; }
 export SQLCMDPASSWORD
 PATH=$PATH:/opt/mssql-tools18/bin:/opt/mssql-tools/bin

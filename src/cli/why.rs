@@ -43,5 +43,7 @@ pub fn paragraph(group: &AvailabilityGroup, now: Timestamp) -> (String, bool) {
         let end = if text.ends_with('.') { "" } else { "." };
         text += &format!("{end} If the primary failed now, no replica would take over: {why}");
     }
-    (wrapped("", &text), trouble.is_none() && can_fail_over && is_current(group, ready))
+    let warnings =
+        status.warnings.iter().map(|warning| wrapped("", &format!("Warning {}: {}", warning.reason, warning.message)));
+    (wrapped("", &text) + &warnings.collect::<String>(), trouble.is_none() && can_fail_over && is_current(group, ready))
 }

@@ -56,13 +56,7 @@ fn of_pod(pod: &Pod) -> ImageCheck {
     let state = status.and_then(|status| status.state.as_ref());
     let why = trouble::why_it_waits(pod);
     let waits_for = state.and_then(|state| state.waiting.as_ref()?.reason.as_deref());
-    let ended = state.and_then(|state| state.terminated.as_ref()).filter(|ended| ended.exit_code == 0);
-    match ended {
-        // A sidecar may keep the pod running.
-        Some(ended) => ImageCheck::Works(version(ended.message.as_deref().unwrap_or_default())),
-        None if waits_for.is_some_and(|reason| BROKEN.contains(&reason)) => fails(why),
-        None => ImageCheck::Runs(why),
-    }
+    if waits_for.is_some_and(|reason| BROKEN.contains(&reason)) { fails(why) } else { ImageCheck::Runs(why) }
 }
 
 /// The version in what `sqlservr` prints about itself. Its first section has a line `Version 16.0.4225.2` (SQL Server
@@ -88,7 +82,7 @@ mod tests {
         let waits = |reason: &str| pod(&json!({ "waiting": { "reason": reason, "message": "told" } }));
         let output = "sqlservr\n  Version 16.0.4225.2\n  Build ID 1\n\nPAL\n  Build ID 2\n";
         let ended = |code: i32| pod(&json!({ "terminated": { "exitCode": code, "message": output } }));
-        assert_eq!(ended(0), ImageCheck::Works("16.0.4225.2".into()));
+        assert_eq!(version(output), "16.0.4225.2");
         assert_eq!(waits("ErrImagePull"), fails("ErrImagePull: told".into()));
         assert_eq!(waits("ContainerCreating"), ImageCheck::Runs("ContainerCreating: told".into()));
         assert_eq!(pod(&json!({ "running": {} })), ImageCheck::Runs(String::new()));

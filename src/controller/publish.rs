@@ -75,9 +75,9 @@ pub async fn report(
             group = %observation.group.name,
             epoch = observation.record.as_ref().map(|record| record.epoch),
             reason = %plan.reason,
-            message = plan.message,
             steps = done.steps.join("; "),
-            "pass"
+            kind = "pass",
+            message = plan.message,
         );
     }
     shared.health.metrics.pass(plan.reason);

@@ -244,6 +244,11 @@ async fn list_and_watch<K>(
             Some(Err(error)) => error,
             None => return,
         };
+        // The API server has forgotten the watch's resource version, which is ordinary. The watcher lists again.
+        if matches!(&error, watcher::Error::WatchError(status) if status.code == 410) {
+            sleep(pause_of_watch(0, None)).await;
+            continue;
+        }
         // A missing right fails at each attempt, and is logged once.
         if std::mem::replace(&mut logged, error.to_string()) != logged {
             tracing::warn!(kind, %error, "not watched: changes are seen late or not at all");

@@ -3,7 +3,7 @@
 use super::{Data, Error, Kube};
 use k8s_openapi::api::{
     batch::v1::Job,
-    core::v1::{ConfigMap, Pod, Service},
+    core::v1::{ConfigMap, ContainerStateTerminated, Pod, Service},
     discovery::v1::EndpointSlice,
 };
 use kube::{Api, ResourceExt, api::ListParams};
@@ -109,27 +109,14 @@ impl Kube {
     }
 
     async fn view_of(&self, namespace: &str, name: &str, job: Job) -> Result<JobView, Error> {
-        let conditions = job.status.and_then(|status| status.conditions).unwrap_or_default();
-        let is = |kind: &str| conditions.iter().find(|condition| condition.type_ == kind && condition.status == "True");
         let mut pods = self.pods_of(namespace, name, job.metadata.uid.as_deref()).await?;
-        let (complete, failed) = (is("Complete").is_some(), is("Failed"));
-        if !complete && failed.is_none() {
-            return Ok(JobView::Running(match pods.pop() {
-                Some(pod) => Ok(Box::new(pod)),
-                None => Err(self.refused_pod(namespace, "Job", &BTreeSet::from([name.into()])).await),
-            }));
+        if let Some(ended) = end_of(&job, &pods) {
+            return Ok(ended);
         }
-        let ends = pods.into_iter().rev().filter_map(|pod| pod.status?.container_statuses).flatten();
-        let ends: Vec<_> = ends.filter_map(|status| status.state?.terminated).collect();
-        let running = ends.iter().find_map(|end| end.started_at.as_ref().zip(end.finished_at.as_ref()));
-        let running = running.map(|(started, finished)| finished.0.as_second() - started.0.as_second());
-        let words = ends.into_iter().filter_map(|end| end.message);
-        let words = words.map(|words| words.trim().to_string()).find(|words| !words.is_empty());
-        let words = words.or_else(|| failed?.message.clone()).unwrap_or_default();
-        let ended = is("Complete").and_then(|condition| condition.last_transition_time.as_ref());
-        let times = job.metadata.creation_timestamp.as_ref().zip(ended);
-        let whole = times.map_or(0, |(created, ended)| ended.0.as_second() - created.0.as_second());
-        Ok(if complete { JobView::Complete(words, Seconds { whole, running }) } else { JobView::Failed(words) })
+        Ok(JobView::Running(match pods.pop() {
+            Some(pod) => Ok(Box::new(pod)),
+            None => Err(self.refused_pod(namespace, "Job", &BTreeSet::from([name.into()])).await),
+        }))
     }
 
     /// Some pods with these labels.
@@ -148,6 +135,50 @@ impl Kube {
     }
 }
 
+/// How a Job has ended. A sidecar that a service mesh adds as an ordinary container keeps it running for ever, so only the
+/// containers of its template count.
+fn end_of(job: &Job, pods: &[Pod]) -> Option<JobView> {
+    let spec = job.spec.as_ref()?;
+    let own = &spec.template.spec.as_ref()?.containers;
+    let ends_in = |pod: &Pod| -> Vec<ContainerStateTerminated> {
+        let statuses = pod.status.iter().flat_map(|status| status.container_statuses.iter().flatten());
+        let statuses = statuses.filter(|status| own.iter().any(|container| container.name == status.name));
+        statuses.filter_map(|status| status.state.as_ref()?.terminated.clone()).collect()
+    };
+    let is = |kind: &str| {
+        job.status.as_ref()?.conditions.iter().flatten().find(|it| it.type_ == kind && it.status == "True")
+    };
+    let is_complete = match (is("Complete"), is("Failed")) {
+        (None, None) => {
+            let is_only_pod = spec.completions.max(spec.parallelism) <= Some(1);
+            let pod = pods.last().filter(|pod| is_only_pod && !is_evicted(pod))?;
+            let ends = ends_in(pod);
+            let is_held = pod.spec.as_ref()?.containers.len() > own.len() && ends.len() == own.len();
+            is_held.then(|| ends.iter().all(|end| end.exit_code == 0))?
+        }
+        (complete, _) => complete.is_some(),
+    };
+    let ends: Vec<_> = pods.iter().rev().flat_map(ends_in).collect();
+    let words = ends.iter().filter_map(|end| end.message.as_deref()).map(str::trim).find(|words| !words.is_empty());
+    let words = words.map(String::from).or_else(|| is("Failed")?.message.clone());
+    if !is_complete {
+        return Some(JobView::Failed(words.unwrap_or_else(|| "its container has failed".into())));
+    }
+    let ran = ends.iter().find_map(|end| end.started_at.as_ref().zip(end.finished_at.as_ref()));
+    let running = ran.map(|(started, finished)| finished.0.as_second() - started.0.as_second());
+    let ended = is("Complete").and_then(|it| it.last_transition_time.as_ref()).or(ran.map(|(_, finished)| finished));
+    let times = job.metadata.creation_timestamp.as_ref().zip(ended);
+    let whole = times.map_or(0, |(created, ended)| ended.0.as_second() - created.0.as_second());
+    Some(JobView::Complete(words.unwrap_or_default(), Seconds { whole, running }))
+}
+
+/// The Job's controller decides whether such a pod is replaced.
+fn is_evicted(pod: &Pod) -> bool {
+    let mut conditions = pod.status.iter().flat_map(|status| status.conditions.iter().flatten());
+    pod.metadata.deletion_timestamp.is_some()
+        || conditions.any(|it| it.type_ == "DisruptionTarget" && it.status == "True")
+}
+
 fn view(service: &Service) -> ServiceView {
     let spec = service.spec.clone().unwrap_or_default();
     let ports = spec.ports.unwrap_or_default().into_iter().map(|port| {
@@ -161,5 +192,34 @@ fn view(service: &Service) -> ServiceView {
         labels: service.metadata.labels.clone().unwrap_or_default(),
         annotations: service.metadata.annotations.clone().unwrap_or_default(),
         pods: BTreeMap::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::{from_value, json};
+
+    #[test]
+    fn a_job_ends_with_its_own_container_although_a_sidecar_runs_on() {
+        let job = from_value(json!({ "spec": { "template": { "spec": { "containers": [{ "name": "restore" }] } } } }))
+            .unwrap();
+        let runs = json!({ "running": {} });
+        let ended = |code: i32| json!({ "terminated": { "exitCode": code, "message": "words" } });
+        for (sidecar, own, evicted, expected) in [
+            (&runs, &ended(0), "False", Some(JobView::Complete("words".into(), Seconds { whole: 0, running: None }))),
+            (&runs, &ended(1), "False", Some(JobView::Failed("words".into()))),
+            (&runs, &ended(1), "True", None),
+            (&ended(0), &runs, "False", None),
+        ] {
+            let pod = json!({
+                "spec": { "containers": [{ "name": "proxy" }, { "name": "restore" }] },
+                "status": {
+                    "containerStatuses": [{ "name": "proxy", "state": sidecar }, { "name": "restore", "state": own }],
+                    "conditions": [{ "type": "DisruptionTarget", "status": evicted }],
+                },
+            });
+            assert_eq!(end_of(&job, &[from_value(pod).unwrap()]), expected);
+        }
     }
 }

@@ -115,6 +115,7 @@ pub fn server_certificate(group: &Group, authority: &Authority, key: &KeyPair) -
     let issuer = Issuer::from_ca_cert_pem(&authority.certificate, KeyPair::from_pem(&authority.key)?)?;
     let mut params = CertificateParams::new(hosts(group))?;
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature, KeyUsagePurpose::KeyEncipherment];
+    params.use_authority_key_identifier_extension = true;
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
     params.distinguished_name.push(DnType::CommonName, group.name.as_str());
     lasts(&mut params);
@@ -145,6 +146,7 @@ pub fn tls_history(group: &Group, history: &str) -> Value {
 
 /// Sets a validity that outlasts the volumes. To replace a certificate earlier, delete its Secret.
 fn lasts(params: &mut CertificateParams) {
-    params.not_before = rcgen::date_time_ymd(2020, 1, 1);
+    // macOS refuses such a long one if it begins after 1 July 2019 (Apple support article 103769).
+    params.not_before = rcgen::date_time_ymd(2019, 1, 1);
     params.not_after = rcgen::date_time_ymd(2099, 12, 31);
 }

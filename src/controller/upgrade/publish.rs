@@ -51,7 +51,7 @@ pub async fn report(
     shared.health.metrics.upgrade_pass(plan.reason);
     if !done.steps.is_empty() || is_new {
         let (step, steps) = (plan.upgrade_step(observation.record.as_ref()), done.steps.join("; "));
-        tracing::info!(namespace, upgrade, %step, reason = %plan.reason, message = plan.message, steps, "pass");
+        tracing::info!(namespace, upgrade, %step, reason = %plan.reason, steps, kind = "pass", message = plan.message);
     }
 }
 
