@@ -27,8 +27,6 @@ const STALL: Duration = Duration::from_mins(10);
 const ELECTION: Duration = Duration::from_secs(3);
 /// Time for SQL Server to read the beginning of a file.
 pub(super) const HEADER: Duration = Duration::from_mins(2);
-/// A file would have more parts than S3 allows.
-const TOO_LARGE: &[i32] = &[3236, 3238];
 
 pub(super) struct Folder<'a> {
     pub pod: &'a Pod,
@@ -91,7 +89,7 @@ impl<'a> Folder<'a> {
                     pod.say(format!("{what}: {size} in {seconds:.1} s to {}/{}", self.path, files.stem));
                     return Ok((Receipt::new(files, &header), header));
                 }
-                Err(trouble) if trouble.is(TOO_LARGE) && stripes < MOST_STRIPES => {
+                Err(trouble) if trouble.is_too_large() && stripes < MOST_STRIPES => {
                     stripes = MOST_STRIPES.min(stripes * 2)
                 }
                 // Without the name of the file, the next try fails with the same words.

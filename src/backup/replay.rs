@@ -24,6 +24,8 @@ use std::time::Duration;
 const STALL: Duration = Duration::from_hours(6);
 /// A log creates a file where it cannot be: that of the living database is there, or the folder is not.
 const NEEDS_MOVE: &[i32] = &[1834, 3156, 5133, 5183];
+/// The database is contained, and the instance does not allow that yet.
+const IS_CONTAINED: &[i32] = &[12_824];
 /// A log begins after the place where the restore stands, or after the moment.
 const TOO_LATE: &[i32] = &[4305, ROLLED_BEYOND, 4338];
 /// What is restored already has a commit with a later time than the moment.
@@ -163,11 +165,16 @@ impl<'a> Replay<'a> {
             stop = Some(local.map_err(|error| Trouble::unreadable(error.to_string()))?);
         }
         let mut moves = kind != Kind::Log;
+        let mut allows_contained = false;
         loop {
             let files = if moves { self.files(at, site, step).await? } else { Vec::new() };
             let batch = restore::apply(&self.name, kind, &self.media(step), &files, stop);
             match self.pod.long(at, "restore", &batch, STALL, progress).await {
                 Err(trouble) if !moves && trouble.is(NEEDS_MOVE) => moves = true,
+                Err(trouble) if !allows_contained && trouble.is(IS_CONTAINED) => {
+                    self.pod.execute(at, crate::sql::statement::ALLOW_CONTAINED).await?;
+                    allows_contained = true;
+                }
                 answer => return answer.map(drop),
             }
         }

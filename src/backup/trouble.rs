@@ -55,13 +55,25 @@ impl Trouble {
             || error.is_doubtful()
             || error.is_login_refused()
             || error.is_right_missing();
-        let remedy = cause.map(|cause| remedy(cause, store)).unwrap_or_default();
+        let remedy = match cause {
+            Some(cause) => remedy(cause, store),
+            None if is_wrong_parameter(refusal.number, &refusal.message) => {
+                "; to go on: use a bucket without Object Lock, which SQL Server does not support; if it has none, the backup \
+                 has more parts than the store allows".into()
+            }
+            None => String::new(),
+        };
         let message = format!("{}{remedy}", refusal.to_string().trim_end_matches('.'));
         Self { cause, passes, number: Some(refusal.number), message }
     }
 
     pub fn is(&self, numbers: &[i32]) -> bool {
         self.number.is_some_and(|number| numbers.contains(&number))
+    }
+
+    /// Whether a file may have had more parts than S3 allows.
+    pub fn is_too_large(&self) -> bool {
+        self.is(&[3236, 3238]) || self.number.is_some_and(|number| is_wrong_parameter(number, &self.message))
     }
 
     /// Says what was tried.
@@ -72,6 +84,12 @@ impl Trouble {
     pub fn problem(self, otherwise: Cause) -> Problem {
         Problem { cause: self.cause.unwrap_or(otherwise), message: self.message }
     }
+}
+
+/// The answer to too many parts, and to Object Lock (SQL Server docs, "Back up to URL for S3-compatible object storage: best
+/// practices and troubleshooting").
+fn is_wrong_parameter(number: i32, message: &str) -> bool {
+    number == 3202 && message.contains(" 87(")
 }
 
 /// 3201, 3202 and 3203 say that a file could not be opened, written or read. After its name they quote an error of Windows,

@@ -12,6 +12,9 @@ use std::{sync::Arc, time::Duration};
 /// A volume that has not grown after this time will hardly grow any more.
 const GROWS: Duration = Duration::from_secs(600);
 
+/// After this time the status says that it has not.
+const GROWS_AT_ONCE: Duration = Duration::from_secs(15);
+
 /// A part of an election that takes longer may be waiting for an object.
 const ELECTION: Duration = Duration::from_secs(15);
 
@@ -25,6 +28,8 @@ pub struct Applied {
     /// Attempts in a row after which an object was still not as the spec asks.
     tries: Option<Tries>,
     refusal: Option<Plan>,
+    /// A sentence about a claim that does not have its size yet.
+    growing: Option<String>,
 }
 
 impl Applied {
@@ -35,6 +40,10 @@ impl Applied {
             observation.record.as_ref().is_some_and(|record| !record.is_settled() && !record.bootstrapping);
         let may_retry = !is_electing || observation.election_age >= ELECTION;
         self.fingerprint != Some(objects::fingerprint(observation)) || self.is_retry_due() && may_retry
+    }
+
+    pub fn pending_volume(&self) -> Option<String> {
+        self.growing.clone().filter(|_| self.tries.is_some_and(|tries| tries.lasting() > GROWS_AT_ONCE))
     }
 
     pub fn is_retry_due(&self) -> bool {
@@ -66,6 +75,7 @@ impl Applied {
             Err(error) => (Some(error.to_string()), None),
         };
         self.tries = (refused.is_some() || growing.is_some()).then(|| tried.map_or_else(Tries::first, Tries::again));
+        self.growing.clone_from(&growing);
         let error = refused.or(growing.filter(|_| self.tries.is_some_and(|tries| tries.lasting() > GROWS)));
         if error.is_none() {
             self.group = spec.cloned();

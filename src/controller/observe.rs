@@ -194,6 +194,8 @@ fn add_object(observation: &mut Observation, object: &AvailabilityGroup, state: 
     observation.update = UpdateFacts { crowded: observation.update.crowded, ..state.update.facts(object, group, wall) };
     observation.update.unusable_secrets = state.credentials.unusable_for_pods(group);
     observation.odd_passwords = state.credentials.odd_passwords();
+    observation.fullest_volume = state.queries.fullest_volume();
+    observation.pending_volume = state.applied.pending_volume();
     observation.postponed = state.applied.is_postponed(object, group);
     forget_original(observation);
 }

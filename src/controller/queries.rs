@@ -6,7 +6,7 @@ use super::{
     instances::{Instances, query},
 };
 use crate::{
-    decide::observation::{DatabaseUser, Facts, LogBackup},
+    decide::observation::{DatabaseUser, Facts, LogBackup, Volume},
     model::{DatabaseName, LoginName, ReplicaName, name::is_same},
     sql::{Batch, probe},
 };
@@ -36,6 +36,8 @@ pub struct Queries {
     reading_users: Option<Task<Users>>,
     /// Log backups of the databases, as a primary reported them last, and the last error.
     log_backups: Background<(Option<LogBackups>, Option<String>)>,
+    /// The fullest volume of a primary. No pass is made for it alone.
+    volume: Background<(ReplicaName, Volume)>,
     /// Logins that were taken out of the spec, and whether each of them still exists on a replica.
     unlisted_logins: Background<BTreeMap<LoginName, bool>>,
 }
@@ -73,6 +75,11 @@ impl Queries {
             }
         }
         failures.work(LOG_BACKUPS, self.read_log_backups(instances, primary).await);
+        self.volume.ask(SELDOM, || fullest_volume(instances.clone(), primary.clone())).await;
+    }
+
+    pub fn fullest_volume(&self) -> Option<(ReplicaName, Volume)> {
+        self.volume.get().cloned()
     }
 
     /// Adds the users to the answer of a replica, if they were read there.
@@ -134,6 +141,11 @@ impl Queries {
         known.ask(SELDOM, || existing_logins(instances.clone(), logins.clone())).await;
         logins.into_iter().filter(|name| exists(known, name) != Some(false)).collect()
     }
+}
+
+async fn fullest_volume(instances: Instances, primary: ReplicaName) -> Option<(ReplicaName, Volume)> {
+    let answer = instances.query_aside(&primary, probe::FULLEST_VOLUME).await.ok()?;
+    Some((primary, probe::read_volume(&answer)?))
 }
 
 /// This is separate from the probes, because a database may be locked.

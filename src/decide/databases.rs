@@ -175,16 +175,27 @@ pub fn waits_for_its_version(view: &View<'_>, name: &ReplicaName) -> bool {
 pub fn steps(view: &View<'_>) -> Vec<Step> {
     let primary = view.record.primary();
     let (Some(facts), Some(own)) = (view.observation.facts(primary), view.primary()) else { return vec![] };
-    let mut steps = Vec::new();
+    let mut steps = allow_contained(view, facts);
+    let may_add = steps.is_empty();
     for name in coming(view, own) {
         match facts.databases.get(name) {
             None if view.observation.known_databases.contains(name) => {}
             None => steps.push(Step::CreateDatabase { replica: primary.clone(), database: name.clone() }),
-            Some(there) if there.in_group || removed::stays_outside(view, name) => {}
+            Some(there) if there.in_group || there.is_contained && !may_add || removed::stays_outside(view, name) => {}
             Some(_) => steps.push(Step::AddDatabase { replica: primary.clone(), database: name.clone() }),
         }
     }
     steps
+}
+
+/// The option lets every `db_owner` admit users, so it is set only for a database that needs it.
+fn allow_contained(view: &View<'_>, primary: &Facts) -> Vec<Step> {
+    let is_listed = |name| view.observation.group.managed().any(|listed| listed == name);
+    let is_needed = primary.databases.iter().any(|(name, it)| it.is_contained && (it.in_group || is_listed(name)));
+    let lacking = view.observation.wanted().filter(|(_, replica)| {
+        is_needed && replica.mode.holds_data() && replica.facts().is_some_and(|facts| !facts.server.allows_contained)
+    });
+    lacking.map(|(name, _)| Step::AllowContained { replica: name.clone() }).collect()
 }
 
 /// A sentence about databases of the group that are not online on the primary.

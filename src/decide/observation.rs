@@ -96,6 +96,10 @@ pub struct Observation {
     /// The logins whose Secrets have a line end or a byte order mark in the password.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub odd_passwords: Vec<String>,
+    /// The fullest volume of the primary, as of the last minute.
+    pub fullest_volume: Option<(ReplicaName, Volume)>,
+    /// A sentence about a claim that does not have the size of the spec yet.
+    pub pending_volume: Option<String>,
     /// Steps on instances or in Kubernetes that have failed every time since they were first tried.
     #[serde(default)]
     pub failing: Vec<Failing>,
@@ -270,6 +274,8 @@ impl Observation {
             request: None,
             passwords: String::new(),
             odd_passwords: Vec::new(),
+            fullest_volume: None,
+            pending_volume: None,
             failing: Vec::new(),
             staying: BTreeSet::new(),
             update: UpdateFacts::default(),

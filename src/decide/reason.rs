@@ -319,6 +319,18 @@ reasons! {
         "The tag of the image moves.",
         "Nothing.",
         "Pin a cumulative update.";
+    DelayedDurability: Warning,
+        "A database allows delayed durability, so a failover can lose acknowledged commits.",
+        "Leaves the option as it is.",
+        "Set `DELAYED_DURABILITY = DISABLED`, unless you accept that.";
+    VolumeNearlyFull: Warning,
+        "A volume of the primary has less than a tenth free.",
+        "Checks it each minute.",
+        "Raise its size in `spec.storage`, and see that logs are backed up.";
+    VolumePending: Warning,
+        "A volume does not have the size of the spec yet.",
+        "Waits for the storage provider.",
+        "As the message says.";
     PasswordHasLineEnd: Warning,
         "A password in a Secret has a line end or a byte order mark.",
         "Sets it as it is, because clients may read the same Secret.",

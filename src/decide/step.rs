@@ -137,6 +137,8 @@ pub enum Step {
     JoinOldCopy { replica: ReplicaName, database: DatabaseName, id: String },
     /// `DROP DATABASE` for such a copy, under the same conditions.
     DropOldCopy { replica: ReplicaName, proof: Proof, id: String },
+    /// Turns the server option `contained database authentication` on.
+    AllowContained { replica: ReplicaName },
     /// `CHECKPOINT` in a database, on the primary.
     Checkpoint { replica: ReplicaName, database: DatabaseName },
     /// `SET HADR RESUME` on a secondary. SQL Server discards what only this copy has.
@@ -291,6 +293,7 @@ impl Step {
             | Self::AddDatabase { replica, .. }
             | Self::JoinOldCopy { replica, .. }
             | Self::DropOldCopy { replica, .. }
+            | Self::AllowContained { replica }
             | Self::Checkpoint { replica, .. }
             | Self::Resume { replica, .. }
             | Self::EnsureLogin { replica, .. }

@@ -50,6 +50,9 @@ pub fn warnings(view: &View<'_>) -> Vec<(Reason, String)> {
     warnings.extend(migration::warning(view.observation).map(|message| (Reason::NewerFormat, message)));
     warnings.extend(certificate_ends(view).map(|message| (Reason::CertificateEnds, message)));
     warnings.extend(removed::unprotected(view).map(|message| (Reason::DatabaseNotInGroup, message)));
+    warnings.extend(delayed_durability(view).map(|message| (Reason::DelayedDurability, message)));
+    warnings.extend(nearly_full(view).map(|message| (Reason::VolumeNearlyFull, message)));
+    warnings.extend(view.observation.pending_volume.clone().map(|message| (Reason::VolumePending, message)));
     warnings.extend(overdue(view).map(|message| (Reason::LogBackupOverdue, message)));
     warnings.extend(unlisted(&view.observation.unlisted_logins).map(|message| (Reason::UnlistedLogin, message)));
     warnings.extend(odd_passwords(view).map(|message| (Reason::PasswordHasLineEnd, message)));
@@ -130,6 +133,25 @@ fn unlisted(logins: &BTreeSet<LoginName>) -> Option<String> {
     ))
 }
 
+fn delayed_durability(view: &View<'_>) -> Option<String> {
+    let delayed = view.observation.primary()?.databases.iter().filter(|(_, it)| it.in_group && it.delays_durability);
+    Some(format!(
+        "with delayed durability, {} can acknowledge commits that no replica has, and a failover loses them; to end that: ALTER \
+         DATABASE .. SET DELAYED_DURABILITY = DISABLED",
+        list(delayed.map(|(name, _)| name))?
+    ))
+}
+
+/// It names no exact figure, which would change the status all the time.
+fn nearly_full(view: &View<'_>) -> Option<String> {
+    let (replica, volume) = view.observation.fullest_volume.as_ref()?;
+    let percent = [1, 5, 10].into_iter().find(|percent| volume.free < volume.size / 100 * percent)?;
+    Some(format!(
+        "a volume of {replica} has less than {percent} % free space, and writes stop when it is full; to go on: raise its size in \
+         spec.storage, and see that logs are backed up"
+    ))
+}
+
 fn odd_passwords(view: &View<'_>) -> Option<String> {
     Some(format!(
         "the password of {} has a line end or a byte order mark, so it is refused when typed; to go on: create its Secret with \
@@ -149,14 +171,30 @@ const FAILS: Duration = Duration::from_secs(30);
 
 /// A sentence about the steps that fail again and again, with their last errors.
 pub fn failing(steps: &[Failing]) -> Option<String> {
-    let steps = steps
-        .iter()
-        .filter(|failing| failing.lasting >= FAILS)
-        .map(|failing| format!("{}: {} fails: {}", failing.of, failing.step, failing.short()));
-    let steps: Vec<_> = steps.collect();
-    (!steps.is_empty())
-        .then(|| format!("{}; to go on: correct what the error names; Quorate tries again by itself", steps.join("; ")))
+    let lasting: Vec<_> = steps.iter().filter(|failing| failing.lasting >= FAILS).collect();
+    let sentence = |failing: &&Failing| format!("{}: {} fails: {}", failing.of, failing.step, failing.short());
+    let sentences = lasting.iter().map(sentence).collect::<Vec<_>>().join("; ");
+    let known = REMEDIES.iter().find(|(error, _)| lasting.iter().any(|failing| failing.why.starts_with(error)));
+    let remedy = match known {
+        None if sentences.contains("to go on") => return Some(sentences),
+        None => "correct what the error names; Quorate tries again by itself",
+        Some((_, remedy)) => remedy,
+    };
+    (!lasting.is_empty()).then(|| format!("{sentences}; to go on: {remedy}"))
 }
+
+/// For errors whose texts do not say what to do.
+const REMEDIES: [(&str, &str); 2] = [
+    (
+        "error 15517:",
+        "the owner of a database has no login on this instance; create that login, or, if you trust the code in the database, run \
+         ALTER AUTHORIZATION ON DATABASE::[name] TO [quorate_admin]",
+    ),
+    (
+        "error 1475:",
+        "take a log backup of the database; if no restore will need it: BACKUP LOG [name] TO DISK = N'NUL'",
+    ),
+];
 
 /// Log backups are usually taken every few minutes or hours. If there was none for a whole day, probably none are set
 /// up. Then the log grows without end, and the database cannot be restored to a chosen point in time.

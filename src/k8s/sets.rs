@@ -79,11 +79,16 @@ impl Kube {
         }
         let Some(there) = there else { return Ok(None) };
         let grows = format!("{what} has {} and is to grow to {size}", there.0);
+        let needs_node =
+            status.conditions.iter().flatten().any(|condition| condition.type_ == "FileSystemResizePending");
         let mut failed =
             status.conditions.into_iter().flatten().filter(|condition| condition.type_.ends_with("ResizeError"));
         match failed.next().and_then(|condition| condition.message) {
             Some(why) => Err(Error::Refused(format!("{grows}: {why}"))),
             None if wrong.is_some() => Err(Error::Refused(wrong.unwrap_or_default())),
+            None if needs_node => {
+                Ok(Some(format!("{grows}: its file system waits for the node; if this lasts, restart its pod")))
+            }
             None => Ok(Some(format!("{grows}: see kubectl describe for what it waits for"))),
         }
     }

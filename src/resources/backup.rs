@@ -148,6 +148,17 @@ fn as_variable(group: &Group, order: &Order) -> String {
         .replace(&owner(&group.namespace), &owner(OWN_NAMESPACE))
 }
 
+/// The limit of a container that holds every receipt: 1 KiB for each, twice the estimate of docs/design/backup.md. It moves
+/// in large steps, because a change restarts the pod.
+fn memory_mib(group: &Group) -> u64 {
+    let receipts = group.protection.backup.as_ref().map_or(0, |backup| {
+        // The oldest full backup is up to eight days older than the retention.
+        let seconds = (u64::from(backup.policy.retention_days) + 8) * 24 * 3_600;
+        seconds / backup.policy.log_interval.as_secs().max(1) * group.databases.len().max(1) as u64
+    });
+    (64 + receipts / 1_024).next_multiple_of(512)
+}
+
 fn template(group: &Group, component: &str, store: &Store, task: &Task) -> Value {
     let ((order, passwords), settings) = (order(group, store, task), settings(group));
     let arguments: &[&str] = match task {
@@ -161,7 +172,7 @@ fn template(group: &Group, component: &str, store: &Store, task: &Task) -> Value
         "env": [namespace_variable(), { "name": ORDER, "value": as_variable(group, &order) }],
         "securityContext": confined(),
         // The data goes between SQL Server and the store. This container only holds the list of the backups.
-        "resources": { "requests": { "cpu": "10m", "memory": "32Mi" }, "limits": { "cpu": "1", "memory": "512Mi" } },
+        "resources": { "requests": { "cpu": "10m", "memory": "32Mi" }, "limits": { "cpu": "1", "memory": format!("{}Mi", memory_mib(group)) } },
         "terminationMessagePolicy": LAST_WORDS,
         "volumeMounts": [mount("store", STORE_FOLDER), mount("passwords", PASSWORDS), mount("authorities", AUTHORITIES)],
     });

@@ -106,6 +106,7 @@ fn read_server(rows: &[Row]) -> Result<Server, String> {
         version: short("product_version")?,
         edition: short("edition")?,
         collation: short("collation")?,
+        allows_contained: row.number("allows_contained")? == Some(1),
         hadr_enabled: row.number("hadr_enabled")? == Some(1),
         uptime,
         started: row.millisecond("utc_now")?.ok_or("GETUTCDATE() is NULL")? - uptime,
@@ -304,6 +305,8 @@ fn read_databases(rows: &[Row]) -> Result<BTreeMap<DatabaseName, Box<DatabaseFac
             full_recovery: row.number("recovery_model")? == Some(1),
             in_group: row.number("in_group")? == Some(1),
             replicates: row.number("replicates")? == Some(1),
+            is_contained: row.number("containment")? > Some(0),
+            delays_durability: row.number("delayed_durability")? > Some(0),
             users: None,
         };
         databases.insert(name, Box::new(facts));

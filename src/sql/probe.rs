@@ -142,6 +142,7 @@ SELECT CAST(SERVERPROPERTY('ServerName') AS nvarchar(128)) AS server_name,
        CAST(SERVERPROPERTY('Edition') AS nvarchar(128)) AS edition,
        CAST(SERVERPROPERTY('Collation') AS nvarchar(128)) AS collation,
        CAST(SERVERPROPERTY('IsHadrEnabled') AS int) AS hadr_enabled,
+       (SELECT CAST(c.value_in_use AS int) FROM sys.configurations AS c WHERE c.configuration_id = 16393) AS allows_contained,
        i.ms_ticks - i.sqlserver_start_time_ms_ticks AS uptime, GETUTCDATE() AS utc_now,
        (SELECT MAX(DATEDIFF(second, q.start_time, GETDATE())) FROM sys.dm_exec_requests AS q
         WHERE q.command = N'BACKUP DATABASE') AS backup_for
@@ -167,7 +168,7 @@ LEFT JOIN sys.server_permissions AS s
 WHERE p.name LIKE N'quorate%';";
 
 const DATABASES: &str = "\
-SELECT d.name, d.state_desc, CAST(d.recovery_model AS int) AS recovery_model,
+SELECT d.name, d.state_desc, CAST(d.recovery_model AS int) AS recovery_model, CAST(d.containment AS int) AS containment, d.delayed_durability,
        CASE WHEN d.group_database_id IS NULL THEN 0 ELSE 1 END AS in_group,
        CASE WHEN d.is_cdc_enabled = 1 OR d.is_published = 1 OR d.is_merge_published = 1 THEN 1 ELSE 0 END AS replicates
 FROM sys.databases AS d
@@ -314,6 +315,14 @@ pub fn read_reports(answer: &[Vec<Row>]) -> BTreeMap<DatabaseName, Reported> {
 
 /// Reads the volume of the system databases: database 1 is `master`. It runs apart from the probe, before updates only.
 pub const VOLUME: &str = "SELECT v.total_bytes, v.available_bytes FROM sys.dm_os_volume_stats(1, 1) AS v;";
+
+/// The same for the fullest volume that has a file of a database.
+pub const FULLEST_VOLUME: &str = "\
+SELECT TOP (1) v.total_bytes, v.available_bytes
+FROM sys.master_files AS f
+CROSS APPLY sys.dm_os_volume_stats(f.database_id, f.file_id) AS v
+WHERE v.total_bytes > 0
+ORDER BY v.available_bytes * 100 / v.total_bytes;";
 
 /// The answer to [`VOLUME`]. `None`: the instance does not report it.
 pub fn read_volume(answer: &[Vec<Row>]) -> Option<Volume> {

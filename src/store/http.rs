@@ -3,9 +3,11 @@
 
 use super::error::Error;
 use crate::sql::Dial;
-use http::{HeaderValue, header};
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use http::{HeaderValue, Method, header};
 use http_body_util::{BodyExt, Limited};
 use hyper_util::rt::TokioIo;
+use md5::{Digest as _, Md5};
 use object_store::{
     ClientOptions,
     client::{HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService},
@@ -27,6 +29,8 @@ const CONNECTED: Duration = Duration::from_secs(5);
 const ANSWERED: Duration = Duration::from_secs(30);
 /// The pauses before a request is sent again. Every request of Quorate may be repeated.
 const PAUSES: [Duration; 2] = [Duration::from_millis(200), Duration::from_secs(1)];
+/// Further pauses for a page of a listing, whose loss would make all earlier pages useless.
+const MORE_FOR_PAGES: [Duration; 12] = [Duration::from_secs(5); 12];
 /// A page of a listing has about half a megabyte.
 const LARGEST_ANSWER: usize = 8 << 20;
 
@@ -78,6 +82,12 @@ impl Https {
         })?;
         *request.uri_mut() = path.clone().into();
         request.headers_mut().entry(header::HOST).or_insert(HeaderValue::from_str(authority.as_str()).map_err(away)?);
+        // A bucket with a default retention refuses an upload without it (S3 API reference, PutObject).
+        if request.method() == Method::PUT {
+            let content = request.body().clone().collect().await.map_err(away)?.to_bytes();
+            let sum = HeaderValue::from_str(&BASE64_STANDARD.encode(Md5::digest(content))).map_err(away)?;
+            request.headers_mut().insert("content-md5", sum);
+        }
         let (mut sender, connection) =
             hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.map_err(away)?;
         let mut exchange = std::pin::pin!(async {
@@ -100,7 +110,8 @@ impl Https {
 #[async_trait::async_trait]
 impl HttpService for Https {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        let mut pauses = PAUSES.into_iter();
+        let is_later_page = request.uri().query().is_some_and(|query| query.contains("continuation-token="));
+        let mut pauses = PAUSES.into_iter().chain(MORE_FOR_PAGES.into_iter().filter(move |_| is_later_page));
         loop {
             let answer = timeout(ANSWERED, self.send(request.clone())).await;
             match (answer.unwrap_or_else(|_| Err(away("no answer in time"))), pauses.next()) {

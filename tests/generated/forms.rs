@@ -99,3 +99,13 @@ fn schedules_fire_when_a_cronjob_would() {
         assert_eq!(schedule.next(at(now), &TimeZone::UTC), Some(at(next)), "{text}");
     }
 }
+
+#[test]
+fn the_backup_pod_has_room_for_the_receipts_that_the_spec_asks_for() {
+    for (days, limit) in [(14, "512Mi"), (3_650, "1536Mi")] {
+        let group = read("/spec/backup/retentionDays", days.into()).unwrap();
+        let objects =
+            json!(quorate::resources::backup::deployment(&group, group.protection.backup.as_ref().unwrap(), true));
+        assert!(objects.to_string().contains(limit), "{objects}");
+    }
+}

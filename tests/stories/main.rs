@@ -36,6 +36,7 @@ mod mistakes;
 mod nodes;
 mod operator;
 mod operators;
+mod ordinary;
 mod passwords;
 mod platforms;
 mod readers;

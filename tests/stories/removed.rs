@@ -28,7 +28,7 @@ pub async fn fewer_facts_destroy_no_more(stage: &Stage, operator: &str) {
     destroy_no_more(&serde_json::from_str(&saved).unwrap(), &["/replicas", "/twin", "/protection"], destroys);
 }
 
-async fn dba(stage: &Stage, pod: &str, sql: &str) {
+pub async fn dba(stage: &Stage, pod: &str, sql: &str) {
     let answer = stage.connection("person", &format!("{pod}.orders-replicas.shop.svc")).in_master().run(sql).await;
     stage.check(answer.is_ok(), &format!("{sql}: {answer:?}"));
 }

@@ -14,8 +14,8 @@ const FULL_AFTER: SignedDuration = SignedDuration::from_hours(7 * 24 - 1);
 /// Log backups wait for a seeding until the volume is so full, in percent, and at most for so long.
 const PATIENT_UNTIL: u64 = 70;
 const PATIENT_FOR: SignedDuration = SignedDuration::from_hours(6);
-/// Bytes for one file. It can hold 200 GB.
-const STRIPE: u64 = 150_000_000_000;
+/// Bytes for one file. It has at most 10,000 parts, and a part may have as little as 5 MB.
+const STRIPE: u64 = 50_000_000_000;
 
 /// What the primary says about itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

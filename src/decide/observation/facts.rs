@@ -53,6 +53,9 @@ pub struct Server {
     pub collation: String,
     /// `IsHadrEnabled`
     pub hadr_enabled: bool,
+    /// The option `contained database authentication`.
+    #[serde(default)]
+    pub allows_contained: bool,
     /// How long the process of SQL Server has been running, in milliseconds.
     pub uptime: i64,
     /// When the process started, by the clock of the instance: milliseconds since 1970.
@@ -231,6 +234,11 @@ pub struct DatabaseFacts {
     /// Whether it has change data capture, or is published for replication.
     #[serde(default)]
     pub replicates: bool,
+    #[serde(default)]
+    pub is_contained: bool,
+    /// Whether DELAYED_DURABILITY is ALLOWED or FORCED.
+    #[serde(default)]
+    pub delays_durability: bool,
     /// The database users, by name. The operator reads them on the primary only, with its login for probes, which has
     /// CONNECT ANY DATABASE. `None`: not read.
     pub users: Option<BTreeMap<String, DatabaseUser>>,

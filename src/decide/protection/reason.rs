@@ -73,7 +73,7 @@ reasons! {
     RetentionFailed: Warning,
         "Old backups could not be deleted.",
         "Goes on, and tries again within an hour. The bucket grows meanwhile.",
-        "As the message says. If the store refuses: give the key the right to delete, or shorten the Object Lock.";
+        "As the message says. If the store refuses: give the key the right to delete.";
     BackupVanished: Warning,
         "Backups are gone from the store that Quorate would have kept. It notices that within an hour.",
         "Takes a full backup if one is needed. The warning stays for `retentionDays`.",

@@ -13,7 +13,7 @@ use crate::{
         name::{bracket, literal},
         version,
     },
-    sql::{Answer, error::guard::TAKEN},
+    sql::{Answer, error::guard::TAKEN, statement::AS_OWNER},
 };
 use jiff::Timestamp;
 use std::collections::BTreeMap;
@@ -161,7 +161,7 @@ pub fn check(database: &DatabaseName) -> String {
 
 /// Runs a user's query as the owner of the session's database, who has no rights outside of it.
 pub fn verify(query: &str) -> String {
-    format!("EXECUTE AS USER = N'dbo' WITH NO REVERT;\nEXEC ({});", literal(query))
+    format!("{AS_OWNER}\nEXEC ({});", literal(query))
 }
 
 /// The first value of the first row.

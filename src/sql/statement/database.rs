@@ -2,7 +2,8 @@
 
 use super::{
     Batch, Context, Login, Unbuildable, backup_login,
-    operator_logins::user,
+    name::ADMIN,
+    operator_logins::{self, user},
     role::{epoch_not_newer, in_turn},
 };
 use crate::{
@@ -45,6 +46,9 @@ pub(super) fn resume(database: &DatabaseName, epoch: u64, left_behind: bool, con
     Batch::new(Login::Admin, in_turn(&lines)).within(30)
 }
 
+/// Lets an instance take contained databases (SQL Server docs, "Contained databases with Always On availability groups").
+pub const ALLOW_CONTAINED: &str = "EXEC sys.sp_configure N'contained database authentication', 1;\nRECONFIGURE;";
+
 /// Runs CHECKPOINT, which applies to the current database. When EXEC ends, the session is in `master` again.
 pub(super) fn checkpoint(database: &DatabaseName) -> Batch {
     let inside = format!("USE {}; CHECKPOINT;", database.quoted());
@@ -52,11 +56,19 @@ pub(super) fn checkpoint(database: &DatabaseName) -> Batch {
 }
 
 /// Prepares a database for ADD DATABASE, which requires FULL recovery and a backup (error 1475). The backup is written
-/// to NUL, because it only has to start the log chain.
+/// to NUL, because it only has to start the log chain. It reads the whole database, which may take hours.
+///
+/// Nothing can run as a `dbo` whose login is missing (error 15517), so such a database gets the operator as its owner. It
+/// does not if its code could then run with the operator's rights: by a DDL trigger, or because it is TRUSTWORTHY.
 pub(super) fn chain(database: &DatabaseName) -> Batch {
     let (quoted, text) = (database.quoted(), database.literal());
     let text = format!(
         "\
+IF NOT EXISTS (SELECT 1 FROM {quoted}.sys.database_principals AS u JOIN sys.server_principals AS p ON p.sid = u.sid WHERE u.principal_id = 1)
+    AND EXISTS (SELECT 1 FROM {quoted}.sys.database_principals AS u WHERE u.principal_id = 1)
+    AND NOT EXISTS (SELECT 1 FROM {quoted}.sys.triggers AS t WHERE t.parent_class = 0 AND t.is_disabled = 0)
+    AND EXISTS (SELECT 1 FROM sys.databases AS d WHERE d.name = {text} AND d.is_trustworthy_on = 0)
+    ALTER AUTHORIZATION ON DATABASE::{quoted} TO [{ADMIN}];
 IF EXISTS (SELECT 1 FROM sys.databases AS d WHERE d.name = {text} AND d.recovery_model <> 1)
     ALTER DATABASE {quoted} SET RECOVERY FULL;
 IF NOT EXISTS (SELECT 1 FROM sys.databases AS d
@@ -64,7 +76,7 @@ IF NOT EXISTS (SELECT 1 FROM sys.databases AS d
                WHERE d.name = {text} AND r.last_log_backup_lsn IS NOT NULL)
     BACKUP DATABASE {quoted} TO DISK = N'NUL';"
     );
-    Batch::new(Login::Admin, text).within(600)
+    Batch::new(Login::Admin, text).within(12 * 3_600)
 }
 
 /// CREATE LOGIN with the same SID on every instance, or ALTER LOGIN to set its password again.
@@ -83,12 +95,16 @@ pub(super) fn ensure_login(name: &LoginName, sid: Option<&str>, context: &Contex
         "\
 IF SUSER_ID({}) IS NULL
     CREATE LOGIN {quoted} WITH PASSWORD = {password}{sid};
-ELSE
+ELSE IF NOT ({})
     ALTER LOGIN {quoted} WITH PASSWORD = {password};",
-        name.literal()
+        name.literal(),
+        operator_logins::has_server_role(name.as_str())
     );
     Ok(Batch::new(Login::Admin, text))
 }
+
+/// If this fails, the rest of the batch must not run with the rights of the login.
+pub const AS_OWNER: &str = "EXECUTE AS USER = N'dbo' WITH NO REVERT;\nIF @@ERROR <> 0 RETURN;";
 
 /// A batch that defines something inside a user database. It is refused if the login cannot enter that database.
 ///
@@ -96,8 +112,7 @@ ELSE
 /// security"). The definition therefore runs as `dbo`, which has no rights on the server. Conditions that need such
 /// rights are checked before that, in `guards`.
 pub(super) fn inside(database: &DatabaseName, guards: &[String], definition: &str) -> Batch {
-    let as_owner = "EXECUTE AS USER = N'dbo' WITH NO REVERT;";
-    let lines: Vec<_> = guards.iter().map(String::as_str).chain([as_owner, definition]).collect();
+    let lines: Vec<_> = guards.iter().map(String::as_str).chain([AS_OWNER, definition]).collect();
     Batch { database: Some(database.clone()), ..Batch::new(Login::Admin, lines.join("\n")) }
 }
 

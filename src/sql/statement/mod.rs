@@ -48,6 +48,7 @@ pub mod twin;
 pub mod upgrade;
 
 pub use batch::{Batch, Carried, Context, FAILOVER_PROGRAM, HEALTH_PROGRAM, Login, PROGRAM, Unbuildable};
+pub use database::{ALLOW_CONTAINED, AS_OWNER};
 pub(super) use fence::end_late_sessions;
 
 use crate::decide::Step;
@@ -98,6 +99,7 @@ pub fn batches(step: &Step, context: &Context<'_>) -> Result<Vec<Batch>, Unbuild
         Step::JoinOldCopy { database, id, .. } => one(old_copy::join(&context.group.name, database, id)),
         Step::DropOldCopy { proof, id, .. } => one(old_copy::drop(&proof.copy.database, id)),
         Step::AddDatabase { database, .. } => Ok(database::add(database, context)),
+        Step::AllowContained { .. } => one(Batch::new(Login::Admin, ALLOW_CONTAINED.to_string())),
         Step::Checkpoint { database, .. } => one(database::checkpoint(database)),
         Step::Resume { database, epoch, left_behind, .. } => {
             one(database::resume(database, *epoch, *left_behind, context))

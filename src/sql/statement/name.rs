@@ -29,6 +29,7 @@ pub const ADMIN_SID: &str = "71756F726174655F61646D696E000000";
 pub const TURN: &str = "quorate_turn";
 /// The administrator that every instance starts with. It may be disabled afterwards.
 pub const SA: &str = "sa";
+const SUBJECT: &str = "mirroring endpoint";
 
 /// Names of an instance's own certificate, without quotes. A rotation switches from one to the other.
 pub fn own_certificates(replica: &ReplicaName) -> [String; 2] {
@@ -37,13 +38,17 @@ pub fn own_certificates(replica: &ReplicaName) -> [String; 2] {
 
 /// Subject of an instance's own certificate. It ends with the value of `spec.certificateRotation` for which it was made.
 pub fn subject(replica: &ReplicaName, rotation: Option<&str>) -> String {
-    format!("mirroring endpoint of {replica}{}", rotation.map_or_else(String::new, |word| format!(" {word}")))
+    let word = rotation.map_or_else(String::new, |word| format!(" {word}"));
+    let named = format!("{SUBJECT} of {replica}{word}");
+    // The limit on Linux (SQL Server docs, CREATE CERTIFICATE).
+    if named.len() <= 64 { named } else { format!("{SUBJECT}{word}") }
 }
 
 /// The rotation value at the end of a subject. Empty if there is none. Text that an instance puts in front of the
 /// subject, such as `CN = `, is ignored.
 pub fn rotation_of(replica: &ReplicaName, text: &str) -> String {
-    text.split_once(&subject(replica, None)).map(|(_, word)| word.trim()).unwrap_or_default().into()
+    let rest = text.split_once(SUBJECT).map(|(_, rest)| rest).unwrap_or_default();
+    rest.strip_prefix(&format!(" of {replica}")).unwrap_or(rest).trim().into()
 }
 
 /// Name of a partner's login, user and certificate, without quotes.
@@ -69,5 +74,10 @@ mod tests {
         }
         assert_eq!(rotation_of(&replica, &subject(&replica, None)), "");
         assert_eq!(rotation_of(&replica, "another"), "");
+        let longest = ReplicaName::new("x".repeat(40) + "-a-0").unwrap();
+        for word in [None, Some("f".repeat(40))] {
+            let text = subject(&longest, word.as_deref());
+            assert!(text.len() <= 64 && rotation_of(&longest, &text) == word.unwrap_or_default(), "{text}");
+        }
     }
 }

@@ -60,3 +60,12 @@ pub(super) fn drop_login(login: &str) -> String {
     let (quoted, text) = (bracket(login), literal(login));
     format!("IF USER_ID({text}) IS NOT NULL DROP USER {quoted};\nIF SUSER_ID({text}) IS NOT NULL DROP LOGIN {quoted};")
 }
+
+/// A condition: the login is an administrator, or has another role on the server.
+pub(super) fn has_server_role(login: &str) -> String {
+    let name = literal(login);
+    format!(
+        "EXISTS (SELECT 1 FROM sys.server_role_members AS m WHERE m.member_principal_id = SUSER_ID({name})) \
+         OR EXISTS (SELECT 1 FROM sys.server_permissions AS g WHERE g.grantee_principal_id = SUSER_ID({name}) AND g.permission_name = N'CONTROL SERVER')"
+    )
+}

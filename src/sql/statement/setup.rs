@@ -3,16 +3,18 @@
 use super::{
     Batch, Context, Login, Unbuildable, migration,
     name::{self, ENDPOINT},
-    role::{drop_certificate, in_turn},
+    operator_logins::has_server_role,
+    role::{drop_certificate, in_turn, refuse_if},
 };
 use crate::{
     model::{
         ReplicaName,
+        backup::LOGIN,
         format::Format,
         group::ENDPOINT_PORT,
         name::{bracket, literal},
     },
-    sql::{Secret, is_hex},
+    sql::{Secret, error::guard, is_hex},
 };
 
 /// Creates the operator's table, the master key, the instance's own certificate and the endpoint. The migrations add the
@@ -97,19 +99,53 @@ ELSE
 /// not set again, because SQL Server may refuse it as used before (SQL Server docs, "Password policy", 2025 on Linux).
 pub(super) fn passwords(version: &str, context: &Context<'_>) -> Result<Batch, Unbuildable> {
     let admin = context.admin.ok_or(Unbuildable::NoAdministrator)?;
-    let alter = |login: &str, password: &Secret| {
-        let (quoted, text, password) = (bracket(login), literal(login), literal(password.reveal()));
+    let (group, version) = (context.group.name.literal(), literal(version));
+    let differs = |login: &str, password: &Secret| {
+        let (text, password) = (literal(login), literal(password.reveal()));
         format!(
-            "IF EXISTS (SELECT 1 FROM sys.sql_logins AS l WHERE l.name = {text} AND PWDCOMPARE({password}, l.password_hash) = 0)\n    \
-             ALTER LOGIN {quoted} WITH PASSWORD = {password};"
+            "EXISTS (SELECT 1 FROM sys.sql_logins AS l WHERE l.name = {text} AND PWDCOMPARE({password}, l.password_hash) = 0)"
+        )
+    };
+    let alter = |login: &str, password: &Secret| {
+        format!(
+            "IF {}\n    ALTER LOGIN {} WITH PASSWORD = {};",
+            differs(login, password),
+            bracket(login),
+            literal(password.reveal())
+        )
+    };
+    // The stored version names the logins whose passwords Quorate has set before.
+    let is_foreign = |login: &str| {
+        format!(
+            "({}) AND NOT EXISTS (SELECT 1 FROM master.dbo.quorate AS q WHERE q.name = {group} AND CHARINDEX({}, q.passwords) > 0)",
+            has_server_role(login),
+            literal(&format!("; {login} "))
         )
     };
     let mut lines = vec!["SET XACT_ABORT ON;".to_string()];
     lines.extend(context.sa.map(|password| alter(name::SA, password)));
     let ours = [(name::ADMIN, admin), (name::ACT, context.act), (name::LOOK, context.look)];
     lines.extend(ours.map(|(login, password)| alter(login, password)));
-    lines.extend(context.logins.iter().map(|(login, password)| alter(login.as_str(), password)));
-    let (group, version) = (context.group.name.literal(), literal(version));
+    let mut refusals = Vec::new();
+    for (login, password) in context.logins {
+        if login.as_str() == LOGIN {
+            lines.push(alter(LOGIN, password));
+            continue;
+        }
+        let is_foreign = is_foreign(login.as_str());
+        lines.push(format!("IF NOT ({is_foreign})\n{}", alter(login.as_str(), password)));
+        let message = format!(
+            "login {} has a role on the server, so Quorate does not take it over; to go on: remove it from spec.logins, or give \
+             it the password of its Secret yourself",
+            login.quoted()
+        );
+        refusals.push(refuse_if(
+            &format!("{is_foreign} AND {}", differs(login.as_str(), password)),
+            guard::TAKEN,
+            &message,
+        ));
+    }
+    lines.extend(refusals);
     lines.push(format!(
         "UPDATE master.dbo.quorate SET passwords = {version} WHERE name = {group};\n\
          IF @@ROWCOUNT = 0\n    INSERT INTO master.dbo.quorate (name, epoch, passwords) VALUES ({group}, 0, {version});"

@@ -29,6 +29,7 @@ impl World {
                 edition: "Developer".into(),
                 collation: String::new(),
                 hadr_enabled: true,
+                allows_contained: false,
                 uptime: (self.clock - instance.started).as_millis() as i64,
                 started: instance.started.as_millis() as i64,
                 backup_for: None,

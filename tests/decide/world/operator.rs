@@ -50,6 +50,9 @@ impl World {
             (n.clone(), replica)
         });
         let mut observation = Observation {
+            odd_passwords: vec![],
+            fullest_volume: None,
+            pending_volume: None,
             at: self.clock.as_millis() as i64,
             group: self.group.clone(),
             record: self.record.clone(),

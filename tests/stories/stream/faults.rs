@@ -165,3 +165,30 @@ async fn a_data_backup_that_keeps_failing_is_tried_ever_more_rarely() {
     pass(110).await;
     assert_eq!(shop.said("full backup of shop: error"), 4);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_bucket_with_object_lock_is_named_as_the_cause() {
+    let shop = Shop::new(1, VERSION).await;
+    shop.bucket.fail(Fault::Locked);
+    let _pod = shop.pod();
+    assert!(shop.told(Cause::BackupFailed).await.contains("Object Lock"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restore_outlasts_a_store_that_throttles_its_first_listing() {
+    let (shop, pod) = Shop::protected().await;
+    drop(pod);
+    shop.bucket.set_page(1);
+    shop.bucket.fail(Fault::Slow(Duration::from_millis(100)));
+    let before = shop.bucket.requests("ListObjectsV2");
+    let throttle = async {
+        while shop.bucket.requests("ListObjectsV2") < before + 2 {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+        shop.bucket.fail(Fault::Busy);
+        pass(40).await;
+        shop.bucket.heal();
+    };
+    let (outcome, ()) = tokio::join!(shop.job(super::shop::restore(&[("copy", "shop")], None)), throttle);
+    super::shop::done(outcome);
+}

@@ -185,12 +185,14 @@ async fn another_path_gets_a_full_backup_at_once_and_the_old_files_stay() {
 
 #[tokio::test(start_paused = true)]
 async fn a_backup_that_does_not_fit_into_one_file_gets_more() {
-    let (shop, _pod) = Shop::protected().await;
-    let size = shop.bucket.get(&shop.key(&shop.backups(Kind::Full)[0])).unwrap().len();
-    shop.switch(|it| it.object_holds = Some(size * 3 / 4));
-    done(shop.job(Task::Once { keep_days: None }).await);
-    assert!(shop.backups(Kind::Full)[1].files.stripes > 1);
-    shop.is_whole(&[]).await;
+    for says_so in [false, true] {
+        let (shop, _pod) = Shop::protected().await;
+        let size = shop.bucket.get(&shop.key(&shop.backups(Kind::Full)[0])).unwrap().len();
+        shop.switch(|it| (it.object_holds, it.too_large_is_3236) = (Some(size * 3 / 4), says_so));
+        done(shop.job(Task::Once { keep_days: None }).await);
+        assert!(shop.backups(Kind::Full)[1].files.stripes > 1);
+        shop.is_whole(&[]).await;
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -101,11 +101,7 @@ pub(super) fn refuse_reserved(login: &LoginName, even_administrators: bool) -> S
     if even_administrators {
         return refuse_if(&is_ours, guard::TAKEN, &format!("login {login} is the operator's here"));
     }
-    let has_rights = format!(
-        "EXISTS (SELECT 1 FROM sys.server_role_members AS m WHERE m.member_principal_id = SUSER_ID({name})) \
-         OR EXISTS (SELECT 1 FROM sys.server_permissions AS g WHERE g.grantee_principal_id = SUSER_ID({name}) AND g.permission_name = N'CONTROL SERVER') \
-         OR {is_ours}"
-    );
+    let has_rights = format!("{} OR {is_ours}", super::super::operator_logins::has_server_role(login.as_str()));
     refuse_if(&has_rights, guard::TAKEN, &format!("login {login} has a role on the server here"))
 }
 

@@ -93,6 +93,11 @@ impl S3Access for Shared {
             _ if request.s3_path().get_bucket_name() != Some(NAME) => Err(s3_error!(NoSuchBucket)),
             Some(Fault::Missing) => Err(s3_error!(NoSuchBucket)),
             Some(Fault::ReadOnly) if !request.method().is_safe() => Err(s3_error!(AccessDenied)),
+            Some(Fault::Locked)
+                if request.method() == Method::PUT && !request.headers().contains_key("content-md5") =>
+            {
+                Err(s3_error!(InvalidRequest))
+            }
             Some(Fault::Full) if request.method() == Method::PUT => {
                 let code = S3ErrorCode::Custom("InsufficientStorage".into());
                 let mut error = S3Error::with_message(code, "No space left on device.");

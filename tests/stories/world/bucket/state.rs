@@ -31,6 +31,8 @@ pub enum Fault {
     ReadOnly,
     /// AccessDenied for each object that is to be deleted.
     DeletesRefused,
+    /// Object Lock with a default retention: an upload needs a checksum (S3 API reference, PutObject).
+    Locked,
     /// The next upload in parts is completed, but not answered. That ends this fault.
     LastAnswerLost,
 }

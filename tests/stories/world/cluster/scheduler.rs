@@ -7,11 +7,14 @@ use serde_json::{Value, json};
 /// The annotation with the node of a claim's volume. Volumes are local disks here.
 const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
 
-/// Volumes grow as soon as their claims ask for it.
+/// Volumes grow as soon as their claims ask for it, unless a condition holds them back.
 fn grow(api: &ApiServer, namespace: &str) {
     for claim in api.all("persistentvolumeclaims", namespace) {
         let asked = &claim["spec"]["resources"]["requests"];
-        if claim["status"]["phase"] == "Bound" && claim["status"]["capacity"] != *asked {
+        if claim["status"]["phase"] == "Bound"
+            && claim["status"]["capacity"] != *asked
+            && claim["status"]["conditions"].is_null()
+        {
             let (namespace, name) = (text(&claim["metadata"]["namespace"]), text(&claim["metadata"]["name"]));
             api.change("resizer", "persistentvolumeclaims", &namespace, &name, |claim| {
                 claim["status"]["capacity"] = claim["spec"]["resources"]["requests"].clone();

@@ -1,0 +1,118 @@
+//! Databases, logins, volumes and Secrets as people bring them.
+
+use crate::{
+    recovery,
+    removed::dba,
+    stage::{Setup, Stage, seconds},
+    world::bucket::Bucket,
+};
+use serde_json::{Value, json};
+
+async fn warns(stage: &Stage, reason: &str, words: &str) {
+    stage.until(reason, seconds(130), |stage| stage.events(reason).concat().contains(words)).await;
+    assert!(stage.group()["status"]["warnings"].to_string().contains(reason));
+}
+
+fn login(stage: &Stage, name: &str, password: &str) -> Value {
+    stage.with(("v1", "Secret"), ("shop", name), ("stringData", json!({ "password": password })));
+    json!({ "name": name, "passwordSecret": { "name": name, "key": "password" } })
+}
+
+/// Restores `sales` from a backup whose owner has no login here, and lists it with a login.
+async fn restore_by_hand(stage: &Stage, content: &str) {
+    let made = "CREATE LOGIN gone WITH PASSWORD = N'Gone-word-1'; CREATE DATABASE sales; ALTER AUTHORIZATION ON DATABASE::sales TO gone;";
+    let file = "DISK = N'/backup/sales.bak'";
+    let moved = format!(
+        "BACKUP DATABASE sales TO {file}; DROP DATABASE sales; DROP LOGIN gone; RESTORE DATABASE sales FROM {file};"
+    );
+    for sql in [made, &format!("USE sales; {content} USE master;"), &moved] {
+        dba(stage, "orders-0", sql).await;
+    }
+    let mut app = login(stage, "app", "App-word-1");
+    app["databases"] = json!([{ "name": "sales" }]);
+    stage.change(|spec| {
+        spec["databases"] = json!([{ "name": "orders" }, { "name": "sales" }]);
+        spec["logins"] = json!([app]);
+    });
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restored_database_with_an_unknown_owner_gets_its_users_and_backups() {
+    let (stage, bucket) = recovery::protected(recovery::setup(5_401)).await;
+    restore_by_hand(&stage, "").await;
+    let is_saved = || bucket.keys().iter().any(|key| key.contains("sales") && key.contains("-full-"));
+    stage.until("it is backed up", seconds(60), |stage| is_saved() && stage.is_ready()).await;
+    dba(&stage, "orders-0", "USE sales; EXECUTE AS USER = N'dbo'; EXECUTE AS USER = N'app';").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_database_whose_trigger_would_run_as_the_administrator_gets_its_owner_from_a_person() {
+    let stage = Stage::ready(Setup::new(5_402)).await;
+    restore_by_hand(&stage, "EXEC (N'CREATE TRIGGER t ON DATABASE FOR CREATE_USER AS PRINT 1');").await;
+    warns(&stage, "StepFails", "ALTER AUTHORIZATION").await;
+    dba(&stage, "orders-0", "ALTER AUTHORIZATION ON DATABASE::sales TO quorate_admin;").await;
+    stage.becomes_ready().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_contained_database_comes_back_on_every_replica_after_a_disaster() {
+    let (stage, bucket) = recovery::protected(recovery::setup(5_403)).await;
+    let contain = "EXEC sp_configure 'contained database authentication', 1; RECONFIGURE; ALTER DATABASE orders SET CONTAINMENT = PARTIAL;";
+    dba(&stage, "orders-0", contain).await;
+    stage.writes_rows(1).await;
+    stage.pass(seconds(45)).await;
+    let mut spec = stage.spec();
+    stage.delete_namespace().await;
+    recovery::give_secret(&stage, Bucket::KEY, &format!("\u{feff}{}", bucket.ca_pem()));
+    spec["restoreFrom"] = json!({});
+    stage.with(("quorate.dev/v1alpha1", "AvailabilityGroup"), ("shop", "orders"), ("spec", spec));
+    stage.becomes_ready_within(seconds(90)).await;
+    stage.accounts().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn what_works_worse_than_it_looks_has_a_warning() {
+    let stage = Stage::ready(Setup::new(5_404)).await;
+    dba(&stage, "orders-0", "ALTER DATABASE orders SET DELAYED_DURABILITY = ALLOWED;").await;
+    stage.host.faults().set(|switches| switches.free_bytes = 1_000_000);
+    stage.plane.api.change("provisioner", "persistentvolumeclaims", "shop", "data-orders-0", |claim| {
+        claim["status"]["conditions"] = json!([{ "type": "FileSystemResizePending", "status": "True" }]);
+    });
+    let app = login(&stage, "app", "App-word-1\n");
+    stage.change(|spec| {
+        spec["logins"] = json!([app]);
+        spec["storage"]["size"] = "99Gi".into();
+    });
+    warns(&stage, "PasswordHasLineEnd", "the password of app").await;
+    warns(&stage, "DelayedDurability", "orders").await;
+    warns(&stage, "VolumeNearlyFull", "orders-0 has less than 1 %").await;
+    warns(&stage, "VolumePending", "is to grow to 99Gi: its file system waits").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_longest_word_rotates_certificates() {
+    let stage = Stage::ready(Setup::new(5_405)).await;
+    stage.change(|spec| spec["certificateRotation"] = "f".repeat(40).into());
+    stage.until("it begins", seconds(10), |stage| !stage.events("CertificateReplaced").is_empty()).await;
+    stage.pass(seconds(1)).await;
+    stage.becomes_ready_within(seconds(30)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_spec_takes_over_no_administrator_but_keeps_a_login_that_became_one() {
+    let stage = Stage::ready(Setup::new(5_406)).await;
+    let app = login(&stage, "app", "App-word-1");
+    stage.change(|spec| spec["logins"] = json!([app]));
+    stage.pass(seconds(5)).await;
+    let made = "CREATE LOGIN dba WITH PASSWORD = N'Dba-word-1'; ALTER SERVER ROLE sysadmin ADD MEMBER dba; ALTER SERVER ROLE sysadmin ADD MEMBER app;";
+    dba(&stage, "orders-0", made).await;
+    let logins = ["dba", "app"].map(|name| login(&stage, name, "New-word-1"));
+    stage.change(|spec| spec["logins"] = json!(logins));
+    warns(&stage, "StepFails", "[dba]").await;
+    for (name, password) in [("dba", "Dba-word-1"), ("app", "New-word-1")] {
+        let has = format!(
+            "SELECT 1 FROM sys.sql_logins WHERE name = N'{name}' AND PWDCOMPARE(N'{password}', password_hash) = 1"
+        );
+        dba(&stage, "orders-0", &format!("IF NOT EXISTS ({has}) THROW 50000, N'another password', 1;")).await;
+    }
+}
