@@ -32,7 +32,7 @@ pub fn plan(observation: &Observation) -> Plan {
     let record = next(observation);
     let (reason, message) = report(observation, &record);
     let pause = match &observation.heard {
-        Some(heard) if heard.is_urgent() && is_awaited(observation, &record) => super::view::quick_pause(observation),
+        Some(heard) if heard.is_urgent() && !record.cutover.has_switched() => super::view::quick_pause(observation),
         Some(heard) if heard.is_urgent() => SOON,
         _ if record.step.is_last() => Duration::from_secs(10),
         _ => Duration::from_secs(1),
@@ -42,17 +42,6 @@ pub fn plan(observation: &Observation) -> Plan {
         true => plan.wave(resumes(observation, &record)).recheck(pause),
         false => plan.wave([Step::Record(Box::new(record))]).recheck(Duration::ZERO),
     }
-}
-
-/// Whether the leader waits for a mark to arrive here, or is about to.
-fn is_awaited(observation: &Observation, record: &Record) -> bool {
-    let mark = match record.step {
-        UpgradeStep::ReadOnly | UpgradeStep::Synchronizing => Mark::Barrier,
-        UpgradeStep::RunningScript | UpgradeStep::Verifying => Mark::Completion,
-        UpgradeStep::Switching => Mark::Superseded,
-        _ => return false,
-    };
-    !has(observation, record, mark)
 }
 
 /// The promotion of the other region's stage may suspend the copies here. Their own loop would find that seconds later.

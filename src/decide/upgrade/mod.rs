@@ -79,6 +79,10 @@ pub fn decide(observation: &Observation) -> Plan {
     let translated = geo::translated(observation);
     let observation = translated.as_ref().unwrap_or(observation);
     let mut plan = plan(observation).wave(geo::upkeep(observation));
+    // Writers wait, and the next pass will find the effect of these steps.
+    if plan.recheck == view::QUICK && !plan.waves.is_empty() {
+        plan.recheck = Duration::ZERO;
+    }
     let silent: Vec<_> =
         observation.groups().filter(|group| !group.silence.is_empty()).flat_map(Group::silent).collect();
     if plan.reason == Reason::Unreachable && !silent.is_empty() {

@@ -40,7 +40,10 @@ impl Progress {
     /// Whether production is read-only, or about to be. The twins then exchange heartbeats ten times a second.
     pub fn is_urgent(&self) -> bool {
         match self {
-            Self::Leads(leading, reason) => leading.step.is_read_only() || *reason == Reason::Starting,
+            // The pass that begins the fence still reports the step before it.
+            Self::Leads(leading, reason) => {
+                leading.step.is_read_only() || matches!(reason, Reason::Starting | Reason::Fencing)
+            }
             Self::Follows(following) => following.urgent,
         }
     }

@@ -19,7 +19,7 @@ use std::{
 /// Time between two passes while production is read-only.
 pub const SOON: Duration = Duration::from_millis(250);
 /// The same during the first seconds of a step, in which most steps end.
-const QUICK: Duration = Duration::from_millis(40);
+pub const QUICK: Duration = Duration::from_millis(40);
 const FIRST_SECONDS: Duration = Duration::from_secs(5);
 
 /// The fence opens by itself this many seconds after the allowed read-only time. An operator that still runs has rolled
