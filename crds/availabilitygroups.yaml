@@ -127,33 +127,43 @@ spec:
                                           items:
                                             properties:
                                               key:
+                                                maxLength: 317
                                                 type: string
                                               operator:
+                                                maxLength: 317
                                                 type: string
                                               values:
                                                 items:
+                                                  maxLength: 317
                                                   type: string
+                                                maxItems: 1000
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 1000
                                           type: array
                                         matchFields:
                                           items:
                                             properties:
                                               key:
+                                                maxLength: 317
                                                 type: string
                                               operator:
+                                                maxLength: 317
                                                 type: string
                                               values:
                                                 items:
+                                                  maxLength: 317
                                                   type: string
+                                                maxItems: 1000
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 1000
                                           type: array
                                       type: object
                                     weight:
@@ -163,6 +173,7 @@ spec:
                                   - preference
                                   - weight
                                   type: object
+                                maxItems: 1000
                                 type: array
                               requiredDuringSchedulingIgnoredDuringExecution:
                                 properties:
@@ -173,35 +184,46 @@ spec:
                                           items:
                                             properties:
                                               key:
+                                                maxLength: 317
                                                 type: string
                                               operator:
+                                                maxLength: 317
                                                 type: string
                                               values:
                                                 items:
+                                                  maxLength: 317
                                                   type: string
+                                                maxItems: 1000
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 1000
                                           type: array
                                         matchFields:
                                           items:
                                             properties:
                                               key:
+                                                maxLength: 317
                                                 type: string
                                               operator:
+                                                maxLength: 317
                                                 type: string
                                               values:
                                                 items:
+                                                  maxLength: 317
                                                   type: string
+                                                maxItems: 1000
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 1000
                                           type: array
                                       type: object
+                                    maxItems: 1000
                                     type: array
                                 required:
                                 - nodeSelectorTerms
@@ -220,30 +242,41 @@ spec:
                                               items:
                                                 properties:
                                                   key:
+                                                    maxLength: 317
                                                     type: string
                                                   operator:
+                                                    maxLength: 317
                                                     type: string
                                                   values:
                                                     items:
+                                                      maxLength: 317
                                                       type: string
+                                                    maxItems: 1000
                                                     type: array
                                                 required:
                                                 - key
                                                 - operator
                                                 type: object
+                                              maxItems: 1000
                                               type: array
                                             matchLabels:
                                               additionalProperties:
+                                                maxLength: 317
                                                 type: string
+                                              maxProperties: 64
                                               type: object
                                           type: object
                                         matchLabelKeys:
                                           items:
+                                            maxLength: 317
                                             type: string
+                                          maxItems: 1000
                                           type: array
                                         mismatchLabelKeys:
                                           items:
+                                            maxLength: 317
                                             type: string
+                                          maxItems: 1000
                                           type: array
                                         namespaceSelector:
                                           properties:
@@ -251,28 +284,38 @@ spec:
                                               items:
                                                 properties:
                                                   key:
+                                                    maxLength: 317
                                                     type: string
                                                   operator:
+                                                    maxLength: 317
                                                     type: string
                                                   values:
                                                     items:
+                                                      maxLength: 317
                                                       type: string
+                                                    maxItems: 1000
                                                     type: array
                                                 required:
                                                 - key
                                                 - operator
                                                 type: object
+                                              maxItems: 1000
                                               type: array
                                             matchLabels:
                                               additionalProperties:
+                                                maxLength: 317
                                                 type: string
+                                              maxProperties: 64
                                               type: object
                                           type: object
                                         namespaces:
                                           items:
+                                            maxLength: 317
                                             type: string
+                                          maxItems: 1000
                                           type: array
                                         topologyKey:
+                                          maxLength: 317
                                           type: string
                                       required:
                                       - topologyKey
@@ -284,6 +327,7 @@ spec:
                                   - podAffinityTerm
                                   - weight
                                   type: object
+                                maxItems: 1000
                                 type: array
                               requiredDuringSchedulingIgnoredDuringExecution:
                                 items:
@@ -294,30 +338,41 @@ spec:
                                           items:
                                             properties:
                                               key:
+                                                maxLength: 317
                                                 type: string
                                               operator:
+                                                maxLength: 317
                                                 type: string
                                               values:
                                                 items:
+                                                  maxLength: 317
                                                   type: string
+                                                maxItems: 1000
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 1000
                                           type: array
                                         matchLabels:
                                           additionalProperties:
+                                            maxLength: 317
                                             type: string
+                                          maxProperties: 64
                                           type: object
                                       type: object
                                     matchLabelKeys:
                                       items:
+                                        maxLength: 317
                                         type: string
+                                      maxItems: 1000
                                       type: array
                                     mismatchLabelKeys:
                                       items:
+                                        maxLength: 317
                                         type: string
+                                      maxItems: 1000
                                       type: array
                                     namespaceSelector:
                                       properties:
@@ -325,32 +380,43 @@ spec:
                                           items:
                                             properties:
                                               key:
+                                                maxLength: 317
                                                 type: string
                                               operator:
+                                                maxLength: 317
                                                 type: string
                                               values:
                                                 items:
+                                                  maxLength: 317
                                                   type: string
+                                                maxItems: 1000
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 1000
                                           type: array
                                         matchLabels:
                                           additionalProperties:
+                                            maxLength: 317
                                             type: string
+                                          maxProperties: 64
                                           type: object
                                       type: object
                                     namespaces:
                                       items:
+                                        maxLength: 317
                                         type: string
+                                      maxItems: 1000
                                       type: array
                                     topologyKey:
+                                      maxLength: 317
                                       type: string
                                   required:
                                   - topologyKey
                                   type: object
+                                maxItems: 1000
                                 type: array
                             type: object
                           podAntiAffinity:
@@ -366,30 +432,41 @@ spec:
                                               items:
                                                 properties:
                                                   key:
+                                                    maxLength: 317
                                                     type: string
                                                   operator:
+                                                    maxLength: 317
                                                     type: string
                                                   values:
                                                     items:
+                                                      maxLength: 317
                                                       type: string
+                                                    maxItems: 1000
                                                     type: array
                                                 required:
                                                 - key
                                                 - operator
                                                 type: object
+                                              maxItems: 1000
                                               type: array
                                             matchLabels:
                                               additionalProperties:
+                                                maxLength: 317
                                                 type: string
+                                              maxProperties: 64
                                               type: object
                                           type: object
                                         matchLabelKeys:
                                           items:
+                                            maxLength: 317
                                             type: string
+                                          maxItems: 1000
                                           type: array
                                         mismatchLabelKeys:
                                           items:
+                                            maxLength: 317
                                             type: string
+                                          maxItems: 1000
                                           type: array
                                         namespaceSelector:
                                           properties:
@@ -397,28 +474,38 @@ spec:
                                               items:
                                                 properties:
                                                   key:
+                                                    maxLength: 317
                                                     type: string
                                                   operator:
+                                                    maxLength: 317
                                                     type: string
                                                   values:
                                                     items:
+                                                      maxLength: 317
                                                       type: string
+                                                    maxItems: 1000
                                                     type: array
                                                 required:
                                                 - key
                                                 - operator
                                                 type: object
+                                              maxItems: 1000
                                               type: array
                                             matchLabels:
                                               additionalProperties:
+                                                maxLength: 317
                                                 type: string
+                                              maxProperties: 64
                                               type: object
                                           type: object
                                         namespaces:
                                           items:
+                                            maxLength: 317
                                             type: string
+                                          maxItems: 1000
                                           type: array
                                         topologyKey:
+                                          maxLength: 317
                                           type: string
                                       required:
                                       - topologyKey
@@ -430,6 +517,7 @@ spec:
                                   - podAffinityTerm
                                   - weight
                                   type: object
+                                maxItems: 1000
                                 type: array
                               requiredDuringSchedulingIgnoredDuringExecution:
                                 items:
@@ -440,30 +528,41 @@ spec:
                                           items:
                                             properties:
                                               key:
+                                                maxLength: 317
                                                 type: string
                                               operator:
+                                                maxLength: 317
                                                 type: string
                                               values:
                                                 items:
+                                                  maxLength: 317
                                                   type: string
+                                                maxItems: 1000
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 1000
                                           type: array
                                         matchLabels:
                                           additionalProperties:
+                                            maxLength: 317
                                             type: string
+                                          maxProperties: 64
                                           type: object
                                       type: object
                                     matchLabelKeys:
                                       items:
+                                        maxLength: 317
                                         type: string
+                                      maxItems: 1000
                                       type: array
                                     mismatchLabelKeys:
                                       items:
+                                        maxLength: 317
                                         type: string
+                                      maxItems: 1000
                                       type: array
                                     namespaceSelector:
                                       properties:
@@ -471,37 +570,49 @@ spec:
                                           items:
                                             properties:
                                               key:
+                                                maxLength: 317
                                                 type: string
                                               operator:
+                                                maxLength: 317
                                                 type: string
                                               values:
                                                 items:
+                                                  maxLength: 317
                                                   type: string
+                                                maxItems: 1000
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 1000
                                           type: array
                                         matchLabels:
                                           additionalProperties:
+                                            maxLength: 317
                                             type: string
+                                          maxProperties: 64
                                           type: object
                                       type: object
                                     namespaces:
                                       items:
+                                        maxLength: 317
                                         type: string
+                                      maxItems: 1000
                                       type: array
                                     topologyKey:
+                                      maxLength: 317
                                       type: string
                                   required:
                                   - topologyKey
                                   type: object
+                                maxItems: 1000
                                 type: array
                             type: object
                         type: object
                       annotations:
                         additionalProperties:
+                          maxLength: 65536
                           type: string
                         description: Additional annotations of the pods.
                         maxProperties: 64
@@ -511,6 +622,7 @@ spec:
                         items:
                           properties:
                             name:
+                              maxLength: 253
                               type: string
                           required:
                           - name
@@ -519,6 +631,7 @@ spec:
                         type: array
                       labels:
                         additionalProperties:
+                          maxLength: 63
                           type: string
                         description: "Additional labels of the pods, such as `team: shop`."
                         maxProperties: 64
@@ -530,6 +643,7 @@ spec:
                             !key.startsWith('quorate.dev/'))
                       nodeSelector:
                         additionalProperties:
+                          maxLength: 63
                           type: string
                         description: |-
                           Labels that a node must have to run the pods, such as `disk: fast`. Unless you set them,
@@ -548,15 +662,19 @@ spec:
                         items:
                           properties:
                             effect:
+                              maxLength: 317
                               type: string
                             key:
+                              maxLength: 317
                               type: string
                             operator:
+                              maxLength: 317
                               type: string
                             tolerationSeconds:
                               format: int64
                               type: integer
                             value:
+                              maxLength: 317
                               type: string
                           type: object
                         maxItems: 64
@@ -573,26 +691,35 @@ spec:
                                   items:
                                     properties:
                                       key:
+                                        maxLength: 317
                                         type: string
                                       operator:
+                                        maxLength: 317
                                         type: string
                                       values:
                                         items:
+                                          maxLength: 317
                                           type: string
+                                        maxItems: 1000
                                         type: array
                                     required:
                                     - key
                                     - operator
                                     type: object
+                                  maxItems: 1000
                                   type: array
                                 matchLabels:
                                   additionalProperties:
+                                    maxLength: 317
                                     type: string
+                                  maxProperties: 64
                                   type: object
                               type: object
                             matchLabelKeys:
                               items:
+                                maxLength: 317
                                 type: string
+                              maxItems: 1000
                               type: array
                             maxSkew:
                               format: int32
@@ -601,12 +728,16 @@ spec:
                               format: int32
                               type: integer
                             nodeAffinityPolicy:
+                              maxLength: 317
                               type: string
                             nodeTaintsPolicy:
+                              maxLength: 317
                               type: string
                             topologyKey:
+                              maxLength: 317
                               type: string
                             whenUnsatisfiable:
+                              maxLength: 317
                               type: string
                           required:
                           - maxSkew
@@ -631,6 +762,7 @@ spec:
                           anyOf:
                           - type: integer
                           - type: string
+                          maxLength: 64
                           pattern: >-
                             ^\+?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                           x-kubernetes-int-or-string: true
@@ -644,6 +776,7 @@ spec:
                           anyOf:
                           - type: integer
                           - type: string
+                          maxLength: 64
                           pattern: >-
                             ^\+?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                           x-kubernetes-int-or-string: true
@@ -912,33 +1045,43 @@ spec:
                                           items:
                                             properties:
                                               key:
+                                                maxLength: 317
                                                 type: string
                                               operator:
+                                                maxLength: 317
                                                 type: string
                                               values:
                                                 items:
+                                                  maxLength: 317
                                                   type: string
+                                                maxItems: 1000
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 1000
                                           type: array
                                         matchFields:
                                           items:
                                             properties:
                                               key:
+                                                maxLength: 317
                                                 type: string
                                               operator:
+                                                maxLength: 317
                                                 type: string
                                               values:
                                                 items:
+                                                  maxLength: 317
                                                   type: string
+                                                maxItems: 1000
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 1000
                                           type: array
                                       type: object
                                     weight:
@@ -948,6 +1091,7 @@ spec:
                                   - preference
                                   - weight
                                   type: object
+                                maxItems: 1000
                                 type: array
                               requiredDuringSchedulingIgnoredDuringExecution:
                                 properties:
@@ -958,35 +1102,46 @@ spec:
                                           items:
                                             properties:
                                               key:
+                                                maxLength: 317
                                                 type: string
                                               operator:
+                                                maxLength: 317
                                                 type: string
                                               values:
                                                 items:
+                                                  maxLength: 317
                                                   type: string
+                                                maxItems: 1000
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 1000
                                           type: array
                                         matchFields:
                                           items:
                                             properties:
                                               key:
+                                                maxLength: 317
                                                 type: string
                                               operator:
+                                                maxLength: 317
                                                 type: string
                                               values:
                                                 items:
+                                                  maxLength: 317
                                                   type: string
+                                                maxItems: 1000
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 1000
                                           type: array
                                       type: object
+                                    maxItems: 1000
                                     type: array
                                 required:
                                 - nodeSelectorTerms
@@ -1005,30 +1160,41 @@ spec:
                                               items:
                                                 properties:
                                                   key:
+                                                    maxLength: 317
                                                     type: string
                                                   operator:
+                                                    maxLength: 317
                                                     type: string
                                                   values:
                                                     items:
+                                                      maxLength: 317
                                                       type: string
+                                                    maxItems: 1000
                                                     type: array
                                                 required:
                                                 - key
                                                 - operator
                                                 type: object
+                                              maxItems: 1000
                                               type: array
                                             matchLabels:
                                               additionalProperties:
+                                                maxLength: 317
                                                 type: string
+                                              maxProperties: 64
                                               type: object
                                           type: object
                                         matchLabelKeys:
                                           items:
+                                            maxLength: 317
                                             type: string
+                                          maxItems: 1000
                                           type: array
                                         mismatchLabelKeys:
                                           items:
+                                            maxLength: 317
                                             type: string
+                                          maxItems: 1000
                                           type: array
                                         namespaceSelector:
                                           properties:
@@ -1036,28 +1202,38 @@ spec:
                                               items:
                                                 properties:
                                                   key:
+                                                    maxLength: 317
                                                     type: string
                                                   operator:
+                                                    maxLength: 317
                                                     type: string
                                                   values:
                                                     items:
+                                                      maxLength: 317
                                                       type: string
+                                                    maxItems: 1000
                                                     type: array
                                                 required:
                                                 - key
                                                 - operator
                                                 type: object
+                                              maxItems: 1000
                                               type: array
                                             matchLabels:
                                               additionalProperties:
+                                                maxLength: 317
                                                 type: string
+                                              maxProperties: 64
                                               type: object
                                           type: object
                                         namespaces:
                                           items:
+                                            maxLength: 317
                                             type: string
+                                          maxItems: 1000
                                           type: array
                                         topologyKey:
+                                          maxLength: 317
                                           type: string
                                       required:
                                       - topologyKey
@@ -1069,6 +1245,7 @@ spec:
                                   - podAffinityTerm
                                   - weight
                                   type: object
+                                maxItems: 1000
                                 type: array
                               requiredDuringSchedulingIgnoredDuringExecution:
                                 items:
@@ -1079,30 +1256,41 @@ spec:
                                           items:
                                             properties:
                                               key:
+                                                maxLength: 317
                                                 type: string
                                               operator:
+                                                maxLength: 317
                                                 type: string
                                               values:
                                                 items:
+                                                  maxLength: 317
                                                   type: string
+                                                maxItems: 1000
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 1000
                                           type: array
                                         matchLabels:
                                           additionalProperties:
+                                            maxLength: 317
                                             type: string
+                                          maxProperties: 64
                                           type: object
                                       type: object
                                     matchLabelKeys:
                                       items:
+                                        maxLength: 317
                                         type: string
+                                      maxItems: 1000
                                       type: array
                                     mismatchLabelKeys:
                                       items:
+                                        maxLength: 317
                                         type: string
+                                      maxItems: 1000
                                       type: array
                                     namespaceSelector:
                                       properties:
@@ -1110,32 +1298,43 @@ spec:
                                           items:
                                             properties:
                                               key:
+                                                maxLength: 317
                                                 type: string
                                               operator:
+                                                maxLength: 317
                                                 type: string
                                               values:
                                                 items:
+                                                  maxLength: 317
                                                   type: string
+                                                maxItems: 1000
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 1000
                                           type: array
                                         matchLabels:
                                           additionalProperties:
+                                            maxLength: 317
                                             type: string
+                                          maxProperties: 64
                                           type: object
                                       type: object
                                     namespaces:
                                       items:
+                                        maxLength: 317
                                         type: string
+                                      maxItems: 1000
                                       type: array
                                     topologyKey:
+                                      maxLength: 317
                                       type: string
                                   required:
                                   - topologyKey
                                   type: object
+                                maxItems: 1000
                                 type: array
                             type: object
                           podAntiAffinity:
@@ -1151,30 +1350,41 @@ spec:
                                               items:
                                                 properties:
                                                   key:
+                                                    maxLength: 317
                                                     type: string
                                                   operator:
+                                                    maxLength: 317
                                                     type: string
                                                   values:
                                                     items:
+                                                      maxLength: 317
                                                       type: string
+                                                    maxItems: 1000
                                                     type: array
                                                 required:
                                                 - key
                                                 - operator
                                                 type: object
+                                              maxItems: 1000
                                               type: array
                                             matchLabels:
                                               additionalProperties:
+                                                maxLength: 317
                                                 type: string
+                                              maxProperties: 64
                                               type: object
                                           type: object
                                         matchLabelKeys:
                                           items:
+                                            maxLength: 317
                                             type: string
+                                          maxItems: 1000
                                           type: array
                                         mismatchLabelKeys:
                                           items:
+                                            maxLength: 317
                                             type: string
+                                          maxItems: 1000
                                           type: array
                                         namespaceSelector:
                                           properties:
@@ -1182,28 +1392,38 @@ spec:
                                               items:
                                                 properties:
                                                   key:
+                                                    maxLength: 317
                                                     type: string
                                                   operator:
+                                                    maxLength: 317
                                                     type: string
                                                   values:
                                                     items:
+                                                      maxLength: 317
                                                       type: string
+                                                    maxItems: 1000
                                                     type: array
                                                 required:
                                                 - key
                                                 - operator
                                                 type: object
+                                              maxItems: 1000
                                               type: array
                                             matchLabels:
                                               additionalProperties:
+                                                maxLength: 317
                                                 type: string
+                                              maxProperties: 64
                                               type: object
                                           type: object
                                         namespaces:
                                           items:
+                                            maxLength: 317
                                             type: string
+                                          maxItems: 1000
                                           type: array
                                         topologyKey:
+                                          maxLength: 317
                                           type: string
                                       required:
                                       - topologyKey
@@ -1215,6 +1435,7 @@ spec:
                                   - podAffinityTerm
                                   - weight
                                   type: object
+                                maxItems: 1000
                                 type: array
                               requiredDuringSchedulingIgnoredDuringExecution:
                                 items:
@@ -1225,30 +1446,41 @@ spec:
                                           items:
                                             properties:
                                               key:
+                                                maxLength: 317
                                                 type: string
                                               operator:
+                                                maxLength: 317
                                                 type: string
                                               values:
                                                 items:
+                                                  maxLength: 317
                                                   type: string
+                                                maxItems: 1000
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 1000
                                           type: array
                                         matchLabels:
                                           additionalProperties:
+                                            maxLength: 317
                                             type: string
+                                          maxProperties: 64
                                           type: object
                                       type: object
                                     matchLabelKeys:
                                       items:
+                                        maxLength: 317
                                         type: string
+                                      maxItems: 1000
                                       type: array
                                     mismatchLabelKeys:
                                       items:
+                                        maxLength: 317
                                         type: string
+                                      maxItems: 1000
                                       type: array
                                     namespaceSelector:
                                       properties:
@@ -1256,37 +1488,49 @@ spec:
                                           items:
                                             properties:
                                               key:
+                                                maxLength: 317
                                                 type: string
                                               operator:
+                                                maxLength: 317
                                                 type: string
                                               values:
                                                 items:
+                                                  maxLength: 317
                                                   type: string
+                                                maxItems: 1000
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 1000
                                           type: array
                                         matchLabels:
                                           additionalProperties:
+                                            maxLength: 317
                                             type: string
+                                          maxProperties: 64
                                           type: object
                                       type: object
                                     namespaces:
                                       items:
+                                        maxLength: 317
                                         type: string
+                                      maxItems: 1000
                                       type: array
                                     topologyKey:
+                                      maxLength: 317
                                       type: string
                                   required:
                                   - topologyKey
                                   type: object
+                                maxItems: 1000
                                 type: array
                             type: object
                         type: object
                       annotations:
                         additionalProperties:
+                          maxLength: 65536
                           type: string
                         description: Additional annotations of the pods.
                         maxProperties: 64
@@ -1296,6 +1540,7 @@ spec:
                         items:
                           properties:
                             name:
+                              maxLength: 253
                               type: string
                           required:
                           - name
@@ -1304,6 +1549,7 @@ spec:
                         type: array
                       labels:
                         additionalProperties:
+                          maxLength: 63
                           type: string
                         description: "Additional labels of the pods, such as `team: shop`."
                         maxProperties: 64
@@ -1315,6 +1561,7 @@ spec:
                             !key.startsWith('quorate.dev/'))
                       nodeSelector:
                         additionalProperties:
+                          maxLength: 63
                           type: string
                         description: |-
                           Labels that a node must have to run the pods, such as `disk: fast`. Unless you set them,
@@ -1333,15 +1580,19 @@ spec:
                         items:
                           properties:
                             effect:
+                              maxLength: 317
                               type: string
                             key:
+                              maxLength: 317
                               type: string
                             operator:
+                              maxLength: 317
                               type: string
                             tolerationSeconds:
                               format: int64
                               type: integer
                             value:
+                              maxLength: 317
                               type: string
                           type: object
                         maxItems: 64
@@ -1358,26 +1609,35 @@ spec:
                                   items:
                                     properties:
                                       key:
+                                        maxLength: 317
                                         type: string
                                       operator:
+                                        maxLength: 317
                                         type: string
                                       values:
                                         items:
+                                          maxLength: 317
                                           type: string
+                                        maxItems: 1000
                                         type: array
                                     required:
                                     - key
                                     - operator
                                     type: object
+                                  maxItems: 1000
                                   type: array
                                 matchLabels:
                                   additionalProperties:
+                                    maxLength: 317
                                     type: string
+                                  maxProperties: 64
                                   type: object
                               type: object
                             matchLabelKeys:
                               items:
+                                maxLength: 317
                                 type: string
+                              maxItems: 1000
                               type: array
                             maxSkew:
                               format: int32
@@ -1386,12 +1646,16 @@ spec:
                               format: int32
                               type: integer
                             nodeAffinityPolicy:
+                              maxLength: 317
                               type: string
                             nodeTaintsPolicy:
+                              maxLength: 317
                               type: string
                             topologyKey:
+                              maxLength: 317
                               type: string
                             whenUnsatisfiable:
+                              maxLength: 317
                               type: string
                           required:
                           - maxSkew
@@ -1416,6 +1680,7 @@ spec:
                           anyOf:
                           - type: integer
                           - type: string
+                          maxLength: 64
                           pattern: >-
                             ^\+?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                           x-kubernetes-int-or-string: true
@@ -1429,6 +1694,7 @@ spec:
                           anyOf:
                           - type: integer
                           - type: string
+                          maxLength: 64
                           pattern: >-
                             ^\+?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                           x-kubernetes-int-or-string: true
@@ -1779,12 +2045,14 @@ spec:
                 properties:
                   annotations:
                     additionalProperties:
+                      maxLength: 65536
                       type: string
                     description: Additional annotations.
                     maxProperties: 64
                     type: object
                   labels:
                     additionalProperties:
+                      maxLength: 63
                       type: string
                     description: "Additional labels, such as `team: shop`."
                     maxProperties: 64
@@ -1819,33 +2087,43 @@ spec:
                                       items:
                                         properties:
                                           key:
+                                            maxLength: 317
                                             type: string
                                           operator:
+                                            maxLength: 317
                                             type: string
                                           values:
                                             items:
+                                              maxLength: 317
                                               type: string
+                                            maxItems: 1000
                                             type: array
                                         required:
                                         - key
                                         - operator
                                         type: object
+                                      maxItems: 1000
                                       type: array
                                     matchFields:
                                       items:
                                         properties:
                                           key:
+                                            maxLength: 317
                                             type: string
                                           operator:
+                                            maxLength: 317
                                             type: string
                                           values:
                                             items:
+                                              maxLength: 317
                                               type: string
+                                            maxItems: 1000
                                             type: array
                                         required:
                                         - key
                                         - operator
                                         type: object
+                                      maxItems: 1000
                                       type: array
                                   type: object
                                 weight:
@@ -1855,6 +2133,7 @@ spec:
                               - preference
                               - weight
                               type: object
+                            maxItems: 1000
                             type: array
                           requiredDuringSchedulingIgnoredDuringExecution:
                             properties:
@@ -1865,35 +2144,46 @@ spec:
                                       items:
                                         properties:
                                           key:
+                                            maxLength: 317
                                             type: string
                                           operator:
+                                            maxLength: 317
                                             type: string
                                           values:
                                             items:
+                                              maxLength: 317
                                               type: string
+                                            maxItems: 1000
                                             type: array
                                         required:
                                         - key
                                         - operator
                                         type: object
+                                      maxItems: 1000
                                       type: array
                                     matchFields:
                                       items:
                                         properties:
                                           key:
+                                            maxLength: 317
                                             type: string
                                           operator:
+                                            maxLength: 317
                                             type: string
                                           values:
                                             items:
+                                              maxLength: 317
                                               type: string
+                                            maxItems: 1000
                                             type: array
                                         required:
                                         - key
                                         - operator
                                         type: object
+                                      maxItems: 1000
                                       type: array
                                   type: object
+                                maxItems: 1000
                                 type: array
                             required:
                             - nodeSelectorTerms
@@ -1912,30 +2202,41 @@ spec:
                                           items:
                                             properties:
                                               key:
+                                                maxLength: 317
                                                 type: string
                                               operator:
+                                                maxLength: 317
                                                 type: string
                                               values:
                                                 items:
+                                                  maxLength: 317
                                                   type: string
+                                                maxItems: 1000
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 1000
                                           type: array
                                         matchLabels:
                                           additionalProperties:
+                                            maxLength: 317
                                             type: string
+                                          maxProperties: 64
                                           type: object
                                       type: object
                                     matchLabelKeys:
                                       items:
+                                        maxLength: 317
                                         type: string
+                                      maxItems: 1000
                                       type: array
                                     mismatchLabelKeys:
                                       items:
+                                        maxLength: 317
                                         type: string
+                                      maxItems: 1000
                                       type: array
                                     namespaceSelector:
                                       properties:
@@ -1943,28 +2244,38 @@ spec:
                                           items:
                                             properties:
                                               key:
+                                                maxLength: 317
                                                 type: string
                                               operator:
+                                                maxLength: 317
                                                 type: string
                                               values:
                                                 items:
+                                                  maxLength: 317
                                                   type: string
+                                                maxItems: 1000
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 1000
                                           type: array
                                         matchLabels:
                                           additionalProperties:
+                                            maxLength: 317
                                             type: string
+                                          maxProperties: 64
                                           type: object
                                       type: object
                                     namespaces:
                                       items:
+                                        maxLength: 317
                                         type: string
+                                      maxItems: 1000
                                       type: array
                                     topologyKey:
+                                      maxLength: 317
                                       type: string
                                   required:
                                   - topologyKey
@@ -1976,6 +2287,7 @@ spec:
                               - podAffinityTerm
                               - weight
                               type: object
+                            maxItems: 1000
                             type: array
                           requiredDuringSchedulingIgnoredDuringExecution:
                             items:
@@ -1986,30 +2298,41 @@ spec:
                                       items:
                                         properties:
                                           key:
+                                            maxLength: 317
                                             type: string
                                           operator:
+                                            maxLength: 317
                                             type: string
                                           values:
                                             items:
+                                              maxLength: 317
                                               type: string
+                                            maxItems: 1000
                                             type: array
                                         required:
                                         - key
                                         - operator
                                         type: object
+                                      maxItems: 1000
                                       type: array
                                     matchLabels:
                                       additionalProperties:
+                                        maxLength: 317
                                         type: string
+                                      maxProperties: 64
                                       type: object
                                   type: object
                                 matchLabelKeys:
                                   items:
+                                    maxLength: 317
                                     type: string
+                                  maxItems: 1000
                                   type: array
                                 mismatchLabelKeys:
                                   items:
+                                    maxLength: 317
                                     type: string
+                                  maxItems: 1000
                                   type: array
                                 namespaceSelector:
                                   properties:
@@ -2017,32 +2340,43 @@ spec:
                                       items:
                                         properties:
                                           key:
+                                            maxLength: 317
                                             type: string
                                           operator:
+                                            maxLength: 317
                                             type: string
                                           values:
                                             items:
+                                              maxLength: 317
                                               type: string
+                                            maxItems: 1000
                                             type: array
                                         required:
                                         - key
                                         - operator
                                         type: object
+                                      maxItems: 1000
                                       type: array
                                     matchLabels:
                                       additionalProperties:
+                                        maxLength: 317
                                         type: string
+                                      maxProperties: 64
                                       type: object
                                   type: object
                                 namespaces:
                                   items:
+                                    maxLength: 317
                                     type: string
+                                  maxItems: 1000
                                   type: array
                                 topologyKey:
+                                  maxLength: 317
                                   type: string
                               required:
                               - topologyKey
                               type: object
+                            maxItems: 1000
                             type: array
                         type: object
                       podAntiAffinity:
@@ -2058,30 +2392,41 @@ spec:
                                           items:
                                             properties:
                                               key:
+                                                maxLength: 317
                                                 type: string
                                               operator:
+                                                maxLength: 317
                                                 type: string
                                               values:
                                                 items:
+                                                  maxLength: 317
                                                   type: string
+                                                maxItems: 1000
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 1000
                                           type: array
                                         matchLabels:
                                           additionalProperties:
+                                            maxLength: 317
                                             type: string
+                                          maxProperties: 64
                                           type: object
                                       type: object
                                     matchLabelKeys:
                                       items:
+                                        maxLength: 317
                                         type: string
+                                      maxItems: 1000
                                       type: array
                                     mismatchLabelKeys:
                                       items:
+                                        maxLength: 317
                                         type: string
+                                      maxItems: 1000
                                       type: array
                                     namespaceSelector:
                                       properties:
@@ -2089,28 +2434,38 @@ spec:
                                           items:
                                             properties:
                                               key:
+                                                maxLength: 317
                                                 type: string
                                               operator:
+                                                maxLength: 317
                                                 type: string
                                               values:
                                                 items:
+                                                  maxLength: 317
                                                   type: string
+                                                maxItems: 1000
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 1000
                                           type: array
                                         matchLabels:
                                           additionalProperties:
+                                            maxLength: 317
                                             type: string
+                                          maxProperties: 64
                                           type: object
                                       type: object
                                     namespaces:
                                       items:
+                                        maxLength: 317
                                         type: string
+                                      maxItems: 1000
                                       type: array
                                     topologyKey:
+                                      maxLength: 317
                                       type: string
                                   required:
                                   - topologyKey
@@ -2122,6 +2477,7 @@ spec:
                               - podAffinityTerm
                               - weight
                               type: object
+                            maxItems: 1000
                             type: array
                           requiredDuringSchedulingIgnoredDuringExecution:
                             items:
@@ -2132,30 +2488,41 @@ spec:
                                       items:
                                         properties:
                                           key:
+                                            maxLength: 317
                                             type: string
                                           operator:
+                                            maxLength: 317
                                             type: string
                                           values:
                                             items:
+                                              maxLength: 317
                                               type: string
+                                            maxItems: 1000
                                             type: array
                                         required:
                                         - key
                                         - operator
                                         type: object
+                                      maxItems: 1000
                                       type: array
                                     matchLabels:
                                       additionalProperties:
+                                        maxLength: 317
                                         type: string
+                                      maxProperties: 64
                                       type: object
                                   type: object
                                 matchLabelKeys:
                                   items:
+                                    maxLength: 317
                                     type: string
+                                  maxItems: 1000
                                   type: array
                                 mismatchLabelKeys:
                                   items:
+                                    maxLength: 317
                                     type: string
+                                  maxItems: 1000
                                   type: array
                                 namespaceSelector:
                                   properties:
@@ -2163,37 +2530,49 @@ spec:
                                       items:
                                         properties:
                                           key:
+                                            maxLength: 317
                                             type: string
                                           operator:
+                                            maxLength: 317
                                             type: string
                                           values:
                                             items:
+                                              maxLength: 317
                                               type: string
+                                            maxItems: 1000
                                             type: array
                                         required:
                                         - key
                                         - operator
                                         type: object
+                                      maxItems: 1000
                                       type: array
                                     matchLabels:
                                       additionalProperties:
+                                        maxLength: 317
                                         type: string
+                                      maxProperties: 64
                                       type: object
                                   type: object
                                 namespaces:
                                   items:
+                                    maxLength: 317
                                     type: string
+                                  maxItems: 1000
                                   type: array
                                 topologyKey:
+                                  maxLength: 317
                                   type: string
                               required:
                               - topologyKey
                               type: object
+                            maxItems: 1000
                             type: array
                         type: object
                     type: object
                   annotations:
                     additionalProperties:
+                      maxLength: 65536
                       type: string
                     description: Additional annotations of the pods.
                     maxProperties: 64
@@ -2203,6 +2582,7 @@ spec:
                     items:
                       properties:
                         name:
+                          maxLength: 253
                           type: string
                       required:
                       - name
@@ -2211,6 +2591,7 @@ spec:
                     type: array
                   labels:
                     additionalProperties:
+                      maxLength: 63
                       type: string
                     description: "Additional labels of the pods, such as `team: shop`."
                     maxProperties: 64
@@ -2222,6 +2603,7 @@ spec:
                         !key.startsWith('quorate.dev/'))
                   nodeSelector:
                     additionalProperties:
+                      maxLength: 63
                       type: string
                     description: |-
                       Labels that a node must have to run the pods, such as `disk: fast`. Unless you set them,
@@ -2240,15 +2622,19 @@ spec:
                     items:
                       properties:
                         effect:
+                          maxLength: 317
                           type: string
                         key:
+                          maxLength: 317
                           type: string
                         operator:
+                          maxLength: 317
                           type: string
                         tolerationSeconds:
                           format: int64
                           type: integer
                         value:
+                          maxLength: 317
                           type: string
                       type: object
                     maxItems: 64
@@ -2265,26 +2651,35 @@ spec:
                               items:
                                 properties:
                                   key:
+                                    maxLength: 317
                                     type: string
                                   operator:
+                                    maxLength: 317
                                     type: string
                                   values:
                                     items:
+                                      maxLength: 317
                                       type: string
+                                    maxItems: 1000
                                     type: array
                                 required:
                                 - key
                                 - operator
                                 type: object
+                              maxItems: 1000
                               type: array
                             matchLabels:
                               additionalProperties:
+                                maxLength: 317
                                 type: string
+                              maxProperties: 64
                               type: object
                           type: object
                         matchLabelKeys:
                           items:
+                            maxLength: 317
                             type: string
+                          maxItems: 1000
                           type: array
                         maxSkew:
                           format: int32
@@ -2293,12 +2688,16 @@ spec:
                           format: int32
                           type: integer
                         nodeAffinityPolicy:
+                          maxLength: 317
                           type: string
                         nodeTaintsPolicy:
+                          maxLength: 317
                           type: string
                         topologyKey:
+                          maxLength: 317
                           type: string
                         whenUnsatisfiable:
+                          maxLength: 317
                           type: string
                       required:
                       - maxSkew
@@ -2323,6 +2722,7 @@ spec:
                       anyOf:
                       - type: integer
                       - type: string
+                      maxLength: 64
                       pattern: >-
                         ^\+?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                       x-kubernetes-int-or-string: true
@@ -2336,6 +2736,7 @@ spec:
                       anyOf:
                       - type: integer
                       - type: string
+                      maxLength: 64
                       pattern: >-
                         ^\+?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                       x-kubernetes-int-or-string: true
@@ -2475,6 +2876,7 @@ spec:
                               description: >-
                                 cidr is a string representing the IPBlock Valid examples are "192.168.1.0/24"
                                 or "2001:db8::/64"
+                              maxLength: 317
                               type: string
                             except:
                               description: >-
@@ -2482,7 +2884,9 @@ spec:
                                 examples are "192.168.1.0/24" or "2001:db8::/64" Except values will be rejected
                                 if they are outside the cidr range
                               items:
+                                maxLength: 317
                                 type: string
+                              maxItems: 1000
                               type: array
                           required:
                           - cidr
@@ -2504,11 +2908,13 @@ spec:
                                 properties:
                                   key:
                                     description: key is the label key that the selector applies to.
+                                    maxLength: 317
                                     type: string
                                   operator:
                                     description: >-
                                       operator represents a key's relationship to a set of values. Valid operators
                                       are In, NotIn, Exists and DoesNotExist.
+                                    maxLength: 317
                                     type: string
                                   values:
                                     description: >-
@@ -2516,21 +2922,26 @@ spec:
                                       array must be non-empty. If the operator is Exists or DoesNotExist, the values
                                       array must be empty. This array is replaced during a strategic merge patch.
                                     items:
+                                      maxLength: 317
                                       type: string
+                                    maxItems: 1000
                                     type: array
                                 required:
                                 - key
                                 - operator
                                 type: object
+                              maxItems: 1000
                               type: array
                             matchLabels:
                               additionalProperties:
+                                maxLength: 317
                                 type: string
                               description: >-
                                 matchLabels is a map of {key,value} pairs. A single {key,value} in the
                                 matchLabels map is equivalent to an element of matchExpressions, whose key field is
                                 "key", the operator is "In", and the values array contains only "value". The
                                 requirements are ANDed.
+                              maxProperties: 64
                               type: object
                           type: object
                         podSelector:
@@ -2550,11 +2961,13 @@ spec:
                                 properties:
                                   key:
                                     description: key is the label key that the selector applies to.
+                                    maxLength: 317
                                     type: string
                                   operator:
                                     description: >-
                                       operator represents a key's relationship to a set of values. Valid operators
                                       are In, NotIn, Exists and DoesNotExist.
+                                    maxLength: 317
                                     type: string
                                   values:
                                     description: >-
@@ -2562,21 +2975,26 @@ spec:
                                       array must be non-empty. If the operator is Exists or DoesNotExist, the values
                                       array must be empty. This array is replaced during a strategic merge patch.
                                     items:
+                                      maxLength: 317
                                       type: string
+                                    maxItems: 1000
                                     type: array
                                 required:
                                 - key
                                 - operator
                                 type: object
+                              maxItems: 1000
                               type: array
                             matchLabels:
                               additionalProperties:
+                                maxLength: 317
                                 type: string
                               description: >-
                                 matchLabels is a map of {key,value} pairs. A single {key,value} in the
                                 matchLabels map is equivalent to an element of matchExpressions, whose key field is
                                 "key", the operator is "In", and the values array contains only "value". The
                                 requirements are ANDed.
+                              maxProperties: 64
                               type: object
                           type: object
                       type: object
@@ -2596,6 +3014,7 @@ spec:
                     properties:
                       annotations:
                         additionalProperties:
+                          maxLength: 65536
                           type: string
                         description: "Annotations of the Service, such as `service.beta.kubernetes.io/azure-load-balancer-internal: \"true\"`."
                         maxProperties: 64
@@ -2658,6 +3077,7 @@ spec:
                     properties:
                       annotations:
                         additionalProperties:
+                          maxLength: 65536
                           type: string
                         description: "Annotations of the Service, such as `service.beta.kubernetes.io/azure-load-balancer-internal: \"true\"`."
                         maxProperties: 64
@@ -2722,6 +3142,7 @@ spec:
                     properties:
                       annotations:
                         additionalProperties:
+                          maxLength: 65536
                           type: string
                         description: "Annotations of the Service, such as `service.beta.kubernetes.io/azure-load-balancer-internal: \"true\"`."
                         maxProperties: 64
@@ -2859,33 +3280,43 @@ spec:
                                           items:
                                             properties:
                                               key:
+                                                maxLength: 317
                                                 type: string
                                               operator:
+                                                maxLength: 317
                                                 type: string
                                               values:
                                                 items:
+                                                  maxLength: 317
                                                   type: string
+                                                maxItems: 1000
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 1000
                                           type: array
                                         matchFields:
                                           items:
                                             properties:
                                               key:
+                                                maxLength: 317
                                                 type: string
                                               operator:
+                                                maxLength: 317
                                                 type: string
                                               values:
                                                 items:
+                                                  maxLength: 317
                                                   type: string
+                                                maxItems: 1000
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 1000
                                           type: array
                                       type: object
                                     weight:
@@ -2895,6 +3326,7 @@ spec:
                                   - preference
                                   - weight
                                   type: object
+                                maxItems: 1000
                                 type: array
                               requiredDuringSchedulingIgnoredDuringExecution:
                                 properties:
@@ -2905,35 +3337,46 @@ spec:
                                           items:
                                             properties:
                                               key:
+                                                maxLength: 317
                                                 type: string
                                               operator:
+                                                maxLength: 317
                                                 type: string
                                               values:
                                                 items:
+                                                  maxLength: 317
                                                   type: string
+                                                maxItems: 1000
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 1000
                                           type: array
                                         matchFields:
                                           items:
                                             properties:
                                               key:
+                                                maxLength: 317
                                                 type: string
                                               operator:
+                                                maxLength: 317
                                                 type: string
                                               values:
                                                 items:
+                                                  maxLength: 317
                                                   type: string
+                                                maxItems: 1000
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 1000
                                           type: array
                                       type: object
+                                    maxItems: 1000
                                     type: array
                                 required:
                                 - nodeSelectorTerms
@@ -2952,30 +3395,41 @@ spec:
                                               items:
                                                 properties:
                                                   key:
+                                                    maxLength: 317
                                                     type: string
                                                   operator:
+                                                    maxLength: 317
                                                     type: string
                                                   values:
                                                     items:
+                                                      maxLength: 317
                                                       type: string
+                                                    maxItems: 1000
                                                     type: array
                                                 required:
                                                 - key
                                                 - operator
                                                 type: object
+                                              maxItems: 1000
                                               type: array
                                             matchLabels:
                                               additionalProperties:
+                                                maxLength: 317
                                                 type: string
+                                              maxProperties: 64
                                               type: object
                                           type: object
                                         matchLabelKeys:
                                           items:
+                                            maxLength: 317
                                             type: string
+                                          maxItems: 1000
                                           type: array
                                         mismatchLabelKeys:
                                           items:
+                                            maxLength: 317
                                             type: string
+                                          maxItems: 1000
                                           type: array
                                         namespaceSelector:
                                           properties:
@@ -2983,28 +3437,38 @@ spec:
                                               items:
                                                 properties:
                                                   key:
+                                                    maxLength: 317
                                                     type: string
                                                   operator:
+                                                    maxLength: 317
                                                     type: string
                                                   values:
                                                     items:
+                                                      maxLength: 317
                                                       type: string
+                                                    maxItems: 1000
                                                     type: array
                                                 required:
                                                 - key
                                                 - operator
                                                 type: object
+                                              maxItems: 1000
                                               type: array
                                             matchLabels:
                                               additionalProperties:
+                                                maxLength: 317
                                                 type: string
+                                              maxProperties: 64
                                               type: object
                                           type: object
                                         namespaces:
                                           items:
+                                            maxLength: 317
                                             type: string
+                                          maxItems: 1000
                                           type: array
                                         topologyKey:
+                                          maxLength: 317
                                           type: string
                                       required:
                                       - topologyKey
@@ -3016,6 +3480,7 @@ spec:
                                   - podAffinityTerm
                                   - weight
                                   type: object
+                                maxItems: 1000
                                 type: array
                               requiredDuringSchedulingIgnoredDuringExecution:
                                 items:
@@ -3026,30 +3491,41 @@ spec:
                                           items:
                                             properties:
                                               key:
+                                                maxLength: 317
                                                 type: string
                                               operator:
+                                                maxLength: 317
                                                 type: string
                                               values:
                                                 items:
+                                                  maxLength: 317
                                                   type: string
+                                                maxItems: 1000
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 1000
                                           type: array
                                         matchLabels:
                                           additionalProperties:
+                                            maxLength: 317
                                             type: string
+                                          maxProperties: 64
                                           type: object
                                       type: object
                                     matchLabelKeys:
                                       items:
+                                        maxLength: 317
                                         type: string
+                                      maxItems: 1000
                                       type: array
                                     mismatchLabelKeys:
                                       items:
+                                        maxLength: 317
                                         type: string
+                                      maxItems: 1000
                                       type: array
                                     namespaceSelector:
                                       properties:
@@ -3057,32 +3533,43 @@ spec:
                                           items:
                                             properties:
                                               key:
+                                                maxLength: 317
                                                 type: string
                                               operator:
+                                                maxLength: 317
                                                 type: string
                                               values:
                                                 items:
+                                                  maxLength: 317
                                                   type: string
+                                                maxItems: 1000
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 1000
                                           type: array
                                         matchLabels:
                                           additionalProperties:
+                                            maxLength: 317
                                             type: string
+                                          maxProperties: 64
                                           type: object
                                       type: object
                                     namespaces:
                                       items:
+                                        maxLength: 317
                                         type: string
+                                      maxItems: 1000
                                       type: array
                                     topologyKey:
+                                      maxLength: 317
                                       type: string
                                   required:
                                   - topologyKey
                                   type: object
+                                maxItems: 1000
                                 type: array
                             type: object
                           podAntiAffinity:
@@ -3098,30 +3585,41 @@ spec:
                                               items:
                                                 properties:
                                                   key:
+                                                    maxLength: 317
                                                     type: string
                                                   operator:
+                                                    maxLength: 317
                                                     type: string
                                                   values:
                                                     items:
+                                                      maxLength: 317
                                                       type: string
+                                                    maxItems: 1000
                                                     type: array
                                                 required:
                                                 - key
                                                 - operator
                                                 type: object
+                                              maxItems: 1000
                                               type: array
                                             matchLabels:
                                               additionalProperties:
+                                                maxLength: 317
                                                 type: string
+                                              maxProperties: 64
                                               type: object
                                           type: object
                                         matchLabelKeys:
                                           items:
+                                            maxLength: 317
                                             type: string
+                                          maxItems: 1000
                                           type: array
                                         mismatchLabelKeys:
                                           items:
+                                            maxLength: 317
                                             type: string
+                                          maxItems: 1000
                                           type: array
                                         namespaceSelector:
                                           properties:
@@ -3129,28 +3627,38 @@ spec:
                                               items:
                                                 properties:
                                                   key:
+                                                    maxLength: 317
                                                     type: string
                                                   operator:
+                                                    maxLength: 317
                                                     type: string
                                                   values:
                                                     items:
+                                                      maxLength: 317
                                                       type: string
+                                                    maxItems: 1000
                                                     type: array
                                                 required:
                                                 - key
                                                 - operator
                                                 type: object
+                                              maxItems: 1000
                                               type: array
                                             matchLabels:
                                               additionalProperties:
+                                                maxLength: 317
                                                 type: string
+                                              maxProperties: 64
                                               type: object
                                           type: object
                                         namespaces:
                                           items:
+                                            maxLength: 317
                                             type: string
+                                          maxItems: 1000
                                           type: array
                                         topologyKey:
+                                          maxLength: 317
                                           type: string
                                       required:
                                       - topologyKey
@@ -3162,6 +3670,7 @@ spec:
                                   - podAffinityTerm
                                   - weight
                                   type: object
+                                maxItems: 1000
                                 type: array
                               requiredDuringSchedulingIgnoredDuringExecution:
                                 items:
@@ -3172,30 +3681,41 @@ spec:
                                           items:
                                             properties:
                                               key:
+                                                maxLength: 317
                                                 type: string
                                               operator:
+                                                maxLength: 317
                                                 type: string
                                               values:
                                                 items:
+                                                  maxLength: 317
                                                   type: string
+                                                maxItems: 1000
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 1000
                                           type: array
                                         matchLabels:
                                           additionalProperties:
+                                            maxLength: 317
                                             type: string
+                                          maxProperties: 64
                                           type: object
                                       type: object
                                     matchLabelKeys:
                                       items:
+                                        maxLength: 317
                                         type: string
+                                      maxItems: 1000
                                       type: array
                                     mismatchLabelKeys:
                                       items:
+                                        maxLength: 317
                                         type: string
+                                      maxItems: 1000
                                       type: array
                                     namespaceSelector:
                                       properties:
@@ -3203,37 +3723,49 @@ spec:
                                           items:
                                             properties:
                                               key:
+                                                maxLength: 317
                                                 type: string
                                               operator:
+                                                maxLength: 317
                                                 type: string
                                               values:
                                                 items:
+                                                  maxLength: 317
                                                   type: string
+                                                maxItems: 1000
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 1000
                                           type: array
                                         matchLabels:
                                           additionalProperties:
+                                            maxLength: 317
                                             type: string
+                                          maxProperties: 64
                                           type: object
                                       type: object
                                     namespaces:
                                       items:
+                                        maxLength: 317
                                         type: string
+                                      maxItems: 1000
                                       type: array
                                     topologyKey:
+                                      maxLength: 317
                                       type: string
                                   required:
                                   - topologyKey
                                   type: object
+                                maxItems: 1000
                                 type: array
                             type: object
                         type: object
                       annotations:
                         additionalProperties:
+                          maxLength: 65536
                           type: string
                         description: Additional annotations of the pods.
                         maxProperties: 64
@@ -3243,6 +3775,7 @@ spec:
                         items:
                           properties:
                             name:
+                              maxLength: 253
                               type: string
                           required:
                           - name
@@ -3251,6 +3784,7 @@ spec:
                         type: array
                       labels:
                         additionalProperties:
+                          maxLength: 63
                           type: string
                         description: "Additional labels of the pods, such as `team: shop`."
                         maxProperties: 64
@@ -3262,6 +3796,7 @@ spec:
                             !key.startsWith('quorate.dev/'))
                       nodeSelector:
                         additionalProperties:
+                          maxLength: 63
                           type: string
                         description: |-
                           Labels that a node must have to run the pods, such as `disk: fast`. Unless you set them,
@@ -3280,15 +3815,19 @@ spec:
                         items:
                           properties:
                             effect:
+                              maxLength: 317
                               type: string
                             key:
+                              maxLength: 317
                               type: string
                             operator:
+                              maxLength: 317
                               type: string
                             tolerationSeconds:
                               format: int64
                               type: integer
                             value:
+                              maxLength: 317
                               type: string
                           type: object
                         maxItems: 64
@@ -3305,26 +3844,35 @@ spec:
                                   items:
                                     properties:
                                       key:
+                                        maxLength: 317
                                         type: string
                                       operator:
+                                        maxLength: 317
                                         type: string
                                       values:
                                         items:
+                                          maxLength: 317
                                           type: string
+                                        maxItems: 1000
                                         type: array
                                     required:
                                     - key
                                     - operator
                                     type: object
+                                  maxItems: 1000
                                   type: array
                                 matchLabels:
                                   additionalProperties:
+                                    maxLength: 317
                                     type: string
+                                  maxProperties: 64
                                   type: object
                               type: object
                             matchLabelKeys:
                               items:
+                                maxLength: 317
                                 type: string
+                              maxItems: 1000
                               type: array
                             maxSkew:
                               format: int32
@@ -3333,12 +3881,16 @@ spec:
                               format: int32
                               type: integer
                             nodeAffinityPolicy:
+                              maxLength: 317
                               type: string
                             nodeTaintsPolicy:
+                              maxLength: 317
                               type: string
                             topologyKey:
+                              maxLength: 317
                               type: string
                             whenUnsatisfiable:
+                              maxLength: 317
                               type: string
                           required:
                           - maxSkew
@@ -3363,6 +3915,7 @@ spec:
                           anyOf:
                           - type: integer
                           - type: string
+                          maxLength: 64
                           pattern: >-
                             ^\+?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                           x-kubernetes-int-or-string: true
@@ -3376,6 +3929,7 @@ spec:
                           anyOf:
                           - type: integer
                           - type: string
+                          maxLength: 64
                           pattern: >-
                             ^\+?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                           x-kubernetes-int-or-string: true
@@ -3513,6 +4067,7 @@ spec:
                       rule: self == oldSelf
                   leaderAnnotations:
                     additionalProperties:
+                      maxLength: 65536
                       type: string
                     description: |-
                       Annotations that Service `<name>-rw` has only while this group takes writes, such as

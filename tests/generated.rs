@@ -12,6 +12,8 @@ mod promise;
 #[path = "generated/deploy.rs"]
 mod deploy;
 
+#[path = "generated/fields.rs"]
+mod fields;
 #[path = "generated/forms.rs"]
 mod forms;
 #[path = "generated/monitoring.rs"]
@@ -105,7 +107,9 @@ fn the_documentation_has_the_connection_strings_that_the_plugin_prints() {
 fn crds_are_what_the_code_says() {
     for (plural, crd) in quorate::api::crds().unwrap() {
         let text = quorate::api::to_yaml(&crd).unwrap();
-        assert!(text.len() < 262_144, "{plural}: {} bytes do not fit into an annotation", text.len());
+        // `kubectl apply` keeps it there as JSON.
+        let bytes = crd.to_string().len();
+        assert!(bytes < 250_000, "{plural}: {bytes} bytes do not fit into an annotation");
         same(&format!("crds/{plural}.yaml"), &text);
     }
 }

@@ -25,6 +25,9 @@ pub fn crd_of(mut made: CustomResourceDefinition) -> Result<(String, Value), ser
     let mut value = serde_json::to_value(made)?;
     clean(&mut value);
     add_status_default(&mut value);
+    if let Some(spec) = value.pointer_mut("/spec/versions/0/schema/openAPIV3Schema/properties/spec") {
+        add_limits(spec, None);
+    }
     Ok((plural, value))
 }
 
@@ -77,6 +80,41 @@ fn clean(value: &mut Value) {
 
 /// Fields whose types belong to Kubernetes.
 const FOREIGN: &[&str] = &["affinity", "tolerations", "topologySpreadConstraints", "imagePullSecrets"];
+
+/// Fields that are passed on to Kubernetes and whose types have no limits, with the longest text in each. That of a label's
+/// key is 317.
+pub const PASSED_ON: [(&str, u32); 11] = [
+    ("affinity", 317),
+    ("allowFrom", 317),
+    ("annotations", 65_536),
+    ("imagePullSecrets", 253),
+    ("labels", 63),
+    ("leaderAnnotations", 65_536),
+    ("limits", 64),
+    ("nodeSelector", 63),
+    ("requests", 64),
+    ("tolerations", 317),
+    ("topologySpreadConstraints", 317),
+];
+
+/// Limits every text, list and map within [`PASSED_ON`]. `longest` is set within such a field.
+fn add_limits(schema: &mut Value, longest: Option<u32>) {
+    let Some(schema) = schema.as_object_mut() else { return };
+    let limit = longest.and_then(|longest| match schema.get("type").and_then(Value::as_str) {
+        Some("string") | None => Some(("maxLength", longest)),
+        Some("array") => Some(("maxItems", 1_000)),
+        Some(_) => schema.contains_key("additionalProperties").then_some(("maxProperties", 64)),
+    });
+    if let Some((keyword, limit)) = limit {
+        schema.entry(keyword).or_insert(limit.into());
+    }
+    for keyword in ["items", "additionalProperties"] {
+        schema.get_mut(keyword).into_iter().for_each(|inner| add_limits(inner, longest));
+    }
+    for (name, inner) in schema.get_mut("properties").and_then(Value::as_object_mut).into_iter().flatten() {
+        add_limits(inner, longest.or(PASSED_ON.iter().find(|(field, _)| field == name).map(|(_, longest)| *longest)));
+    }
+}
 
 /// The pattern for a non-negative quantity, as in the API server's own CRDs.
 const QUANTITY: &str =

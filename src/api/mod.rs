@@ -9,7 +9,7 @@ pub mod parse;
 mod upgrade;
 pub mod v1alpha1;
 
-pub use crd::{crd_of, crds, to_yaml};
+pub use crd::{PASSED_ON, crd_of, crds, to_yaml};
 pub use in_force::{InForce, in_force};
 pub use parse::{FieldError, FieldErrors, effective, parse, parse_geo, parse_upgrade};
 pub use upgrade::{approver, upgrade_from_status, upgrade_to_merge};

@@ -106,10 +106,11 @@ pub fn group_of(meta: &ObjectMeta) -> Option<Key> {
     Some((meta.namespace.clone()?, meta.labels.as_ref()?.get(resources::GROUP)?.clone()))
 }
 
-/// An object without field managers, annotations and owners, which nothing reads from a store. They may be large.
+/// An object without field managers, labels, annotations and owners, which nothing reads from a store. They may be large.
 pub fn stripped<K: Resource>(mut object: K) -> K {
     let meta = object.meta_mut();
     (meta.managed_fields, meta.annotations, meta.owner_references) = (None, None, None);
+    meta.labels = None;
     object
 }
 
@@ -120,7 +121,7 @@ mod tests {
 
     #[test]
     fn a_group_is_kept_without_what_anybody_may_write_beside_it_even_if_it_cannot_be_read() {
-        let metadata = json!({ "name": "orders", "annotations": { "of-a-tenant": "x".repeat(250_000) } });
+        let metadata = json!({ "name": "orders", "annotations": { "of-a-tenant": "x".repeat(250_000) }, "labels": { "of-a-tenant": "x".repeat(63) } });
         let object = json!({ "metadata": metadata, "spec": { "image": 7 } });
         let kept = WatchedGroup::new(serde_json::from_value(object).unwrap());
         assert!(kept.json.len() < 100, "{}", kept.json);

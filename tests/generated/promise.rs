@@ -15,6 +15,14 @@ use std::{collections::BTreeSet, fs, path::Path};
 /// Changes that refuse nothing that worked with a release. Say beside each one why.
 const HARMLESS: &str = include_str!("promise/harmless.txt");
 
+/// The exception of docs/compatibility.md. No later change may lower such a limit.
+fn is_first_limit(change: &str) -> bool {
+    change.split_once(": max").is_some_and(|(path, limit)| {
+        let is_passed_on = |name| quorate::api::PASSED_ON.iter().any(|(field, _)| *field == name);
+        limit.contains(" was null ") && path.split(['.', '[']).any(is_passed_on)
+    })
+}
+
 fn text(path: &str) -> String {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join(path);
     fs::read_to_string(file).unwrap_or_else(|error| panic!("{path}: {error}"))
@@ -168,7 +176,8 @@ fn what_the_definitions_of_a_release_accepted_is_still_accepted() {
             let old = read(&format!("{release}/{file}")).remove(0);
             let new = read(&format!("crds/{file}")).remove(0);
             let changes = broken_definition(&old["spec"], &new["spec"]).into_iter();
-            let harmful = changes.filter(|change| !HARMLESS.lines().any(|line| line == change));
+            let harmful =
+                changes.filter(|change| !HARMLESS.lines().any(|line| line == change) && !is_first_limit(change));
             found.extend(harmful.map(|change| format!("{release}: {change}")));
         }
     }

@@ -9,7 +9,7 @@ static FAILOVERS: LazyLock<CompiledSchema> = LazyLock::new(|| compile_schema(&sc
 static BACKUPS: LazyLock<CompiledSchema> = LazyLock::new(|| compile_schema(&schema("backups")));
 static UPGRADES: LazyLock<CompiledSchema> = LazyLock::new(|| compile_schema(&schema("rollingupgrades")));
 
-fn schema(plural: &str) -> Value {
+pub(super) fn schema(plural: &str) -> Value {
     let crds = quorate::api::crds().unwrap();
     let (_, crd) = crds.into_iter().find(|(name, _)| name == plural).unwrap();
     crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"].clone()
