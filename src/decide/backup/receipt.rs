@@ -208,6 +208,7 @@ impl Receipt {
             bytes: 0,
             stored: object.stored,
         })
+        .filter(|receipt| receipt.name() == object.name)
     }
 }
 

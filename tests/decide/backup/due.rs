@@ -93,7 +93,7 @@ fn a_data_backup_is_differential_unless_there_is_a_reason() {
         let (chain, primary, database) = case(*now, *change);
         assert_eq!(due::data(&chain, &primary, &database, &Schedule::new("0 0 * * *").unwrap()), *wanted, "{what}");
     }
-    assert_eq!([0, 150_000_000_000, 150_000_000_001, u64::MAX].map(due::stripes), [1, 1, 2, 64]);
+    assert_eq!([0, 50_000_000_000, 50_000_000_001, u64::MAX].map(due::stripes), [1, 1, 2, 64]);
 }
 
 fn report(now: i64, change: Change, failures: &Failures, before: &Protection) -> Protection {

@@ -107,3 +107,27 @@ fn databases_whose_names_look_alike_have_folders_of_their_own() {
         assert!(names.iter().all(|name| is_folder_of(&first, name) == (name == own)));
     }
 }
+
+#[test]
+fn a_name_with_any_one_character_changed_is_no_backup_of_other_files() {
+    use quorate_policy::decide::backup::receipt::{Catalogue, Object};
+    let file = "20260105T080000Z-full-e1-00ab";
+    let receipt = format!("{file}_1_2_1767600000000_1767600001000_0a_1_keep3_forced.json");
+    let read = |names: [&str; 2]| {
+        let objects = names.map(|name| Object { name: name.into(), bytes: 1, stored: jiff::Timestamp::MAX });
+        let catalogue = Catalogue::new(&objects);
+        let named = catalogue.receipts.iter().flat_map(|it| it.files.names());
+        named.for_each(|name| assert_eq!(name, names[0]));
+        // Retention deletes it by this name.
+        catalogue.receipts.iter().chain(&catalogue.void).for_each(|it| assert_eq!(it.name(), names[1]));
+        catalogue.receipts.len()
+    };
+    assert_eq!(read([file, &receipt]), 1);
+    for other in ["", "0", "-", "+", "_", ".", "é", "99999999999999999999999"] {
+        let changed = |name: &str, at: usize| format!("{}{other}{}", &name[..at], &name[at + 1..]);
+        (0..receipt.len()).for_each(|at| assert!(read([file, &changed(&receipt, at)]) <= 1));
+        (0..file.len())
+            .map(|at| changed(file, at))
+            .for_each(|name| assert_eq!(read([&name, &receipt]), usize::from(name == file)));
+    }
+}
