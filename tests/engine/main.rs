@@ -21,6 +21,7 @@ mod instances;
 mod links;
 mod questions;
 mod regions;
+mod restored;
 mod routing;
 mod sickness;
 mod single;
@@ -33,6 +34,7 @@ use instances::{Given, Instances};
 use links::ABOUT_LINKS;
 use questions::QUESTIONS;
 use regions::ABOUT_REGIONS;
+use restored::ABOUT_DATABASES;
 use std::{
     env, fs,
     process::{Command, ExitCode},
@@ -56,11 +58,11 @@ async fn answers(given: Option<&Given>, words: &[String], older: bool) -> bool {
     let mut questions = match has_older_build {
         Ok(true) => vec![ABOUT_BUILDS],
         _ if store::Store::given().is_some() => {
-            vec![QUESTIONS, ABOUT_LINKS, ABOUT_REGIONS, ABOUT_BACKUPS, ABOUT_STORES]
+            vec![QUESTIONS, ABOUT_DATABASES, ABOUT_LINKS, ABOUT_REGIONS, ABOUT_BACKUPS, ABOUT_STORES]
         }
         _ => {
             println!("The questions about S3 are left out, because QUORATE_ENGINE_S3 is not set.\n");
-            vec![QUESTIONS, ABOUT_LINKS, ABOUT_REGIONS, ABOUT_BACKUPS]
+            vec![QUESTIONS, ABOUT_DATABASES, ABOUT_LINKS, ABOUT_REGIONS, ABOUT_BACKUPS]
         }
     };
     if given.is_some() && env::var_os(sickness::PROGRAM).is_none() {

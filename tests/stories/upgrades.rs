@@ -457,6 +457,18 @@ async fn migrations_of_flyway_run_in_its_order_with_the_variables_of_the_spec() 
     stage.ends_on_one_side(user).await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_script_that_creates_a_certificate_leaves_no_login_and_holds_nothing_up() {
+    let script = format!(
+        "{SCRIPT}CREATE MASTER KEY ENCRYPTION BY PASSWORD = N'Key-word-1'; CREATE CERTIFICATE c WITH SUBJECT = N'c';"
+    );
+    let (stage, _user) = Stage::staged(Setup::new(5_407), &script).await;
+    stage.upgrade(|_| {});
+    assert_eq!(stage.is_over_within(seconds(30)).await, "Succeeded", "{}", told(&stage));
+    let left = "SELECT name FROM sys.server_principals WHERE name LIKE N'quorate[_]script%'";
+    assert!(stage.connection("person", "orders-v2-rw.shop.svc").run(left).await.unwrap().iter().all(Vec::is_empty));
+}
+
 fn upgrade_with_tool(stage: &Stage, node_selector: serde_json::Value) {
     let containers = json!([{ "name": "tool", "image": TOOL }]);
     let pod = json!({ "serviceAccountName": "migrations", "nodeSelector": node_selector, "containers": containers });

@@ -169,6 +169,10 @@ pub(super) fn create_runner(
     Ok(batches)
 }
 
+/// A user cannot be dropped while a module runs as it, it owns something, or it has granted a permission (SQL Server docs, DROP
+/// USER). It then stays without a login: another owner would cost an object all its permissions.
+const STILL_NEEDED: &str = "15136, 15138, 15183, 15184, 15284, 15421";
+
 /// Disables the login and ends its sessions, then drops the users, then the login. A session that still rolls back
 /// prevents dropping the login (15434), and the step is sent again.
 pub(super) fn drop_runner(
@@ -211,7 +215,12 @@ DECLARE @give nvarchar(max), @here bit = CASE WHEN USER_ID({text}) IS NOT NULL A
 IF @here = 1
 BEGIN
 {}
-    DROP USER {quoted};
+    BEGIN TRY
+        DROP USER {quoted};
+    END TRY
+    BEGIN CATCH
+        IF ERROR_NUMBER() NOT IN ({STILL_NEEDED}) THROW;
+    END CATCH;
 END;",
             given.join("\n")
         );

@@ -293,10 +293,7 @@ pub enum DatabaseStatement {
     /// CREATE DATABASE
     Create(String),
     /// DROP DATABASE
-    Drop {
-        names: Vec<String>,
-        if_exists: bool,
-    },
+    Drop { names: Vec<String>, if_exists: bool },
     /// CHECKPOINT of the session's database
     Checkpoint,
     /// ALTER DATABASE SET RECOVERY: `true` means FULL.
@@ -308,10 +305,7 @@ pub enum DatabaseStatement {
     /// ALTER DATABASE SET options that a database in a group cannot have.
     Outside(String, String),
     /// DBCC CHECKDB: `quiet` means WITH NO_INFOMSGS.
-    Check {
-        database: Option<Given>,
-        quiet: bool,
-    },
+    Check { database: Option<Given>, quiet: bool },
     /// CREATE DATABASE ENCRYPTION KEY: the certificate, and the length of the key in bits.
     CreateKey(String, u16),
     /// ALTER DATABASE SET ENCRYPTION

@@ -50,6 +50,11 @@ impl Session {
                 }
                 catalog.server_role_member(role, member, *add)
             }
+            SecurityStatement::CreateMasterKey(_) | SecurityStatement::CreateCertificate(_, None, _)
+                if self.database != "master" =>
+            {
+                self.principal_statement(statement).await
+            }
             SecurityStatement::CreateMasterKey(_) => self.controls_master().and_then(|()| catalog.create_master_key()),
             SecurityStatement::DropMasterKey => self.controls_master().and_then(|()| catalog.drop_master_key()),
             SecurityStatement::KeepMasterKey => self.keep_master_key(),

@@ -43,6 +43,8 @@ impl Session {
             SecurityStatement::AlterUser(name, login, new_name) => {
                 principals.alter_user(name, login.as_deref(), new_name.as_deref())?
             }
+            SecurityStatement::CreateMasterKey(_) => principals.create_key("K", "##MS_DatabaseMasterKey##")?,
+            SecurityStatement::CreateCertificate(name, ..) => principals.create_key("C", name)?,
             SecurityStatement::CreateRole(name) => principals.create_role(name)?,
             SecurityStatement::DropUser { name, if_exists } => {
                 principals.need("ALTER ANY USER")?;
@@ -156,6 +158,13 @@ impl Principals<'_> {
     /// Fails with 15138 (sys.messages) if the user owns a schema.
     fn owns_nothing(&self, user: &str) -> SqlResult<()> {
         let Some(user) = self.security.principal(user).map(|user| user.id) else { return Ok(()) };
+        if self.has_key(&format!("kind = 'C' AND text = '{user}'"))? {
+            return Err(Message::new(
+                15_138,
+                16,
+                "The database principal owns a certificate in the database, and cannot be dropped.",
+            ));
+        }
         if self.schemas()?.iter().any(|(_, owner)| *owner == user) {
             return Err(Message::new(
                 15_138,
@@ -164,6 +173,27 @@ impl Principals<'_> {
             ));
         }
         Ok(())
+    }
+
+    /// Of a master key (`K`) or a certificate (`C`) in a user database, only the name and the creator are kept, who owns a
+    /// certificate (SQL Server docs, CREATE CERTIFICATE).
+    fn create_key(&self, kind: &str, name: &str) -> SqlResult<Vec<Change>> {
+        self.need("CONTROL")?;
+        if kind == "C" && !self.has_key("kind = 'K'")? {
+            return Err(Message::new(
+                15_581,
+                16,
+                "Please create a master key in the database or open the master key in the session before performing this operation.",
+            ));
+        }
+        let sql = format!("INSERT INTO main.`~modules` (name, kind, text) VALUES (@name, '{kind}', '{}')", self.user);
+        Ok(vec![change(&sql, vec![("@name", Lite::Text(format!("~{name}")))])])
+    }
+
+    fn has_key(&self, condition: &str) -> SqlResult<bool> {
+        let sql = format!("SELECT 1 FROM `~modules` WHERE {condition}");
+        self.session
+            .on_connection(&self.session.database, |connection| Ok(connection.query_row(&sql, [], |_| Ok(())).is_ok()))
     }
 
     /// Runs ALTER AUTHORIZATION ON SCHEMA.
