@@ -54,8 +54,10 @@ pub fn has(node: &Node, labels: &Map<String, Value>) -> bool {
 
 /// Removes everything that the operator does not read. A node has tens of KB, most of it names of images, and a
 /// cluster may have thousands of nodes.
-pub fn stripped(node: Node) -> Node {
+pub fn stripped(mut node: Node) -> Node {
+    let labels = node.metadata.labels.take();
     let mut node = super::watched::stripped(node);
+    node.metadata.labels = labels;
     let conditions = ready(&node).cloned().map(|ready| vec![ready]);
     let unschedulable = node.spec.as_ref().and_then(|spec| spec.unschedulable);
     node.spec = Some(NodeSpec { unschedulable, ..NodeSpec::default() });
