@@ -71,9 +71,12 @@ impl Applied {
         let tried = self.tries.filter(|_| self.fingerprint == wanted);
         let outcome = objects::apply(&shared.kube, observation, &shared.namespace, &*shared.random, &shared.keys).await;
         let (refused, growing) = match &outcome {
-            Ok(volumes) => (volumes.refused.clone(), volumes.growing.clone()),
+            Ok(volumes) if volumes.refused.is_some() => (volumes.refused.clone(), None),
+            Ok(volumes) => (None, volumes.growing.clone()),
             Err(error) => (Some(error.to_string()), None),
         };
+        // The time for which a claim was refused does not count as time for which it has been growing.
+        let tried = tried.filter(|_| self.growing.is_some() == growing.is_some());
         self.tries = (refused.is_some() || growing.is_some()).then(|| tried.map_or_else(Tries::first, Tries::again));
         self.growing.clone_from(&growing);
         let error = refused.or(growing.filter(|_| self.tries.is_some_and(|tries| tries.lasting() > GROWS)));
