@@ -50,10 +50,20 @@ async fn pass(shared: &Shared, key: &Key, wakeup: &Wakeup, state: &mut State) ->
     if !observation.group.failover_only {
         state.update.remember(&observation, state.spec.group());
     }
+    let pause = state.pace.after(&executed.plan, &executed.done);
+    let pause = if is_overtaken { SHORTEST } else { pause };
+    if let Some(twin) = state.twin.as_mut().filter(|_| crate::decide::twin::has_urgent_upgrade(&observation)) {
+        state.rest = None;
+        tokio::select! {
+            biased;
+            _ = wakeup.within(pause) => {}
+            () = Box::pin(twin.exchange.relay(shared, &instances, &mut observation)) => {}
+        }
+        return Ok(Duration::ZERO);
+    }
     state.rest =
         Rest::after(&observation, &executed.plan, &executed.done, instances, state.last_status.may_fail_over());
-    let pause = state.pace.after(&executed.plan, &executed.done);
-    Ok(if is_overtaken { SHORTEST } else { pause })
+    Ok(pause)
 }
 
 /// Runs passes until the group is deleted.

@@ -25,11 +25,13 @@ use crate::{
         },
     },
 };
-use std::time::Duration;
-use tokio::time::Instant;
+use std::{future::pending, time::Duration};
+use tokio::time::{Instant, sleep};
 
 /// How often the two exchange heartbeats, and how often while the leader changes or an upgrade waits for them.
-const EVERY: (Duration, Duration) = (Duration::from_secs(5), Duration::from_millis(100));
+const EVERY: (Duration, Duration) = (Duration::from_secs(5), Duration::from_millis(250));
+/// How often the progress of an upgrade is passed on between two passes.
+const RELAY: Duration = Duration::from_millis(30);
 /// How long a pass waits for an answer, while the primary serves.
 pub const WAIT: Duration = Duration::from_millis(300);
 /// Time limit for reading the twin, login included.
@@ -80,11 +82,41 @@ impl Exchange {
         self.show(observation);
         let mut patience = PENDING;
         if self.asking.is_none() && self.is_time() {
-            (self.began, self.asked_at) = (Some(Instant::now()), observation.at / 1_000);
             self.send(shared, instances, observation);
-            self.asking = twin::card(observation).and_then(|card| ask(instances, card, observation));
+            self.begin_reading(instances, observation);
             patience = if steady && !self.fails() { WAIT } else { PENDING };
         }
+        self.receive(observation, patience).await;
+    }
+
+    /// Passes on what the upgrades of both sides report, until it is cancelled. Production's writers wait for that, and a whole
+    /// pass would take ten times as long.
+    pub async fn relay(&mut self, shared: &Shared, instances: &Instances, observation: &mut Observation) {
+        let key = (observation.group.namespace.clone(), observation.group.name.to_string());
+        let mut sent = None;
+        while self.urgent && !self.fails() {
+            sleep(RELAY).await;
+            observation.twin.upgrades = shared.outbox.get(&key);
+            if self.sending.is_none() && sent.as_ref() != Some(&observation.twin.upgrades) {
+                self.send(shared, instances, observation);
+                sent = Some(observation.twin.upgrades.clone());
+            }
+            if self.asking.is_none() {
+                self.begin_reading(instances, observation);
+            }
+            self.receive(observation, RELAY).await;
+            shared.inbox.replace(&key, twin::upgrades(observation).cloned().unwrap_or_default());
+        }
+        pending().await
+    }
+
+    fn begin_reading(&mut self, instances: &Instances, observation: &Observation) {
+        self.began = Some(Instant::now());
+        self.asked_at = observation.at / 1_000;
+        self.asking = twin::card(observation).and_then(|card| ask(instances, card, observation));
+    }
+
+    async fn receive(&mut self, observation: &mut Observation, patience: Duration) {
         if let Some(answer) = ended(&mut self.asking, patience).await {
             match answer.unwrap_or_else(|_| Err("the attempt ended without an answer".into())) {
                 Ok((reading, logins)) => {

@@ -57,7 +57,7 @@ pub struct Twin {
     probes: BTreeMap<ReplicaName, Task<Result<Instance, Error>>>,
     /// When the last probe of the primary began, in seconds since 1970.
     primary_asked_at: i64,
-    exchange: Exchange,
+    pub exchange: Exchange,
     unlinked_since: Option<i64>,
     in_sync_at: BTreeMap<DatabaseName, i64>,
     /// The commits after which the next probe of the primary reads its logs.

@@ -92,12 +92,20 @@ pub fn holds_update(view: &View<'_>, version: [u32; 3]) -> Option<String> {
 
 /// Whether the leader is changing on either side, or an upgrade waits for the twin. The twin is read more often then.
 pub fn is_urgent(observation: &Observation) -> bool {
+    is_leader_changing(observation) || has_urgent_upgrade(observation)
+}
+
+fn is_leader_changing(observation: &Observation) -> bool {
     let Some(pair) = Pair::observed(observation) else { return false };
     let is_given = pair.record.state == State::Following && !pair.has_lasted(eras::HAND_OVER);
     let theirs = pair.attended().is_some_and(|(it, _)| it.state.is_changing() || is_given && !it.state.leads());
-    let heard = pair.attended().into_iter().flat_map(|(_, heartbeat)| heartbeat.upgrades.values());
-    let mut upgrades = observation.twin.upgrades.values().chain(heard);
-    pair.record.state.is_changing() || theirs || upgrades.any(|it| it.is_urgent())
+    pair.record.state.is_changing() || theirs
+}
+
+/// Whether an upgrade on either side waits for the other one.
+pub fn has_urgent_upgrade(observation: &Observation) -> bool {
+    let heard = upgrades(observation).into_iter().flat_map(ProgressByName::values);
+    Pair::observed(observation).is_some() && observation.twin.upgrades.values().chain(heard).any(|it| it.is_urgent())
 }
 
 /// What the upgrades in the cluster of the twin report now.
@@ -172,7 +180,7 @@ pub fn advance(view: &View<'_>, mut plan: Plan) -> Plan {
             None => plan.waves.push(vec![answer]),
         }
     }
-    let recheck = if is_urgent(view.observation) { plan.recheck.min(POLL) } else { plan.recheck };
+    let recheck = if is_leader_changing(view.observation) { plan.recheck.min(POLL) } else { plan.recheck };
     plan.recheck(recheck)
 }
 

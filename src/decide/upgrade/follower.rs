@@ -31,9 +31,12 @@ pub fn applies(observation: &Observation) -> bool {
 pub fn plan(observation: &Observation) -> Plan {
     let record = next(observation);
     let (reason, message) = report(observation, &record);
+    let awaits_mark =
+        matches!(record.step, UpgradeStep::Synchronizing | UpgradeStep::Verifying | UpgradeStep::Switching)
+            && !record.cutover.has_switched();
     let pause = match &observation.heard {
-        Some(heard) if heard.is_urgent() && !record.cutover.has_switched() => super::view::quick_pause(observation),
-        Some(heard) if heard.is_urgent() => SOON,
+        Some(heard) if heard.is_urgent() && awaits_mark => super::view::quick_pause(observation),
+        Some(heard) if heard.is_urgent() => SOON / 2,
         _ if record.step.is_last() => Duration::from_secs(10),
         _ => Duration::from_secs(1),
     };

@@ -37,7 +37,7 @@ pub struct Following {
 }
 
 impl Progress {
-    /// Whether production is read-only, or about to be. The twins then exchange heartbeats ten times a second.
+    /// Whether production is read-only, or about to be. The twins then pass every change on at once.
     pub fn is_urgent(&self) -> bool {
         match self {
             // The pass that begins the fence still reports the step before it.
