@@ -56,7 +56,7 @@ async fn pass(shared: &Shared, key: &Key, wakeup: &Wakeup, state: &mut State) ->
         state.rest = None;
         tokio::select! {
             biased;
-            _ = wakeup.within(pause) => {}
+            () = wakeup.within(pause) => {}
             () = Box::pin(twin.exchange.relay(shared, &instances, &mut observation)) => {}
         }
         return Ok(Duration::ZERO);

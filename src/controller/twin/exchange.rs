@@ -12,6 +12,7 @@ use crate::{
             self,
             facts::{Given, Reading, Silence},
         },
+        upgrade::progress::ProgressByName,
     },
     model::{
         group::SQL_PORT,
@@ -32,6 +33,8 @@ use tokio::time::{Instant, sleep};
 const EVERY: (Duration, Duration) = (Duration::from_secs(5), Duration::from_millis(250));
 /// How often the progress of an upgrade is passed on between two passes.
 const RELAY: Duration = Duration::from_millis(30);
+/// When an upgrade has reported nothing new for so long, as during a long script, the twin is read less often.
+const UNCHANGED: Duration = Duration::from_secs(5);
 /// How long a pass waits for an answer, while the primary serves.
 pub const WAIT: Duration = Duration::from_millis(300);
 /// Time limit for reading the twin, login included.
@@ -62,6 +65,8 @@ pub struct Exchange {
     /// When the last exchange began, in seconds since 1970.
     asked_at: i64,
     silence: Option<Silence>,
+    /// What this side's upgrades have reported last, and since when.
+    relayed: Option<(ProgressByName, Instant)>,
 }
 
 impl Exchange {
@@ -93,15 +98,21 @@ impl Exchange {
     /// pass would take ten times as long.
     pub async fn relay(&mut self, shared: &Shared, instances: &Instances, observation: &mut Observation) {
         let key = (observation.group.namespace.clone(), observation.group.name.to_string());
-        let mut sent = None;
+        // The heartbeat is renewed once for each pass, even if nothing has changed.
+        let mut has_sent = false;
         while self.urgent && !self.fails() {
             sleep(RELAY).await;
             observation.twin.upgrades = shared.outbox.get(&key);
-            if self.sending.is_none() && sent.as_ref() != Some(&observation.twin.upgrades) {
-                self.send(shared, instances, observation);
-                sent = Some(observation.twin.upgrades.clone());
+            if self.relayed.as_ref().is_none_or(|(relayed, _)| *relayed != observation.twin.upgrades) {
+                self.relayed = Some((observation.twin.upgrades.clone(), Instant::now()));
+                has_sent = false;
             }
-            if self.asking.is_none() {
+            if !has_sent && self.sending.is_none() {
+                self.send(shared, instances, observation);
+                has_sent = true;
+            }
+            let is_changing = self.relayed.as_ref().is_some_and(|(_, since)| since.elapsed() < UNCHANGED);
+            if self.asking.is_none() && (is_changing || self.is_time()) {
                 self.begin_reading(instances, observation);
             }
             self.receive(observation, RELAY).await;
