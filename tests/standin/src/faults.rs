@@ -209,6 +209,11 @@ pub struct Switches {
     pub older_builds_start: bool,
     /// Free bytes that `sys.dm_os_volume_stats` shows, of a volume of 20 GiB. Nothing is counted against them.
     pub free_bytes: i64,
+    /// Each user database has memory-optimized data of this size. `sys.master_files` shows 0 for its container (SQL Server
+    /// docs, that view, column `size`). Backups do not hold it.
+    pub container_bytes: i64,
+    /// How long the first start with another collation rebuilds the system databases (microsoft/mssql-docker issue 219).
+    pub collation_change_takes: Duration,
     /// A replica that is one build older than its primary gets no log, and its copies are suspended. The documentation
     /// says so of "a lower version" ("High availability for SQL Server on Linux"). Otherwise this is so for an older major
     /// version only.
@@ -338,6 +343,8 @@ const DEFAULTS: Switches = Switches {
     prints_version: true,
     older_builds_start: true,
     free_bytes: 16 << 30,
+    container_bytes: 0,
+    collation_change_takes: Duration::from_secs(10),
     older_builds_suspend: true,
     older_builds_refused: true,
     leaving_cancels: false,

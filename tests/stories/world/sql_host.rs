@@ -40,6 +40,7 @@ type Substitute = dyn Fn(&Container, &TlsSettings) -> Option<BoxFuture<'static, 
 
 struct Inner {
     substitute: OnceLock<Box<Substitute>>,
+    collation: OnceLock<&'static str>,
     api: ApiServer,
     history: History,
     net: SimNet,
@@ -67,6 +68,7 @@ impl SqlHost {
         let door = Door::new(api.clone(), history.clone());
         Self(Arc::new(Inner {
             substitute: OnceLock::new(),
+            collation: OnceLock::new(),
             api,
             history,
             net,
@@ -78,6 +80,11 @@ impl SqlHost {
             processes,
             words,
         }))
+    }
+
+    /// Gives all future instances another collation.
+    pub fn set_collation(&self, collation: &'static str) {
+        self.0.collation.set(collation).unwrap();
     }
 
     pub fn api(&self) -> &ApiServer {
@@ -196,7 +203,7 @@ impl SqlHost {
             engine_edition,
             hadr_enabled: true,
             disk: self.disk(&container),
-            collation: "SQL_Latin1_General_CP1_CI_AS".into(),
+            collation: self.0.collation.get().copied().unwrap_or("SQL_Latin1_General_CP1_CI_AS").into(),
             seed: self.0.seed
                 ^ container.host().bytes().fold(container.restart + (self.lives(&container.host()) << 32), mix),
         };

@@ -5,6 +5,7 @@ mod access;
 pub mod answers;
 pub mod ast;
 mod backup;
+mod collation;
 mod compile;
 mod context;
 pub mod convert;

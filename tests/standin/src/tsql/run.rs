@@ -247,6 +247,7 @@ impl Session {
 
     /// Runs a statement that defines objects, principals, databases or groups.
     async fn define(&mut self, statement: &Statement, out: Out<'_>) -> SqlResult<()> {
+        self.disturb_rebuild()?;
         match statement {
             Statement::Object(statement) => self.object_statement(statement, out).await,
             Statement::Security(statement) => self.security_statement(statement).await,

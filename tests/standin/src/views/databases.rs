@@ -33,6 +33,12 @@ pub(super) const VIEWS: &[View] = &[
         rows: files,
     },
     View {
+        key: "sys.database_files",
+        columns: "file_id int, type tinyint, type_desc nvarchar(60), name sysname, physical_name nvarchar(260), state tinyint, state_desc nvarchar(60), size int",
+        permission: None,
+        rows: own_files,
+    },
+    View {
         key: "sys.dm_os_volume_stats",
         columns: "database_id int, file_id int, volume_mount_point nvarchar(512), volume_id nvarchar(512), logical_volume_name nvarchar(512), file_system_type nvarchar(512), total_bytes bigint, available_bytes bigint, supports_compression bit, supports_alternate_streams bit, supports_sparse_files bit, is_read_only bit, is_compressed bit",
         permission: STATE,
@@ -139,8 +145,31 @@ fn files(state: &State, _: &str) -> Rows {
                 maybe(redo, |_| Value::Guid(entry.chain.fork())),
             ]);
         }
+        if entry.id > 4 && state.server.instance.faults().get().container_bytes > 0 {
+            let mut row = vec![int(entry.id), int(CONTAINER), int(2), text("FILESTREAM"), text("memory")];
+            row.extend([text(format!("{}.memory", entry.paths[0])), int(0), text("ONLINE"), int(0)]);
+            row.extend(vec![Value::Null; 5]);
+            rows.push(row);
+        }
     }
     rows
+}
+
+/// The `file_id` of the first container of a database.
+const CONTAINER: i32 = 65_537;
+
+fn own_files(state: &State, database: &str) -> Rows {
+    let own = state.snapshot().databases.iter().find(|(name, _)| name.eq_ignore_ascii_case(database));
+    let id = own.map(|(_, own)| int(own.entry.id));
+    let row = |file: Vec<Value>| {
+        let mut row: Vec<_> = file.into_iter().skip(1).take(8).collect();
+        if row.first() == Some(&int(CONTAINER)) {
+            row.pop();
+            row.push(int(state.server.instance.faults().get().container_bytes / 8_192));
+        }
+        row
+    };
+    files(state, database).into_iter().filter(|file| file.first() == id.as_ref()).map(row).collect()
 }
 
 /// Every file is on the same volume, of which only the sizes are known.

@@ -31,6 +31,7 @@ fn parameters_of(procedure: &str) -> &'static [&'static str] {
         "sp_getapplock" => &["@Resource", "@LockMode", "@LockOwner", "@LockTimeout", "@DbPrincipal"],
         "sp_releaseapplock" => &["@Resource", "@LockOwner", "@DbPrincipal"],
         "sp_server_diagnostics" => &["@repeat_interval"],
+        "xp_readerrorlog" => &["@p1", "@p2", "@p3"],
         "xp_msver" => &["@optname"],
         "sp_addrolemember" => &["@rolename", "@membername"],
         "sp_addsrvrolemember" => &["@loginame", "@rolename"],
@@ -93,6 +94,10 @@ impl Session {
                 }
                 self.diagnostics(out).await?;
             }
+            "xp_readerrorlog" if self.is_sysadmin() && given.needed("@p3")? == "default collation" => {
+                self.show_collation_log(out);
+            }
+            "xp_readerrorlog" => return Err(not_supported("xp_readerrorlog for other lines or logins").into()),
             "xp_msver" => self.show_version(given, out),
             "sp_addsrvrolemember" | "sp_addrolemember" => self.add_member(given).await?,
             _ => {
