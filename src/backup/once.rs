@@ -12,15 +12,13 @@ use crate::{
         DatabaseName,
         backup::{Cause, Done, Kind, Outcome},
     },
-    sql::backup::probe,
 };
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 pub(super) async fn run(pod: &Pod, keep_days: Option<u32>) -> Result<Outcome, Trouble> {
-    let (began, batch) = (Instant::now(), &probe::databases(&pod.order.group));
-    let databases =
-        pod.patiently(|| async { pod.ask(pod.primary().await?.0, batch, probe::read_databases).await }).await?;
+    let began = Instant::now();
+    let databases = pod.patiently(|| async { pod.databases(pod.primary().await?.0).await }).await?;
     let mut taken = Vec::new();
     for name in databases.keys() {
         let (folder, receipt, header) = pod.patiently(|| full(pod, name)).await?;
@@ -56,7 +54,7 @@ pub(super) async fn run(pod: &Pod, keep_days: Option<u32>) -> Result<Outcome, Tr
 async fn full<'a>(pod: &'a Pod, name: &DatabaseName) -> Result<(Folder<'a>, Receipt, Header), Trouble> {
     loop {
         let (at, primary) = pod.primary().await?;
-        let databases = pod.ask(at, &probe::databases(&pod.order.group), probe::read_databases).await?;
+        let databases = pod.databases(at).await?;
         let database = databases.get(name).ok_or_else(|| Trouble::passing(format!("{name} has left the group")))?;
         let mut line = line::find(pod, &primary, &[(name.clone(), database.clone())].into()).await?;
         line.unchecked.remove(name).map_or(Ok(()), Err)?;

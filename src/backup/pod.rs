@@ -2,8 +2,11 @@
 
 use super::{metrics::Metrics, trouble::Trouble};
 use crate::{
-    decide::backup::due::Primary,
-    model::backup::{ACCESS_KEY_ID, Cause, Instance, Order, SECRET_ACCESS_KEY, STORE_AUTHORITIES, STORE_FOLDER},
+    decide::backup::due::{Database, Primary},
+    model::{
+        DatabaseName,
+        backup::{ACCESS_KEY_ID, Cause, Instance, Order, SECRET_ACCESS_KEY, STORE_AUTHORITIES, STORE_FOLDER},
+    },
     sql::{
         Answer, Dial, Secret, Servers, Target,
         backup::{probe, url},
@@ -13,7 +16,7 @@ use crate::{
 use futures::future::join_all;
 use jiff::Timestamp;
 use parking_lot::Mutex;
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep, timeout};
 
 /// Time for an instance to say whether it is the primary, and for any other short batch.
@@ -138,6 +141,16 @@ impl Pod {
         read: fn(&Answer) -> Result<T, String>,
     ) -> Result<T, Trouble> {
         read(&self.execute(at, batch).await?).map_err(Trouble::unreadable)
+    }
+
+    /// The databases of the group on this instance.
+    pub async fn databases(&self, at: &Instance) -> Result<BTreeMap<DatabaseName, Database>, Trouble> {
+        let mut databases = self.ask(at, &probe::databases(&self.order.group), probe::read_databases).await?;
+        for (name, database) in databases.iter_mut().filter(|(_, database)| database.has_containers) {
+            // The backup of a database that cannot be entered fails, and says why.
+            database.bytes = self.ask(at, &probe::size(name), probe::read_size).await.unwrap_or(database.bytes);
+        }
+        Ok(databases)
     }
 
     /// Gives an instance the key of the store.

@@ -101,7 +101,7 @@ impl Stream<'_> {
         let (at, primary) = pod.primary().await?;
         let mut state =
             format!("the primary of {} is {}, in epoch {}", pod.order.group, at.host, primary.epoch % EPOCHS);
-        let mut databases = pod.ask(at, &probe::databases(&pod.order.group), probe::read_databases).await?;
+        let mut databases = pod.databases(at).await?;
         let beat = beat.filter(|beat| {
             began < beat.began + PROBE_PERIOD
                 && (beat.round, &beat.at) == (round, at)

@@ -47,6 +47,8 @@ pub struct Database {
     pub base: String,
     /// The size of its files.
     pub bytes: u64,
+    /// Whether it has memory-optimized or FILESTREAM data.
+    pub has_containers: bool,
     pub pressure: Pressure,
 }
 

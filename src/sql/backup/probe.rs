@@ -58,7 +58,8 @@ pub fn databases(group: &GroupName) -> String {
         "\
 SELECT d.name, c.group_database_id, r.last_log_backup_lsn, ds.last_commit_lsn,
        (SELECT f.differential_base_guid FROM sys.master_files AS f WHERE f.database_id = d.database_id AND f.file_id = 1) AS base,
-       (SELECT SUM(CAST(f.size AS bigint)) FROM sys.master_files AS f WHERE f.database_id = d.database_id) AS pages
+       (SELECT SUM(CAST(f.size AS bigint)) FROM sys.master_files AS f WHERE f.database_id = d.database_id) AS pages,
+       (SELECT COUNT(*) FROM sys.master_files AS f WHERE f.database_id = d.database_id AND f.type = 2) AS containers
 FROM sys.availability_groups AS g
 JOIN sys.availability_databases_cluster AS c ON c.group_id = g.group_id
 JOIN sys.databases AS d ON d.group_database_id = c.group_database_id
@@ -78,11 +79,21 @@ pub fn read_databases(answer: &Answer) -> Result<BTreeMap<DatabaseName, Database
             committed: row.position("last_commit_lsn")?,
             base: short(&row.word("base")?),
             bytes: row.amount("pages")?.saturating_mul(8192),
+            has_containers: row.amount("containers")? > 0,
             pressure: Pressure::default(),
         };
         databases.insert(row.database_name()?, database);
     }
     Ok(databases)
+}
+
+/// The size of a database with memory-optimized data, for which `sys.master_files` shows 0 (SQL Server docs, that view).
+pub fn size(database: &DatabaseName) -> String {
+    format!("SELECT SUM(CAST(f.size AS bigint)) AS pages FROM {}.sys.database_files AS f;", database.quoted())
+}
+
+pub fn read_size(answer: &Answer) -> Result<u64, String> {
+    Ok(row(answer, 0)?.amount("pages")?.saturating_mul(8192))
 }
 
 /// What hastens or delays log backups, and what people are warned of. Backups go on if this question fails.

@@ -33,6 +33,7 @@ fn a_pod_probes_and_reports() {
     let all = titled(&[
         ("primary", &probe::primary(&group)),
         ("databases", &probe::databases(&group)),
+        ("size", &probe::size(&database)),
         ("pressure", probe::PRESSURE),
         ("stranger", &probe::stranger(&database, Lsn::new("37000000000100001").unwrap())),
         ("session", probe::SESSION),
