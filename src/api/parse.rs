@@ -15,7 +15,7 @@ pub use validator::{FieldError, FieldErrors};
 use super::v1alpha1::{AvailabilityGroup, AvailabilityGroupSpec, pods::DeletionPolicy, status::Effective};
 use crate::model::{
     Database, Group, GroupName, Mode, ReplicaName, SecondaryConnections,
-    group::{Failover, HealthCheck, Pods},
+    group::{DEFAULT_COLLATION, Failover, HealthCheck, Pods},
     name::is_same,
     quorum,
 };
@@ -23,8 +23,6 @@ use services::is_standard;
 use std::{collections::BTreeMap, time::Duration};
 use validator::Validator;
 
-/// Default collation of the instances, which is SQL Server's own default on Linux.
-pub const DEFAULT_COLLATION: &str = "SQL_Latin1_General_CP1_CI_AS";
 /// Most replicas with data that SQL Server allows.
 const MOST_DATA_REPLICAS: i64 = 9;
 

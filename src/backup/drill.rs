@@ -12,7 +12,7 @@ use crate::{
         DatabaseName,
         backup::{Cause, Instance, Outcome, Restore, Source, Verification},
     },
-    sql::{Target, backup::restore},
+    sql::{Target, backup::restore, statement::collation},
 };
 use std::time::Duration;
 use tokio::time::Instant;
@@ -25,7 +25,8 @@ const QUOTED: usize = 200;
 pub(super) async fn run(pod: &Pod, databases: &[DatabaseName], verify: &[Verification]) -> Result<Outcome, Trouble> {
     let at =
         pod.order.instances.first().ok_or_else(|| Trouble::new(Cause::RestoreFailed, "the order names no instance"))?;
-    pod.patiently(|| pod.execute(at, restore::SITE)).await?;
+    let has_started = format!("{}\n{}", collation::refuse_during_rebuild(None), restore::SITE);
+    pod.patiently(|| pod.execute(at, &has_started)).await?;
     let (began, backups, mut spans) = (Instant::now(), Backups::open(pod, &pod.order.group).await?, Vec::new());
     let history = backups.history(None, false)?;
     for database in databases {

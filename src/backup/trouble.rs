@@ -13,8 +13,22 @@ pub(super) const BUSY: i32 = 3023;
 /// 911, 916: no such database, or no user in it. 35250: its replica changes its role.
 /// 3059, 3062: this is a secondary. 3101: a statement that was cancelled still has the database. 3204: the statement was ended.
 /// 4214: no full backup yet. 6005: the instance stops. 17892: the fence of an upgrade.
-const PASSING: &[i32] =
-    &[911, 916, BUSY, 3059, 3062, 3101, 3204, 4214, 6005, 17_892, 35_250, guard::NEWER_EPOCH, guard::NOT_WRITABLE];
+const PASSING: &[i32] = &[
+    911,
+    916,
+    BUSY,
+    3059,
+    3062,
+    3101,
+    3204,
+    4214,
+    6005,
+    17_892,
+    35_250,
+    guard::BUSY,
+    guard::NEWER_EPOCH,
+    guard::NOT_WRITABLE,
+];
 
 #[derive(Clone, Debug)]
 pub(super) struct Trouble {

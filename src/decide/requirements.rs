@@ -147,7 +147,7 @@ pub fn other_collation(observation: &Observation, whose: impl Fn(&Facts) -> bool
     let own = &facts.server.collation;
     Some(format!(
         "{name} has collation {own}, with which its volume was made, and spec.collation is {wanted}; to go on: delete the group, keep its \
-         volumes, and apply it with spec.collation: {own}"
+         volumes, and apply it with spec.collation: {own}; or, if that volume has no databases yet, delete its claim and the pod"
     ))
 }
 

@@ -14,6 +14,8 @@ use std::{
 
 /// The port of the mirroring endpoint, through which replicas talk to each other.
 pub const ENDPOINT_PORT: u16 = 5022;
+/// Default collation of the instances, which is SQL Server's own default on Linux.
+pub const DEFAULT_COLLATION: &str = "SQL_Latin1_General_CP1_CI_AS";
 
 /// What the spec of one `AvailabilityGroup` asks for.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -116,3 +116,30 @@ async fn the_spec_takes_over_no_administrator_but_keeps_a_login_that_became_one(
         dba(&stage, "orders-0", &format!("IF NOT EXISTS ({has}) THROW 50000, N'another password', 1;")).await;
     }
 }
+
+fn with_drill(seed: u64) -> Setup {
+    recovery::setup(seed).spec(|spec| spec["backup"]["drill"] = json!({ "schedule": "0 4 * * 0" }))
+}
+
+#[tokio::test(start_paused = true)]
+async fn replicas_and_drills_wait_until_another_collation_is_set() {
+    let collation = "Latin1_General_100_CI_AS_SC_UTF8";
+    let setup = with_drill(5_420).switch(|it| it.collation_change_takes = seconds(40));
+    let stage = Stage::empty(setup.spec(|spec| spec["collation"] = collation.into()));
+    stage.host.set_collation(collation);
+    let _bucket = recovery::open_bucket(&stage);
+    stage.start("operator");
+    stage.apply();
+    stage.becomes_ready_within(seconds(120)).await;
+    stage.until("a drill", seconds(300), |stage| !stage.events("DrillSucceeded").is_empty()).await;
+    assert!(stage.events("DrillFailed").is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_drill_has_room_for_memory_optimized_data() {
+    let (stage, _bucket) = recovery::protected(with_drill(5_421).switch(|it| it.container_bytes = 8 << 30)).await;
+    let job = |stage: &Stage| stage.plane.api.find("jobs", "shop", "orders-drill");
+    stage.until("a drill", seconds(120), |stage| job(stage).is_some()).await;
+    let volumes = job(&stage).unwrap()["spec"]["template"]["spec"]["volumes"].to_string();
+    assert!(volumes.contains("12Gi"), "{volumes}");
+}

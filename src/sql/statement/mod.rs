@@ -2,7 +2,7 @@
 //!
 //! | File | Steps | Login |
 //! |---|---|---|
-//! | `setup.rs` | Provision, RotateCertificate, SetPasswords, ImportPartner | `quorate_admin` |
+//! | `setup.rs`, `collation.rs` | Provision, RotateCertificate, SetPasswords, ImportPartner | `quorate_admin` |
 //! | `clone.rs` | LeaveOriginal, RecoverCopy, DropClonedCopy | `quorate_admin` |
 //! | `migration.rs` | Migrate | `quorate_admin` |
 //! | `group.rs` | CreateGroup, CreateGroupFor, the GRANT after JOIN | `quorate_admin` |
@@ -34,6 +34,7 @@
 pub mod backup_login;
 mod batch;
 pub(super) mod clone;
+pub mod collation;
 mod database;
 pub(super) mod fence;
 mod group;
@@ -57,7 +58,9 @@ use crate::decide::Step;
 pub fn batches(step: &Step, context: &Context<'_>) -> Result<Vec<Batch>, Unbuildable> {
     let one = |batch| Ok(vec![batch]);
     match step {
-        Step::Provision(replica) => one(setup::provision(replica, context)?),
+        Step::Provision(replica) => {
+            Ok(collation::before_provision(context).into_iter().chain([setup::provision(replica, context)?]).collect())
+        }
         Step::Migrate { from, .. } => one(migration::migrate(*from, context)?),
         Step::RotateCertificate(replica) => one(setup::rotate(replica, context)),
         Step::SetPasswords { version, .. } => one(setup::passwords(version, context)?),

@@ -4,7 +4,7 @@ use crate::{
     model::{
         Database, DatabaseName, FailoverMode, Fence, FenceState, Group, GroupName, Login as AppLogin, LoginName,
         Management, Mode, ReplicaName, SecondaryConnections, SequenceNumber,
-        group::{Failover, Pods},
+        group::{DEFAULT_COLLATION, Failover, Pods},
         stage_fence::{StageFence, StageState},
     },
     sql::Secret,
@@ -53,7 +53,7 @@ pub(in crate::sql) fn group() -> Group {
         update: crate::model::update::Update::default(),
         paused: false,
         failover_only: false,
-        pods: Pods::default(),
+        pods: Pods { collation: DEFAULT_COLLATION.into(), ..Pods::default() },
     }
 }
 
@@ -100,6 +100,11 @@ fn text_for(group: &Group, step: &Step) -> String {
 
 fn record() -> Election {
     Election::first(replica("orders-0"), 0).settle(None, [replica("orders-1")].into())
+}
+
+#[test]
+fn an_instance_that_changes_its_collation_is_left_alone() {
+    insta::assert_snapshot!(collation::refuse_during_rebuild(None));
 }
 
 #[test]

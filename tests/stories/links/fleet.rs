@@ -98,7 +98,7 @@ pub fn group(name: &str, pods: &[&str]) -> Group {
         },
         "paused": false,
         "pods": {
-            "image": "", "prepare_image": "", "edition": "Developer", "configuration_only_edition": "", "collation": "",
+            "image": "", "prepare_image": "", "edition": "Developer", "configuration_only_edition": "", "collation": "SQL_Latin1_General_CP1_CI_AS",
             "configuration": {}, "admin_secret": ["", ""], "admin_generated": true, "tls_secret": null, "by_mode": {},
             "delete_volumes": false, "read_write": {"kind": null, "annotations": {}},
             "read_only": {"kind": null, "annotations": {}},
