@@ -6,6 +6,7 @@ use standin::{
     instance,
 };
 use std::{
+    cell::RefCell,
     collections::BTreeMap,
     fs, io,
     path::{Path, PathBuf},
@@ -92,8 +93,9 @@ fn engine(name: &str) -> Result<FailoverEngine, String> {
 }
 
 /// The switches that are on or off, by their variable.
-fn on_or_off(switches: &mut Switches) -> [(&'static str, &mut bool); 49] {
+fn on_or_off(switches: &mut Switches) -> [(&'static str, &mut bool); 50] {
     [
+        ("STANDIN_ROLES_NEED_CONTROL", &mut switches.roles_need_control),
         ("STANDIN_FOLLOWS_LOWER_NUMBERS", &mut switches.follows_lower_numbers),
         ("STANDIN_RESTARTS_AS_PRIMARY", &mut switches.restarts_as_primary),
         ("STANDIN_CONFIGURATION_ONLY_ACCEPTS_OFFLINE", &mut switches.configuration_only_accepts_offline),
@@ -199,6 +201,18 @@ pub fn faults(variable: impl Fn(&str) -> Option<String>) -> Result<Faults, Strin
     Ok(Faults::new(switches))
 }
 
+/// Switches can also be set in `mssql.conf`, for example as `standin.catches_up_in`. A Kubernetes manifest can then
+/// contain them, and overrides the variables of its image.
+fn faults_with(file: &BTreeMap<String, String>, variable: impl Fn(&str) -> Option<String>) -> Result<Faults, String> {
+    let unread = RefCell::new(file.clone());
+    let in_file = |name: &str| unread.borrow_mut().remove(&name.to_lowercase().replacen('_', ".", 1));
+    let faults = faults(|name| in_file(name).or_else(|| variable(name)))?;
+    match unread.take().into_keys().find(|key| key.starts_with("standin.")) {
+        Some(key) => Err(format!("mssql.conf: {key} is no switch; CONFORMANCE.md lists them")),
+        None => Ok(faults),
+    }
+}
+
 /// The version of the server: `STANDIN_VERSION`, or that of a cumulative update of 2022.
 pub fn version(variable: impl Fn(&str) -> Option<String>) -> String {
     variable("STANDIN_VERSION").unwrap_or_else(|| "16.0.4225.2".into())
@@ -231,6 +245,11 @@ impl Settings {
             (None, None) => None,
             _ => return Err("mssql.conf: network.tlscert and network.tlskey belong together".into()),
         };
+        // What SQL Server does with a value that `mssql-conf` would refuse is not documented.
+        let mut protocols = file.get("network.tlsprotocols").into_iter().flat_map(|list| list.split(','));
+        if let Some(wrong) = protocols.find(|version| !["1.0", "1.1", "1.2", "1.3"].contains(&version.trim())) {
+            return Err(format!("mssql.conf: '{wrong}' in network.tlsprotocols is no version of TLS"));
+        }
         let host = variable("HOSTNAME").filter(|name| !name.is_empty());
         let host = host.or_else(|| fs::read_to_string("/proc/sys/kernel/hostname").ok().map(|name| name.trim().into()));
         Ok(Self {
@@ -246,11 +265,7 @@ impl Settings {
             version: version(&variable),
             certificate,
             force_encryption: file.get("network.forceencryption").is_some_and(|text| switched_on(text)),
-            // Switches can also be set in `mssql.conf`, for example as `standin.catches_up_in`. A Kubernetes manifest
-            // can then contain them.
-            faults: faults(|name| {
-                variable(name).or_else(|| file.get(&name.to_lowercase().replacen('_', ".", 1)).cloned())
-            })?,
+            faults: faults_with(&file, &variable)?,
             folder,
         })
     }

@@ -207,10 +207,10 @@ pub struct Switches {
     /// documentation says of containers. Whether that holds for every edition is not verified. Otherwise it ends with 948,
     /// as an older major version does. That number is a guess.
     pub older_builds_start: bool,
-    /// Free bytes that `sys.dm_os_volume_stats` shows, of a volume of 20 GiB. Nothing is counted against them.
+    /// Free bytes of a volume of 20 GiB, before any database has grown. When they are used up, writes fail (9002).
     pub free_bytes: i64,
     /// Each user database has memory-optimized data of this size. `sys.master_files` shows 0 for its container (SQL Server
-    /// docs, that view, column `size`). Backups do not hold it.
+    /// docs, that view, column `size`). A restore needs room for it.
     pub container_bytes: i64,
     /// How long the first start with another collation rebuilds the system databases (microsoft/mssql-docker issue 219).
     pub collation_change_takes: Duration,
@@ -283,6 +283,9 @@ pub struct Switches {
     /// A changed SESSION_TIMEOUT holds for open connections: the documentation names no further step. Otherwise it holds
     /// only for new ones. Nobody is known to have measured it.
     pub session_timeout_changes_at_once: bool,
+    /// FAILOVER, OFFLINE and DROP need CONTROL on the group, which the agent and Microsoft's guide for Linux grant.
+    /// Otherwise ALTER ANY AVAILABILITY GROUP is enough, as their pages say, and as formats 1 and 2 of Quorate need.
+    pub roles_need_control: bool,
 }
 
 const DEFAULTS: Switches = Switches {
@@ -367,6 +370,7 @@ const DEFAULTS: Switches = Switches {
     damage_leaves_secondaries_ready: true,
     damage_shows_on_secondaries: true,
     session_timeout_changes_at_once: true,
+    roles_need_control: false,
 };
 
 impl Default for Switches {

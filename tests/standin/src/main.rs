@@ -86,7 +86,10 @@ async fn run(settings: Settings) -> io::Result<()> {
     })
     .await?;
     server.trust(&authorities(&settings));
-    let listener = Tcp::listen_at(settings.address.as_deref().unwrap_or("0.0.0.0"), settings.port).await?;
+    let listener = match &settings.address {
+        Some(address) => Tcp::listen_at(address, settings.port).await?,
+        None => standin::net::Network::listen(&Tcp, settings.port).await?,
+    };
     tracing::info!("{}", server.banner());
     tracing::info!("Server name is '{}'. This is an informational message only.", server.instance.config().server_name);
     tracing::info!(

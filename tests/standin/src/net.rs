@@ -3,7 +3,7 @@
 //! All network traffic goes through [`Network`]. Tests can therefore replace TCP by a simulated network on a paused
 //! clock, and everything else stays the same.
 
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, TryFutureExt as _};
 use std::{io, sync::Arc};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
@@ -66,8 +66,9 @@ impl Tcp {
 }
 
 impl Network for Tcp {
+    /// Error logs of real instances have `Server is listening on [ 'any' <ipv6> 5022]` beside the same line for IPv4.
     fn listen(&self, port: u16) -> BoxFuture<'_, io::Result<Box<dyn Listener>>> {
-        Box::pin(Self::listen_at("0.0.0.0", port))
+        Box::pin(Self::listen_at("::", port).or_else(move |_| Self::listen_at("0.0.0.0", port)))
     }
 
     fn dial<'a>(&'a self, host: &'a str, port: u16) -> BoxFuture<'a, io::Result<Stream>> {

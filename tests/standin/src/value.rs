@@ -27,6 +27,7 @@ pub enum SqlType {
     VarBinary(u16),
     VarBinaryMax,
     Guid,
+    Date,
     DateTime,
     /// `datetime2(scale)`
     DateTime2(u8),

@@ -89,12 +89,19 @@ pub struct Chain {
 
 /// Settings that go with a database into its backups and to its copies.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Settings {
     /// The SID of `dbo`, which RESTORE does not change (SQL Server docs, "MSSQLSERVER_15517"). `None`: that of `sa`.
     pub owner: Option<Vec<u8>>,
     pub is_contained: bool,
     /// An index into [`DURABILITIES`]. Commits are durable all the same.
     pub delayed_durability: u8,
+    /// Change data capture and Service Broker are only shown. No change is captured, and no message sent.
+    pub is_cdc_enabled: bool,
+    pub is_broker_disabled: bool,
+    pub is_bulk_logged: bool,
+    /// It was in BULK_LOGGED recovery since its last log backup, so it cannot be added to a group (the text of 1475).
+    pub has_bulk_changes: bool,
 }
 
 /// SQL Server docs, "Control transaction durability".

@@ -93,3 +93,12 @@ fn switches_that_take_a_time_or_a_name_read_it_and_name_a_bad_one() {
     let none = faults(|_| None).unwrap().get();
     assert_eq!(format!("{none:?}"), format!("{:?}", Switches::default()));
 }
+
+#[test]
+fn a_switch_in_the_file_counts_or_is_refused() {
+    let image = |name: &str| (name == "STANDIN_FAILOVER_TAKES").then(|| "1000".to_owned());
+    let read = |line| faults_with(&parse(&format!("[standin]\n{line}")), image);
+    assert_eq!(read("failover_takes = 7").unwrap().get().failover_takes.0, Duration::from_millis(7));
+    assert!(read("failover_takes = soon").unwrap_err().contains("'soon'"));
+    assert!(read("failover_take = 7").unwrap_err().contains("is no switch"));
+}

@@ -322,7 +322,7 @@ fn database_to_add(shared: &Shared, group: &Group, name: &str) -> SqlResult<Arc<
             ),
         ));
     }
-    if !shared.has_log_chain(name) {
+    if !shared.has_log_chain(name) || shared.chain(name).settings.has_bulk_changes {
         return Err(Message::new(
             1475,
             16,

@@ -51,6 +51,7 @@ impl Group {
             let mut state = self.state();
             state.tasks.drain(..).for_each(|task| task.abort());
             state.role = Role::Resolving;
+            state.stuck.ex_primary = false;
             state.reign += 1;
             (state.reign, state.copy.local.iter().cloned().collect::<Vec<_>>())
         };

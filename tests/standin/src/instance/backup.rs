@@ -221,6 +221,7 @@ impl Backup {
             if order.kind == Kind::Log {
                 chain.backed_up = chain.backed_up.map(|before| before.max(header.last));
                 chain.log_backup = Some(header.started);
+                chain.settings.has_bulk_changes = chain.settings.is_bulk_logged;
             } else if *full {
                 chain.backed_up.get_or_insert(header.first);
             }

@@ -8,6 +8,7 @@ pub mod restore;
 mod shared;
 pub mod sickness;
 pub mod snapshot;
+mod volume;
 
 use crate::{
     backup::chain::Chain,
@@ -322,6 +323,8 @@ impl Instance {
         }
         self.0.change_entry(name, |entry| {
             entry.chain.backed_up = entry.chain.backed_up.filter(|_| full);
+            entry.chain.settings.is_bulk_logged = false;
+            entry.chain.settings.has_bulk_changes &= full;
             entry.full = full;
         })
     }

@@ -115,7 +115,9 @@ impl Restore {
     /// Creates the files for a full backup. If the statement ends after this, the database stays RESTORING and is of no use.
     pub fn make_room(&self, header: &Header, paths: [String; 2]) -> SqlResult<()> {
         let has = self.shared.database(&self.name).map_or(0, |database| database.size() + FIRST_SIZE);
-        let (needs, free) = ((header.data_size + FIRST_SIZE).saturating_sub(has), self.shared.faults.get().free_bytes);
+        let container = self.shared.faults.get().container_bytes.unsigned_abs();
+        let needs = (header.data_size + container + FIRST_SIZE).saturating_sub(has);
+        let free = self.shared.free_bytes();
         if i128::from(needs) > i128::from(free) {
             let text = format!(
                 "There is insufficient free space on disk volume '/var/opt/mssql' to create the database. The database requires {needs} additional free bytes, while only {free} bytes are available."

@@ -34,6 +34,7 @@ pub(super) fn value(out: &mut Vec<u8>, kind: SqlType, value: &Value) -> Result<(
         SqlType::VarBinary(_) => short(out, binary(value)?)?,
         SqlType::VarBinaryMax => partial(out, binary(value)?),
         SqlType::Guid => small(out, &guid(value)?.to_bytes_le()),
+        SqlType::Date => small(out, datetime2(instant(value)?, 0)?.last_chunk::<3>().ok_or(Unfit)?),
         SqlType::DateTime => small(out, &datetime(instant(value)?)?),
         SqlType::DateTime2(scale) => small(out, &datetime2(instant(value)?, scale)?),
         SqlType::Variant => variant(out, value)?,

@@ -79,6 +79,7 @@ pub(super) fn type_info(out: &mut Vec<u8>, kind: SqlType) {
         SqlType::VarBinary(length) => binary(out, length),
         SqlType::VarBinaryMax => binary(out, u16::MAX),
         SqlType::Guid => out.bytes(&[GUID, 16]),
+        SqlType::Date => out.u8(DATE_N),
         SqlType::DateTime => out.bytes(&[DATETIME_N, 8]),
         SqlType::DateTime2(scale) => out.bytes(&[DATETIME2_N, scale]),
         SqlType::Variant => {

@@ -88,6 +88,12 @@ fn guids_are_sent_with_their_first_three_parts_little_endian() {
 }
 
 #[test]
+fn a_date_has_three_bytes() {
+    let day = Value::DateTime(86_400_000_000);
+    assert_eq!(round_trip(SqlType::Date, &day).unwrap().0, day);
+}
+
+#[test]
 fn types_without_a_name_of_their_own_are_carried_by_their_nearest_relative() {
     let money = |precision| Some(SqlType::Decimal { precision, scale: 4 });
     let moment = |scale| Some(SqlType::DateTime2(scale));

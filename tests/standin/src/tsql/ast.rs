@@ -342,6 +342,10 @@ pub enum Statement {
     While { condition: Expr, body: Box<Located> },
     /// BREAK
     Break,
+    /// A label: its name in lower case.
+    Label(String),
+    /// GOTO
+    Goto(String),
     /// CONTINUE
     Continue,
     /// RETURN

@@ -95,7 +95,7 @@ pub fn from_lite(value: Lite, kind: SqlType) -> Value {
         (SqlType::Decimal { scale, .. }, lite) => decimal(&lite, scale).map_or(Value::Null, Value::Decimal),
         (SqlType::Float, Lite::Integer(i)) => Value::Float(i as f64),
         (SqlType::Guid, Lite::Text(text)) => uuid::Uuid::parse_str(&text).map_or(Value::Text(text), Value::Guid),
-        (SqlType::DateTime | SqlType::DateTime2(_), Lite::Text(text)) => {
+        (SqlType::Date | SqlType::DateTime | SqlType::DateTime2(_), Lite::Text(text)) => {
             moment(&text).map_or(Value::Text(text), Value::DateTime)
         }
         (SqlType::DateTime | SqlType::DateTime2(_), Lite::Integer(days)) => Value::DateTime(day(days)),
@@ -170,16 +170,20 @@ pub fn convert(value: Lite, kind: SqlType, strictness: Strictness) -> SqlResult<
             Ok(decimal_lite(unscaled, scale))
         }
         SqlType::Guid => guid(&value),
-        SqlType::DateTime | SqlType::DateTime2(_) => {
+        SqlType::Date | SqlType::DateTime | SqlType::DateTime2(_) => {
             let micros = match &value {
                 Lite::Text(text) => moment(text),
-                Lite::Integer(days) => Some(day(*days)),
+                Lite::Integer(days) if kind != SqlType::Date => Some(day(*days)),
                 _ => None,
             };
             let micros = micros.ok_or_else(|| {
                 Message::new(241, 16, "Conversion failed when converting date and/or time from character string.")
             })?;
-            let micros = if kind == SqlType::DateTime { round_to_datetime(micros) } else { micros };
+            let micros = match kind {
+                SqlType::Date => micros - micros.rem_euclid(86_400_000_000),
+                SqlType::DateTime => round_to_datetime(micros),
+                _ => micros,
+            };
             Ok(Lite::Text(moment_text(micros)))
         }
         SqlType::VarBinary(length) => match binary(value) {

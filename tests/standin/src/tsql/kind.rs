@@ -61,7 +61,8 @@ pub fn from_parts(name: &str, arguments: &[String]) -> SqlResult<SqlType> {
         "datetime" | "smalldatetime" => SqlType::DateTime,
         "datetime2" => SqlType::DateTime2(small(arguments, 0, 7, 7).unwrap_or(7)),
         "sql_variant" => SqlType::Variant,
-        "date" | "time" | "datetimeoffset" | "rowversion" | "timestamp" | "hierarchyid" | "geometry" | "geography" => {
+        "date" => SqlType::Date,
+        "time" | "datetimeoffset" | "rowversion" | "timestamp" | "hierarchyid" | "geometry" | "geography" => {
             return Err(not_supported(&format!("The data type {name}")));
         }
         _ => {
@@ -114,6 +115,7 @@ pub fn text(kind: SqlType) -> String {
         SqlType::VarBinary(n) => format!("varbinary({n})"),
         SqlType::VarBinaryMax => "varbinary(max)".into(),
         SqlType::Guid => "uniqueidentifier".into(),
+        SqlType::Date => "date".into(),
         SqlType::DateTime => "datetime".into(),
         SqlType::DateTime2(scale) => format!("datetime2({scale})"),
         SqlType::Variant => "sql_variant".into(),
@@ -160,6 +162,7 @@ pub fn catalog(kind: SqlType) -> (i64, i64) {
         SqlType::VarBinary(n) => (165, i64::from(n)),
         SqlType::VarBinaryMax => (165, -1),
         SqlType::Guid => (36, 16),
+        SqlType::Date => (40, 3),
         SqlType::DateTime => (61, 8),
         SqlType::DateTime2(_) => (42, 8),
         SqlType::Variant => (98, 8016),

@@ -18,8 +18,8 @@ impl Session {
                 self.lock_timeout = u64::try_from(millis).ok().map(Duration::from_millis);
             }
             "IDENTITY_INSERT" => {
-                let table = value.trim_end_matches(" ON").trim_end_matches(" OFF").replace(' ', "");
-                let table = super::parse::object_name(&table)?.name.to_lowercase();
+                let table = value.trim_end_matches(" ON").trim_end_matches(" OFF");
+                let table = super::parse::object_name(table)?.name.to_lowercase();
                 self.identity_insert = value.ends_with("ON").then_some(table);
             }
             "NOCOUNT"

@@ -18,8 +18,10 @@ use sqlparser::ast::Expr;
 use std::time::Duration;
 
 /// Where execution continues after a statement.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Flow {
+    /// At this label.
+    Goto(String),
     /// At the next statement.
     Next,
     /// After the loop.
@@ -110,11 +112,19 @@ impl Session {
         out: Out<'a>,
     ) -> BoxFuture<'a, Result<Flow, Raised>> {
         Box::pin(async move {
-            for located in statements {
+            let mut rest = statements.iter();
+            while let Some(located) = rest.next() {
                 let flow = self.guarded(located, out).await;
                 self.server.instance.responsive().await;
                 match flow? {
                     Flow::Next => {}
+                    Flow::Goto(label) => {
+                        rest = statements.iter();
+                        if !rest.any(|it| matches!(&it.statement, Statement::Label(name) if *name == label)) {
+                            return Ok(Flow::Goto(label));
+                        }
+                        tokio::task::yield_now().await;
+                    }
                     other => return Ok(other),
                 }
             }
@@ -174,6 +184,8 @@ impl Session {
                 return self.block(std::slice::from_ref(chosen), out).await;
             }
             Statement::While { condition, body } => return self.repeat(condition, body, out).await,
+            Statement::Label(_) => return Ok(Flow::Next),
+            Statement::Goto(label) => return Ok(Flow::Goto(label.clone())),
             Statement::Break => return Ok(Flow::Break),
             Statement::Continue => return Ok(Flow::Continue),
             Statement::Return(value) => {
@@ -320,7 +332,7 @@ impl Session {
             match self.block(std::slice::from_ref(body), out).await? {
                 Flow::Next | Flow::Continue => {}
                 Flow::Break => break,
-                Flow::Return(status) => return Ok(Flow::Return(status)),
+                leaves => return Ok(leaves),
             }
             tokio::task::yield_now().await;
         }

@@ -20,6 +20,30 @@ impl Session {
         Ok(())
     }
 
+    pub(super) async fn set_outside_groups(&mut self, name: &str, option: &str) -> SqlResult<()> {
+        match option {
+            "ENABLE_BROKER" => self.change_settings(name, |settings| settings.is_broker_disabled = false),
+            "DISABLE_BROKER" => self.change_settings(name, |settings| settings.is_broker_disabled = true),
+            "BULK_LOGGED" => {
+                self.server.instance.set_recovery(name, true).await?;
+                self.change_settings(name, |settings| {
+                    settings.is_bulk_logged = true;
+                    settings.has_bulk_changes = true;
+                })
+            }
+            _ => Err(not_supported(&format!("ALTER DATABASE SET {option} outside a group"))),
+        }
+    }
+
+    /// Runs `sp_cdc_enable_db` (SQL Server docs, the page of that name).
+    pub(super) fn enable_cdc(&self) -> SqlResult<()> {
+        if !self.is_sysadmin() {
+            let text = "Caller is not authorized to initiate the requested action. Sysadmin privileges are required.";
+            return Err(Message::new(22_902, 16, text));
+        }
+        self.change_settings(&self.database, |settings| settings.is_cdc_enabled = true)
+    }
+
     /// Makes a login the owner of a database, in the database and on this instance.
     pub(super) fn set_owner(&self, name: &str, login: &str) -> SqlResult<()> {
         let sid = self.server.catalog.read().login(login).map(|login| login.sid.clone());

@@ -9,7 +9,6 @@ use crate::{
     ddl::{GroupStatement, HadrStatement},
     errors::{Message, SqlResult},
     instance::SYSTEM,
-    tsql::parse::not_supported,
     value::Value,
 };
 use std::sync::PoisonError;
@@ -49,7 +48,7 @@ impl Session {
             DatabaseStatement::Outside(name, option) => {
                 self.alters(name)?;
                 instance.not_in_group(name)?;
-                Err(not_supported(&format!("ALTER DATABASE SET {option} outside a group")))
+                self.set_outside_groups(name, option).await
             }
             DatabaseStatement::Check { database, quiet } => self.check_database(database.as_ref(), *quiet, out),
             DatabaseStatement::CreateKey(certificate, bits) => self.create_encryption_key(certificate, *bits),
@@ -168,6 +167,7 @@ impl Session {
             ));
         }
         let on = On::Group(name.to_lowercase());
+        let for_roles = if self.server.instance.faults().get().roles_need_control { "CONTROL" } else { "ALTER" };
         let (allowed, verb) = match statement {
             GroupStatement::Create { .. } | GroupStatement::CreateDistributed { .. } => {
                 (self.holds("CREATE AVAILABILITY GROUP", &On::Server), "create")
@@ -175,7 +175,10 @@ impl Session {
             GroupStatement::Join { .. } | GroupStatement::JoinDistributed(_) => {
                 (self.holds("CREATE AVAILABILITY GROUP", &On::Server) || self.holds("ALTER", &on), "join")
             }
-            GroupStatement::Drop => (self.holds("CONTROL", &on) || self.holds("ALTER", &on), "drop"),
+            GroupStatement::Drop => (self.holds(for_roles, &on), "drop"),
+            GroupStatement::Failover | GroupStatement::ForceFailover | GroupStatement::Offline => {
+                (self.holds(for_roles, &on), "alter")
+            }
             // Microsoft's agent for Kubernetes has ALTER ANY DATABASE for this statement.
             GroupStatement::GrantCreateAnyDatabase => {
                 (self.holds("ALTER", &on) && self.holds("ALTER ANY DATABASE", &On::Server), "alter")
@@ -199,8 +202,15 @@ impl Session {
                 Ok(())
             })?;
         }
+        let drops = matches!(statement, GroupStatement::Drop);
         let work = tokio::spawn(async move { instance.execute_group(&group, statement, external).await });
         let messages = work.await.map_err(|_| Message::new(41_149, 16, format!("Operation on the availability group '{name}' has been cancelled or terminated, either because of a connection timeout or cancellation by user.")))??;
+        if drops {
+            self.server.catalog.change(|data| {
+                data.permissions.retain(|permission| permission.on != on);
+                Ok(())
+            })?;
+        }
         for message in messages {
             self.show(message, out);
         }

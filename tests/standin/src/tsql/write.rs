@@ -47,6 +47,7 @@ impl Session {
         }
         let opened = self.server.instance.open(database, false)?;
         self.admitted(&opened)?;
+        self.server.instance.shared().has_room(opened.name())?;
         let begun = opened.begin();
         let inner = match self.lock_timeout {
             None => begun.await?,

@@ -63,8 +63,12 @@ fn databases(state: &State, _: &str) -> Rows {
 /// The value of one column. `None`: the option is off, or only a contained database has this number.
 fn value(state: &State, name: &str, database: &DatabaseMoment, column: &str) -> Option<Value> {
     let major = i64::from(state.server.major());
-    let model = if database.entry.full { (1, "FULL") } else { (3, "SIMPLE") };
     let settings = &database.entry.chain.settings;
+    let model = match (database.entry.full, settings.is_bulk_logged) {
+        (true, false) => (1, "FULL"),
+        (true, true) => (2, "BULK_LOGGED"),
+        (false, _) => (3, "SIMPLE"),
+    };
     Some(match column {
         "name" | "physical_database_name" => text(name),
         "database_id" => int(database.entry.id),
@@ -92,6 +96,8 @@ fn value(state: &State, name: &str, database: &DatabaseMoment, column: &str) -> 
         "replica_id" => maybe(database.group, |(replica, _)| Value::Guid(replica)),
         "group_database_id" => maybe(database.group, |(_, id)| Value::Guid(id)),
         "is_encrypted" => Value::Bit(database.entry.chain.key.as_ref().is_some_and(|key| key.used)),
+        "is_cdc_enabled" => Value::Bit(settings.is_cdc_enabled),
+        "is_broker_enabled" => Value::Bit(database.entry.id > 4 && !settings.is_broker_disabled),
         "containment" => int(settings.is_contained),
         "containment_desc" => text(if settings.is_contained { "PARTIAL" } else { "NONE" }),
         "target_recovery_time_in_seconds" => int(60),
@@ -174,7 +180,7 @@ fn own_files(state: &State, database: &str) -> Rows {
 
 /// Every file is on the same volume, of which only the sizes are known.
 fn volumes(state: &State, database: &str) -> Rows {
-    let sizes = [int(20_i64 << 30), int(state.server.instance.faults().get().free_bytes)];
+    let sizes = [int(20_i64 << 30), int(state.server.instance.shared().free_bytes())];
     let row = |file: Vec<Value>| file.into_iter().take(2).chain(vec![Value::Null; 4]).chain(sizes.clone()).collect();
     files(state, database).into_iter().map(row).collect()
 }

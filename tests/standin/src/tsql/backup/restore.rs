@@ -154,6 +154,9 @@ impl Job<'_> {
     }
 
     pub(super) async fn restore(&self, name: &str, log: bool) -> SqlResult<()> {
+        if self.has("KEEP_CDC") && self.has("NORECOVERY") {
+            return Err(Message::new(3031, 16, "Option 'norecovery' conflicts with option(s) 'keep_cdc'."));
+        }
         let restore = self.begin(name)?;
         let (mut size, mut arrived) = (0, true);
         if !self.media.files.is_empty() || !self.media.urls.is_empty() {
@@ -174,6 +177,11 @@ impl Job<'_> {
             self.progress.say(Message::new(4322, 10, text));
         } else if !self.has("NORECOVERY") {
             restore.recover()?;
+            // SQL Server docs, "RESTORE arguments". Seen in a statement that only recovers: dbatools pull request 10695.
+            self.session.change_settings(name, |settings| {
+                settings.is_cdc_enabled &= self.has("KEEP_CDC");
+                settings.is_broker_disabled = !self.has("ENABLE_BROKER");
+            })?;
         }
         self.progress.done(size);
         Ok(())

@@ -199,6 +199,7 @@ impl Emitter<'_> {
         let target = kind::from_text(&data_type.to_string(), Some(30))?;
         let style = match styles.first() {
             Some(style) => self.expression(style)?.sql,
+            None if piece.kind == Some(SqlType::Date) && kind::is_text(target) => "23".into(),
             None => "NULL".into(),
         };
         let function = if lenient { "tsql_try_cast" } else { "tsql_cast" };
@@ -245,7 +246,7 @@ fn undeclared(name: &str) -> Message {
 
 /// Prepares two values for a comparison. If one is a date or a GUID and the other is text, the text is converted first.
 fn comparable(left: Piece, right: Piece) -> (String, String) {
-    let formed = |kind| matches!(kind, Some(SqlType::DateTime | SqlType::DateTime2(_) | SqlType::Guid));
+    let formed = |kind| matches!(kind, Some(SqlType::Date | SqlType::DateTime | SqlType::DateTime2(_) | SqlType::Guid));
     let loose = |kind: Option<SqlType>| kind.is_some_and(kind::is_text);
     let form = |piece: &Piece, kind: Option<SqlType>| {
         let kind = kind.map(kind::text).unwrap_or_default();

@@ -327,7 +327,7 @@ fn date(name: &str, list: &str, arguments: &[Piece]) -> Option<Piece> {
         "datediff_big" => Piece::new(format!("tsql_datediff({list})"), Some(SqlType::BigInt)),
         "dateadd" => {
             let kind = arguments.get(2).and_then(|piece| piece.kind);
-            let dated = matches!(kind, Some(SqlType::DateTime2(_)));
+            let dated = matches!(kind, Some(SqlType::Date | SqlType::DateTime2(_)));
             Piece::new(format!("tsql_dateadd({list})"), if dated { kind } else { Some(SqlType::DateTime) })
         }
         "datepart" => Piece::new(format!("tsql_datepart({list})"), Some(SqlType::Int)),

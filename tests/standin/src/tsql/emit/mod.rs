@@ -302,9 +302,10 @@ fn ident(ident: &Ident) -> String {
 fn combine(left: Option<SqlType>, right: Option<SqlType>) -> Option<SqlType> {
     use SqlType as T;
     let rank = |kind: SqlType| match kind {
-        T::Variant => 20,
-        T::DateTime2(_) => 19,
-        T::DateTime => 18,
+        T::Variant => 21,
+        T::DateTime2(_) => 20,
+        T::DateTime => 19,
+        T::Date => 18,
         T::Float => 17,
         T::Decimal { .. } => 16,
         T::BigInt => 15,

@@ -65,6 +65,7 @@ fn alter(c: &mut Cursor, name: String) -> SqlResult<DatabaseStatement> {
         let full = match model.as_str() {
             "FULL" => true,
             "SIMPLE" => false,
+            "BULK_LOGGED" => return termination(c).map(|()| DatabaseStatement::Outside(name, model)),
             _ => return Err(c.unsupported(&format!("RECOVERY {model}"))),
         };
         termination(c)?;

@@ -39,6 +39,7 @@ impl Cursor {
                 } else if belongs {
                     verbs = verbs.get(1..).unwrap_or_default();
                 } else if cases == 0 && STARTS.contains(&word.as_str()) && !self.continues(at, &word)
+                    || *self.token(at + 1 - self.at) == Token::Colon
                     || word == "FOR" && self.is_at(at + 1 - self.at, "READ")
                 {
                     return at;
@@ -129,7 +130,14 @@ impl Cursor {
     /// Parses INSERT, UPDATE or DELETE, also after WITH. `verbs`: as in [`Self::end`].
     pub fn statement(&mut self, verbs: &[&str]) -> SqlResult<Parsed> {
         let end = self.end(verbs, false);
-        self.parse(end, |parser| parser.parse_statement())
+        // FROM is optional in T-SQL, but not for sqlparser.
+        let lacks_from = self.is("DELETE") && !self.is_at(1, "FROM");
+        let line = self.line();
+        let mut tokens = self.cut(end)?;
+        if lacks_from && self.parse_tokens(tokens.clone(), line, |parser| parser.parse_statement()).is_err() {
+            tokens.insert(1, TokenWithSpan::wrap(Token::make_keyword("FROM")));
+        }
+        self.parse_tokens(tokens, line, |parser| parser.parse_statement())
     }
 
     /// Parses `INSERT [INTO] t [(columns)]` before EXEC. It adds `VALUES (NULL)` in place of the rows that EXEC will

@@ -8,6 +8,7 @@ mod extent;
 mod fetch;
 mod flow;
 mod group;
+mod label;
 mod literal;
 mod message;
 mod object;
@@ -68,6 +69,7 @@ fn statements(sql: &str, variables: BTreeSet<String>) -> SqlResult<Vec<Located>>
     while separators(&mut cursor) {
         statements.push(statement(&mut cursor)?);
     }
+    label::check(&statements, &[])?;
     Ok(statements)
 }
 
@@ -124,6 +126,7 @@ fn one(c: &mut Cursor) -> SqlResult<Statement> {
     }
     let word = word.value.to_ascii_uppercase();
     match word.as_str() {
+        _ if *c.token(1) == Token::Colon => label::label(c),
         "SELECT" => Ok(Statement::Query(Written::new(c.query()?))),
         "WITH" => with(c),
         "INSERT" => match c.insert_before_execute()? {
@@ -165,9 +168,8 @@ fn one(c: &mut Cursor) -> SqlResult<Statement> {
         "FETCH" | "DEALLOCATE" => fetch::parse(c),
         "OPEN" | "CLOSE" if !c.is_at(2, "KEY") => fetch::parse(c),
         "ALTER" if c.is_at(1, "EVENT") => event_session(c),
-        "GOTO" | "MERGE" | "SAVE" | "OPENROWSET" | "BULK" | "DBCC" => {
-            Err(c.unsupported(&format!("The statement {word}")))
-        }
+        "GOTO" => label::goto(c),
+        "MERGE" | "SAVE" | "OPENROWSET" | "BULK" | "DBCC" => Err(c.unsupported(&format!("The statement {word}"))),
         "CREATE" | "ALTER" | "DROP" | "GRANT" | "DENY" | "REVOKE" | "BACKUP" | "TRUNCATE" | "OPEN" | "CLOSE" => {
             definition(c)
         }
@@ -181,7 +183,7 @@ fn keyword(c: &mut Cursor, statement: Statement) -> SqlResult<Statement> {
 }
 
 fn starts_statement(c: &Cursor) -> bool {
-    STARTS.iter().any(|word| c.is(word))
+    STARTS.iter().any(|word| c.is(word)) || *c.token(1) == Token::Colon
 }
 
 /// Parses ALTER EVENT SESSION for AlwaysOn_health, which every instance has. Whether this session runs, now or after a

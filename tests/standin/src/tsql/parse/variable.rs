@@ -73,7 +73,7 @@ pub(super) fn set(c: &mut Cursor) -> SqlResult<Statement> {
     }
     let mut value = Vec::new();
     while !matches!(c.token(0), Token::SemiColon | Token::EOF)
-        && (value.last().is_none_or(|last: &String| last == "-") || !ends_option(c, &options))
+        && (value.last().is_none_or(|last: &String| last == "-" || last == ".") || !ends_option(c, &options))
     {
         value.push(c.token(0).to_string().to_ascii_uppercase());
         c.skip();

@@ -134,3 +134,20 @@ async fn newid_differs_by_row_and_survives_a_crash() {
     let mut session = login(&server, "sa", "").await.unwrap();
     assert_eq!(run(&mut session, all).await.row(), before);
 }
+
+#[tokio::test]
+async fn a_script_of_rows_from_management_studio_runs() {
+    let mut session = sa().await;
+    let sql = "CREATE TABLE [dbo].[Order Days] (id int IDENTITY(1,1), taken [date])
+        SET IDENTITY_INSERT [dbo].[Order Days] ON
+        INSERT [dbo].[Order Days] (id, taken) VALUES (7, CAST(N'2026-03-01T23:59:00' AS Date)), (8, '20260302')
+        SET IDENTITY_INSERT [dbo].[Order Days] OFF
+        DELETE [Order Days] WHERE taken > '2026-03-01'";
+    run(&mut session, sql).await.fine();
+    assert_eq!(
+        run(&mut session, "SELECT id, CAST(taken AS varchar) FROM [Order Days]").await.row(),
+        ["7", "2026-03-01"]
+    );
+    assert_eq!(run(&mut session, "SELECT taken FROM [Order Days]").await.kinds(), [SqlType::Date]);
+    assert_eq!(run(&mut session, "INSERT [Order Days] (id) VALUES (9)").await.numbers(), [544]);
+}

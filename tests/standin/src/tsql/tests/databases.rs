@@ -122,7 +122,7 @@ async fn set_recovery_raises_the_documented_numbers() {
     for (sql, numbers) in [
         ("ALTER DATABASE nowhere SET RECOVERY FULL", vec![5011, 5069]),
         ("ALTER DATABASE tempdb SET RECOVERY FULL", vec![5058, 5069]),
-        ("ALTER DATABASE shop SET RECOVERY BULK_LOGGED", vec![40_517]),
+        ("ALTER DATABASE shop SET RECOVERY BULK_LOGGED", vec![]),
         ("BEGIN TRAN; ALTER DATABASE shop SET RECOVERY SIMPLE; ROLLBACK", vec![226]),
         ("BEGIN TRAN; CREATE DATABASE other; ROLLBACK", vec![226]),
         ("BEGIN TRAN; BACKUP DATABASE shop TO DISK = N'NUL'; ROLLBACK", vec![3021, 3013]),
@@ -153,4 +153,39 @@ async fn a_database_of_a_group_can_neither_be_dropped_nor_leave_the_full_model()
     run(&mut session, "ALTER DATABASE shop SET RECOVERY SIMPLE").await.fine();
     assert_eq!(run(&mut session, "ALTER AVAILABILITY GROUP ag1 ADD DATABASE shop").await.numbers(), [1475]);
     run(&mut session, "DROP DATABASE shop").await.fine();
+}
+
+#[tokio::test]
+async fn recovery_keeps_change_data_capture_and_the_broker_only_if_it_is_told_to() {
+    let mut session = sa().await;
+    let file = "DISK = N'/backup/a.bak'";
+    let made = format!(
+        "USE master; CREATE DATABASE a; USE a; EXEC sys.sp_cdc_enable_db; USE master; BACKUP DATABASE a TO {file}"
+    );
+    run(&mut session, &made).await.fine();
+    for (options, shown) in [("RECOVERY", ["0", "0"]), ("KEEP_CDC", ["1", "0"]), ("ENABLE_BROKER", ["0", "1"])] {
+        run(&mut session, &format!("RESTORE DATABASE a FROM {file} WITH REPLACE, {options}")).await.fine();
+        let flags = "SELECT is_cdc_enabled + 0, is_broker_enabled + 0 FROM sys.databases WHERE name = N'a'";
+        assert_eq!(run(&mut session, flags).await.row(), shown);
+    }
+    assert_eq!(run(&mut session, "RESTORE DATABASE a WITH KEEP_CDC, NORECOVERY").await.numbers(), [3031, 3013]);
+}
+
+#[tokio::test]
+async fn growing_data_fills_the_volume_and_then_only_reads_work() {
+    let mut session = sa().await;
+    let faults = session.server.instance.faults().clone();
+    faults.set(|switches| switches.free_bytes = 1 << 20);
+    run(
+        &mut session,
+        "CREATE DATABASE a; USE a; CREATE TABLE t (x varchar(8000)); INSERT t VALUES (REPLICATE('x', 8000))",
+    )
+    .await
+    .fine();
+    run(&mut session, &"INSERT t SELECT x FROM t;".repeat(11)).await.fine();
+    assert_eq!(run(&mut session, "SELECT available_bytes FROM sys.dm_os_volume_stats(1, 1)").await.row(), ["0"]);
+    assert_eq!(run(&mut session, "INSERT t VALUES ('')").await.numbers(), [9002]);
+    assert_eq!(run(&mut session, "SELECT COUNT(*) FROM t").await.row(), ["2048"]);
+    faults.set(|switches| switches.free_bytes = 1 << 30);
+    run(&mut session, "INSERT t VALUES ('')").await.fine();
 }

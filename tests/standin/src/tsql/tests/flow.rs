@@ -177,3 +177,17 @@ async fn an_unknown_column_fails_the_whole_batch_before_it_runs() {
     run(&mut session, "IF 1 = 0 UPDATE unknown SET more = 1").await.fine();
     run(&mut session, "ALTER TABLE t ADD more int; EXEC (N'UPDATE t SET more = 1')").await.fine();
 }
+
+#[tokio::test]
+async fn goto_jumps_back_and_out_of_blocks_and_never_into_one() {
+    let mut session = sa().await;
+    let sql = "DECLARE @i int = 0
+        Again: SET @i += 1
+        IF @i < 3 GOTO again
+        WHILE 1 = 1 BEGIN TRY GOTO done END TRY BEGIN CATCH END CATCH
+        SET @i = 99
+        done: SELECT @i";
+    assert_eq!(run(&mut session, sql).await.row(), ["3"]);
+    assert_eq!(run(&mut session, "GOTO a; BEGIN a: PRINT 1 END").await.numbers(), [40_517]);
+    assert_eq!(run(&mut session, "a: PRINT 1 a: PRINT 2").await.numbers(), [132]);
+}

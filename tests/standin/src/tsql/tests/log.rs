@@ -53,7 +53,8 @@ async fn a_database_in_a_group_cannot_be_made_read_only_or_single_user() {
             let sql = format!("ALTER DATABASE Shop SET {option}");
             assert_eq!(replicas.numbers(on, &sql).await, [1468, 5069], "{sql} on {on}");
         }
-        assert_eq!(replicas.numbers(0, &format!("ALTER DATABASE own SET {option}")).await, [40_517], "{option}");
+        let outside = if option == "DISABLE_BROKER" { vec![] } else { vec![40_517] };
+        assert_eq!(replicas.numbers(0, &format!("ALTER DATABASE own SET {option}")).await, outside, "{option}");
     }
     replicas.fine(0, "INSERT INTO shop.dbo.t VALUES (1)").await;
     let asked =
