@@ -83,7 +83,8 @@ impl<'a> Folder<'a> {
             };
             match answer {
                 Ok(answer) => {
-                    let header = take::read_backup(&answer).map_err(Trouble::unreadable)?;
+                    let mut header = take::read_backup(&answer).map_err(Trouble::unreadable)?;
+                    header.broker = Some(database.is_broker_enabled);
                     let (size, seconds) =
                         (size_in_words(header.bytes), header.ended.duration_since(header.began).as_secs_f64());
                     pod.say(format!("{what}: {size} in {seconds:.1} s to {}/{}", self.path, files.stem));

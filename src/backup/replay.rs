@@ -8,7 +8,7 @@ use crate::{
     },
     model::{
         DatabaseName,
-        backup::{Cause, Instance, Kind, Report, size_in_words},
+        backup::{Cause, Instance, Kind, Report, Source, size_in_words},
     },
     sql::backup::{
         reports,
@@ -43,13 +43,16 @@ pub(super) struct Replay<'a> {
     progress: Mutex<String>,
     /// Whether the plan has only log backups, for a copy that is there.
     pub goes_on: bool,
+    /// Whether it gets another name, so that its original may live beside it.
+    is_renamed: bool,
 }
 
 impl<'a> Replay<'a> {
-    pub fn new(pod: &'a Pod, name: &DatabaseName, named: Option<Timestamp>, (folder, plan): (String, Plan)) -> Self {
+    pub fn new(pod: &'a Pod, name: &DatabaseName, source: &Source, (folder, plan): (String, Plan)) -> Self {
         let (moment, progress) = (Mutex::new(plan.moment), Mutex::new("waiting".into()));
         let goes_on = plan.steps.first().is_none_or(|step| step.receipt.files.kind == Kind::Log);
-        Self { pod, name: name.clone(), named, folder, plan, moment, progress, goes_on }
+        let is_renamed = source.database != *name;
+        Self { pod, name: name.clone(), named: source.moment, folder, plan, moment, progress, goes_on, is_renamed }
     }
 
     pub fn line(&self) -> Option<String> {
@@ -86,6 +89,21 @@ impl<'a> Replay<'a> {
     async fn header(&self, step: &Step) -> Result<Header, Trouble> {
         let content = self.pod.stored(self.pod.bucket()?.get(&self.folder, &step.receipt.name()).await)?;
         serde_json::from_slice(&content).map_err(|error| Trouble::unreadable(format!("the receipt: {error}")))
+    }
+
+    /// The batch that brings the database online. A drill and a renamed copy capture no changes and deliver no messages.
+    pub async fn recovery(&self, in_group: bool) -> Result<String, Trouble> {
+        if self.is_renamed || !in_group {
+            return Ok(restore::recover(&self.name));
+        }
+        let mut broker = None;
+        // The last receipt may have been written after a failover, without this fact.
+        for step in self.plan.steps.last().into_iter().chain(self.plan.steps.first()) {
+            if broker.is_none() {
+                broker = self.header(step).await?.broker;
+            }
+        }
+        Ok(restore::recover_as_original(&self.name, broker == Some(true)))
     }
 
     async fn files(&self, at: &Instance, site: &Site, step: &Step) -> Result<Vec<File>, Trouble> {

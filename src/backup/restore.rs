@@ -96,7 +96,7 @@ impl<'a> Work<'a> {
             let archive = backups.of(source, &history).await?;
             let logs = copies.get(name).and_then(|copy| archive.after(&source.database, copy.redo?));
             match logs.map_or_else(|| archive.plan(&source.database, source.moment), Ok) {
-                Ok(way) => work.replays.push(Replay::new(pod, name, source.moment, way)),
+                Ok(way) => work.replays.push(Replay::new(pod, name, source, way)),
                 Err(why) => {
                     let place = url::url(&pod.order.store, order.group.as_str());
                     let era = source.era.map(|era| format!(" for era {era}")).unwrap_or_default();
@@ -273,7 +273,8 @@ impl<'a> Work<'a> {
                     continue;
                 }
                 replay.set_progress("recovering");
-                let answer = pod.send(&pod.target(at, "restore")?, &restore::recover(&replay.name), ENDLESS).await;
+                let batch = replay.recovery(in_group).await?;
+                let answer = pod.send(&pod.target(at, "restore")?, &batch, ENDLESS).await;
                 let answer = answer.map(drop).map_err(|trouble| trouble.during(format!("recovery of {}", replay.name)));
                 self.or_from_scratch(at, replay, *done, answer).await?;
                 pod.say(format!("{} is restored as of {}", replay.name, replay.plan.moment));

@@ -7,7 +7,7 @@ use crate::{
         Answer, Batch, Error, Login, Secret, Servers, Target,
         error::LOGON_TRIGGER,
         password_on,
-        statement::{PROGRAM, name},
+        statement::{PROGRAM, grant_control, name},
     },
     telemetry::Health,
 };
@@ -108,6 +108,16 @@ impl Instances {
             if !answer.as_ref().is_err_and(|error| error.is_login_refused() || is_fenced(error)) {
                 break;
             }
+        }
+        // A group of an older format, and a link, get this right when they first need it. The step is planned again.
+        if batch.login == Login::Act
+            && answer.as_ref().is_err_and(Error::is_right_missing)
+            && let Some(admin) = &present.admin
+        {
+            let grant = grant_control();
+            let password = password_on(replica.as_str(), admin);
+            let target = self.target(present, replica, (name::ADMIN, &password), None, PROGRAM);
+            let _ = self.servers.run(&target, &grant.text, grant.within).await;
         }
         answer
     }

@@ -17,7 +17,7 @@ use crate::{
         condition::{find, stalled},
         v1alpha1::{AvailabilityGroupStatus, status::LastFailover},
     },
-    decide::{Observation, Reason, Step, reason::Severity, report, saved},
+    decide::{self, Observation, Reason, Step, reason::Severity, report, saved},
     model::{ReplicaName, format::TooNew},
 };
 use kube::{Resource, ResourceExt as _};
@@ -53,7 +53,7 @@ pub async fn report(
                     shared.health.metrics.failover(kind);
                 }
                 announce_warnings(&status, before, writes);
-                announce_others(&status, before, writes);
+                announce_others(observation, &status, before, writes);
                 if let Some(before) = before {
                     announce_changes(observation, &status, before, state.in_flight.accepted(), writes);
                 }
@@ -136,11 +136,19 @@ fn announce_changes<'a>(
 }
 
 /// Sends the events of the twin, of backups and drills, and one when a restore begins or fails.
-fn announce_others(status: &AvailabilityGroupStatus, before: Option<&AvailabilityGroupStatus>, writes: &Writes) {
+fn announce_others(
+    observation: &Observation,
+    status: &AvailabilityGroupStatus,
+    before: Option<&AvailabilityGroupStatus>,
+    writes: &Writes,
+) {
     if let Some((reason, message)) = twin::status::event(before, status) {
         writes.event(reason.severity(), reason.as_str(), message);
     }
-    for (reason, message) in protection::status::events(before, status) {
+    for (reason, mut message) in protection::status::events(before, status) {
+        if reason == decide::protection::Reason::Restored {
+            message.extend(decide::protection::restore::capture_jobs(observation));
+        }
         writes.event(reason.severity(), reason.as_str(), &message);
     }
     let message_of = |status: &AvailabilityGroupStatus, reason: Reason| {

@@ -3,7 +3,8 @@
 use crate::{
     recovery,
     removed::dba,
-    stage::{Setup, Stage, seconds},
+    stage::{Setup, Stage, clients::direct, seconds, upgrade::SCRIPT},
+    twins::regions::Regions,
     world::bucket::Bucket,
 };
 use serde_json::{Value, json};
@@ -54,11 +55,37 @@ async fn a_database_whose_trigger_would_run_as_the_administrator_gets_its_owner_
     stage.becomes_ready().await;
 }
 
+const CONTAIN: &str = "EXEC sp_configure 'contained database authentication', 1; RECONFIGURE; ALTER DATABASE orders SET CONTAINMENT = PARTIAL;";
+
+async fn holds(stage: &Stage, pod: &str, rows: &str) {
+    dba(stage, pod, &format!("IF NOT EXISTS (SELECT 1 FROM {rows}) THROW 50000, N'no such row', 1;")).await;
+}
+
 #[tokio::test(start_paused = true)]
-async fn a_contained_database_comes_back_on_every_replica_after_a_disaster() {
+async fn a_contained_database_reaches_a_stage_also_where_links_need_control() {
+    let (stage, user) = Stage::staged(Setup::new(5_430).switch(|it| it.roles_need_control = true), SCRIPT).await;
+    dba(&stage, "orders-0", CONTAIN).await;
+    stage.upgrade(|_| {});
+    assert_eq!(stage.is_over_within(seconds(120)).await, "Succeeded");
+    stage.ends_on_one_side(user).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_contained_database_reaches_a_twin() {
+    let regions = Regions::empty(Setup::new(5_431), "Asynchronous");
+    regions.start();
+    regions.until("the east works alone", 120, || regions.east.is_ready()).await;
+    regions.east.connection("person-orders-east", &direct("orders-east-0")).in_master().run(CONTAIN).await.unwrap();
+    regions.introduce().await;
+    regions.follows(&regions.west).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn containment_captured_changes_and_the_broker_come_back_as_they_were_after_a_disaster() {
     let (stage, bucket) = recovery::protected(recovery::setup(5_403)).await;
-    let contain = "EXEC sp_configure 'contained database authentication', 1; RECONFIGURE; ALTER DATABASE orders SET CONTAINMENT = PARTIAL;";
-    dba(&stage, "orders-0", contain).await;
+    dba(&stage, "orders-0", &format!("{CONTAIN} USE orders; EXEC sys.sp_cdc_enable_db;")).await;
+    restore_by_hand(&stage, "").await;
+    stage.change(|spec| spec["logins"] = json!([]));
     stage.writes_rows(1).await;
     stage.pass(seconds(45)).await;
     let mut spec = stage.spec();
@@ -68,6 +95,59 @@ async fn a_contained_database_comes_back_on_every_replica_after_a_disaster() {
     stage.with(("quorate.dev/v1alpha1", "AvailabilityGroup"), ("shop", "orders"), ("spec", spec));
     stage.becomes_ready_within(seconds(90)).await;
     stage.accounts().await;
+    let flags = |name, on| {
+        format!("sys.databases WHERE name = N'{name}' AND is_cdc_enabled = {on} AND is_broker_enabled = {on}")
+    };
+    holds(&stage, "orders-0", &flags("orders", 1)).await;
+    holds(&stage, "orders-0", &flags("sales", 0)).await;
+    assert!(stage.events("Restored").concat().contains("sp_cdc_add_job"));
+
+    stage.pass(seconds(90)).await;
+    let copy = json!({ "name": "copy", "restoreFrom": { "database": "orders" } });
+    stage.change(|spec| spec["databases"].as_array_mut().unwrap().push(copy));
+    stage.until("a copy", seconds(90), |stage| stage.events("DatabaseAdded").concat().contains("copy")).await;
+    holds(&stage, "orders-0", &flags("copy", 0)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_database_joins_whose_first_backup_takes_long_and_one_with_bulk_changes_asks_for_a_log_backup() {
+    let stage = Stage::ready(Setup::new(5_432).idle_log()).await;
+    let made = "CREATE DATABASE loaded; BACKUP DATABASE loaded TO DISK = N'NUL'; ALTER DATABASE loaded SET RECOVERY BULK_LOGGED;
+        CREATE DATABASE large; ALTER DATABASE large SET RECOVERY SIMPLE;";
+    dba(&stage, "orders-0", made).await;
+    let list = |name| stage.change(|spec| spec["databases"].as_array_mut().unwrap().push(json!({ "name": name })));
+    list("loaded");
+    warns(&stage, "StepFails", "BACKUP LOG [name]").await;
+    dba(&stage, "orders-0", "BACKUP LOG loaded TO DISK = N'NUL';").await;
+    stage.becomes_ready().await;
+    stage.host.faults().set(|switches| switches.backups_take = (seconds(650), seconds(650)));
+    list("large");
+    stage.until("it joins", seconds(700), |stage| stage.events("DatabaseAdded").concat().contains("large")).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_full_volume_is_in_the_status_and_causes_no_failover() {
+    let stage = Stage::ready(Setup::new(5_433)).await;
+    stage.host.faults().set(|switches| switches.free_bytes = 0);
+    let refusal = stage.connection("person", &stage.read_write()).run("CREATE TABLE t (i int)").await.unwrap_err();
+    assert_eq!(refusal.number(), Some(9002));
+    warns(&stage, "VolumeNearlyFull", "orders-0 has less than 1 %").await;
+    stage.host.faults().set(|switches| switches.free_bytes = 10 << 30);
+    stage.writes_rows(1).await;
+    stage.until("no warning", seconds(130), |stage| !stage.group().to_string().contains("VolumeNearlyFull")).await;
+    assert!(stage.group()["status"]["lastFailover"].is_null());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failover_works_after_somebody_has_revoked_control_of_the_group() {
+    let stage = Stage::ready(Setup::new(5_434).switch(|it| it.roles_need_control = true)).await;
+    for pod in stage.replicas() {
+        holds(&stage, &pod, "sys.server_permissions WHERE class = 108 AND permission_name = N'CONTROL'").await;
+        dba(&stage, &pod, "REVOKE CONTROL ON AVAILABILITY GROUP::orders FROM quorate_act;").await;
+    }
+    stage.ask("move", "orders-1");
+    stage.routed_elsewhere("orders-0", seconds(10)).await;
+    stage.becomes_ready().await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -57,6 +57,7 @@ const fn may_rest(step: &Step) -> bool {
             | Step::ForgetRehearsal
             | Step::Sql(
                 SqlStep::TrustPartner { .. }
+                    | SqlStep::AllowContained { .. }
                     | SqlStep::ForgetPartner { .. }
                     | SqlStep::CreateLink { .. }
                     | SqlStep::JoinLink { .. }

@@ -49,6 +49,7 @@ pub struct Database {
     pub bytes: u64,
     /// Whether it has memory-optimized or FILESTREAM data.
     pub has_containers: bool,
+    pub is_broker_enabled: bool,
     pub pressure: Pressure,
 }
 

@@ -91,6 +91,8 @@ pub struct Header {
     pub major: u32,
     /// Seconds by which the local time of the instance was ahead of UTC.
     pub ahead: i64,
+    /// Whether Service Broker was enabled. `None`: format 2, or the receipt was written later.
+    pub broker: Option<bool>,
 }
 
 /// The files of one backup.

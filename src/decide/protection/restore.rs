@@ -5,6 +5,7 @@ use super::jobs;
 use crate::{
     decide::{
         Observation, Reason, Step,
+        diagnose::list,
         observation::JobState,
         twin::{self, copies},
     },
@@ -162,6 +163,13 @@ pub fn done(observation: &Observation) -> Option<&Done> {
         JobState::Ended(Outcome::Done(done)) => Some(done),
         _ => None,
     }
+}
+
+/// The end of a sentence about a restore: Agent's jobs are in no backup.
+pub fn capture_jobs(observation: &Observation) -> Option<String> {
+    let databases = observation.primary()?.databases.iter();
+    let names = list(databases.filter(|(_, facts)| facts.replicates).map(|(name, _)| name))?;
+    Some(format!("; the log of {names} waits for its capture job; if there is none, run sys.sp_cdc_add_job there"))
 }
 
 /// Why `spec.restoreFrom` has restored nothing, once that is known.

@@ -145,6 +145,8 @@ pub struct Heartbeat {
     pub heard: i64,
     /// A hash of the other group's endpoint certificates that all its instances have imported.
     pub imported: Option<String>,
+    /// Whether the primary takes contained databases, so that a follower has to.
+    pub allows_contained: bool,
     pub upgrades: ProgressByName,
 }
 

@@ -103,6 +103,7 @@ pub fn heartbeat(observation: &Observation) -> Option<Heartbeat> {
         imported: pair::reading(observation)
             .filter(|it| trusts_all(observation, &it.row))
             .map(|it| certificates(&it.row)),
+        allows_contained: own.facts.server.allows_contained,
         upgrades: observation.twin.upgrades.clone(),
     })
 }
@@ -239,6 +240,10 @@ fn linking(pair: &Pair<'_>, name: &ReplicaName, instance: &Instance) -> Vec<deci
     let record = pair.record;
     if !has_record(pair, instance) || pair.fresh().is_none() || record.state == State::Superseded {
         return vec![];
+    }
+    let leader = pair.agrees(|state| state == State::Leading);
+    if leader.is_some_and(|it| it.allows_contained) && !instance.facts.server.allows_contained {
+        return vec![on(name, Step::Shared(SqlStep::AllowContained { at: at(pair.observation, name) }))];
     }
     let change = |change| Step::Change { serial: record.serial, change };
     let outdated: Vec<_> = outdated(pair, name, instance).into_iter().map(|it| on(name, change(it))).collect();

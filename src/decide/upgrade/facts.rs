@@ -56,6 +56,9 @@ pub struct Server {
     pub edition: String,
     /// `EngineEdition`: 2 Standard, 3 Enterprise, Developer and Evaluation, 4 Express and Web.
     pub engine_edition: i64,
+    /// The option `contained database authentication`.
+    #[serde(default)]
+    pub allows_contained: bool,
     /// How long its process has been running, in milliseconds.
     pub uptime: Option<i64>,
     /// Public certificate of its mirroring endpoint, DER, lower-case hex. `None`: it is not set up yet.

@@ -62,6 +62,10 @@ pub fn link(view: &View<'_>) -> Plan {
 /// The next statement that is needed to create a link. The side that leads creates it, then the other side joins.
 pub fn make(from: &Group, to: &Group, link: &GroupName) -> Option<Step> {
     let ((leader, own), (follower, its)) = (from.primary()?, to.primary()?);
+    let lacking = to.facts.iter().find(|(_, facts)| own.server.allows_contained && !facts.server.allows_contained);
+    if let Some((replica, _)) = lacking {
+        return Some(Step::Sql(SqlStep::AllowContained { at: at(to, replica) }));
+    }
     let side = |group: &Group| Side { group: group.name.clone(), namespace: group.namespace.clone() };
     let (link, leading, following) = (link.clone(), side(from), side(to));
     let step = match (own.links.contains_key(&link), its.links.contains_key(&link)) {

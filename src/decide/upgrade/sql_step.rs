@@ -53,6 +53,8 @@ pub enum SqlStep {
     /// Import the public certificate of a replica of another group (DER, lower-case hex), with a login and a user, and
     /// let that replica connect.
     TrustPartner { at: Instance, partner: Instance, certificate: String },
+    /// Turn `contained database authentication` on, before copies arrive from an instance that has it.
+    AllowContained { at: Instance },
     /// Undo [`Self::TrustPartner`].
     ForgetPartner { at: Instance, partner: Instance },
     /// `CREATE AVAILABILITY GROUP .. WITH (DISTRIBUTED)` on the side that leads (`from`), with asynchronous commit and
@@ -181,6 +183,7 @@ impl SqlStep {
     pub fn at(&self) -> &Instance {
         match self {
             Self::TrustPartner { at, .. }
+            | Self::AllowContained { at }
             | Self::ForgetPartner { at, .. }
             | Self::CreateLink { at, .. }
             | Self::JoinLink { at, .. }

@@ -24,6 +24,7 @@ impl Step {
 impl SqlStep {
     pub fn title(&self) -> String {
         match self {
+            Self::AllowContained { .. } => "allowing contained databases".into(),
             Self::TrustPartner { partner, .. } => format!("importing the certificate of {}", partner.replica),
             Self::ForgetPartner { partner, .. } => format!("removing the certificate of {}", partner.replica),
             Self::CreateLink { .. } => "creating the distributed availability group".into(),

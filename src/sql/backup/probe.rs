@@ -56,7 +56,7 @@ pub fn read_primary(answer: &Answer) -> Result<Option<Primary>, String> {
 pub fn databases(group: &GroupName) -> String {
     format!(
         "\
-SELECT d.name, c.group_database_id, r.last_log_backup_lsn, ds.last_commit_lsn,
+SELECT d.name, c.group_database_id, r.last_log_backup_lsn, ds.last_commit_lsn, CAST(d.is_broker_enabled AS int) AS broker,
        (SELECT f.differential_base_guid FROM sys.master_files AS f WHERE f.database_id = d.database_id AND f.file_id = 1) AS base,
        (SELECT SUM(CAST(f.size AS bigint)) FROM sys.master_files AS f WHERE f.database_id = d.database_id) AS pages,
        (SELECT COUNT(*) FROM sys.master_files AS f WHERE f.database_id = d.database_id AND f.type = 2) AS containers
@@ -80,6 +80,7 @@ pub fn read_databases(answer: &Answer) -> Result<BTreeMap<DatabaseName, Database
             base: short(&row.word("base")?),
             bytes: row.amount("pages")?.saturating_mul(8192),
             has_containers: row.amount("containers")? > 0,
+            is_broker_enabled: row.amount("broker")? == 1,
             pressure: Pressure::default(),
         };
         databases.insert(row.database_name()?, database);

@@ -139,6 +139,12 @@ pub fn recover(database: &DatabaseName) -> String {
     format!("{}\nRESTORE DATABASE {} WITH RECOVERY;", guard(database), database.quoted())
 }
 
+/// The same for a database that takes the place of its original. KEEP_CDC does nothing where no changes are captured.
+pub fn recover_as_original(database: &DatabaseName, had_broker: bool) -> String {
+    let broker = if had_broker { ", ENABLE_BROKER" } else { "" };
+    format!("{}\nRESTORE DATABASE {} WITH RECOVERY, KEEP_CDC{broker};", guard(database), database.quoted())
+}
+
 /// Gives a recovered database its owner.
 pub fn own(database: &DatabaseName, owner: &str) -> String {
     format!("ALTER AUTHORIZATION ON DATABASE::{} TO {};", database.quoted(), bracket(owner))

@@ -77,6 +77,7 @@ pub fn read_header(answer: &Answer) -> Result<Header, String> {
 
 fn described(row: &Cells<'_>, began: Timestamp, ended: Timestamp, ahead: i64) -> Result<Header, String> {
     Ok(Header {
+        broker: None,
         set: row.word("BackupSetGUID")?,
         base: row.word("DifferentialBaseGUID")?,
         fork: row.word("RecoveryForkID")?,

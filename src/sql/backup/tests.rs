@@ -69,6 +69,7 @@ fn a_restore_changes_only_what_it_has_marked() {
         ("differential", &restore::apply(&database, Kind::Differential, &one, &files, None)),
         ("log", &restore::apply(&database, Kind::Log, &one, &[], "2026-03-01T02:10:00Z".parse().ok())),
         ("recover", &restore::recover(&database)),
+        ("recover as the original", &restore::recover_as_original(&database, true)),
         ("owner", &restore::own(&database, "sa")),
         ("discard", &restore::discard(&database)),
         ("credential", &url::drop_credential("s3://s3.example/shop")),

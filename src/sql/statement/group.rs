@@ -2,6 +2,7 @@
 
 use super::{
     Batch, Context, Login, database,
+    name::ACT,
     role::{epoch_not_newer, in_turn},
 };
 use crate::model::{DatabaseName, Mode, ReplicaName, SecondaryConnections, name::literal};
@@ -60,7 +61,20 @@ pub(super) fn join(holds_data: bool, context: &Context<'_>) -> Vec<Batch> {
 /// Lets automatic seeding create databases on this instance. It runs as the administrator. Microsoft's agent for
 /// Kubernetes gives its own login ALTER ANY DATABASE for this purpose, which is no smaller right.
 fn grant_create_any_database(context: &Context<'_>) -> Batch {
-    Batch::new(Login::Admin, alter("GRANT CREATE ANY DATABASE", context))
+    Batch::new(Login::Admin, format!("{}\n{}", alter("GRANT CREATE ANY DATABASE", context), grant_control().text))
+}
+
+/// Gives `quorate_act` CONTROL on the group and its links, as Microsoft's guide for Linux gives it to Pacemaker. By the
+/// pages of the statements it is not needed, so a refusal is no error.
+pub fn grant_control() -> Batch {
+    let text = format!(
+        "\
+DECLARE @grant nvarchar(max) = (
+    SELECT STRING_AGG(CAST(N'BEGIN TRY GRANT CONTROL ON AVAILABILITY GROUP::' + QUOTENAME(g.name) + N' TO [{ACT}]; END TRY BEGIN CATCH END CATCH;' AS nvarchar(max)), N' ')
+    FROM sys.availability_groups AS g);
+IF @grant IS NOT NULL EXEC (@grant);"
+    );
+    Batch::new(Login::Admin, text)
 }
 
 /// ADD REPLICA on the primary, with manual seeding. Automatic seeding is turned on once the replica may create

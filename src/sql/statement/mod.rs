@@ -19,7 +19,7 @@
 //!
 //! | Right of `quorate_act` | For |
 //! |---|---|
-//! | `ALTER ANY AVAILABILITY GROUP` | OFFLINE, SET, FAILOVER, DROP, ADD and REMOVE REPLICA |
+//! | `ALTER ANY AVAILABILITY GROUP`, `CONTROL` on the group | OFFLINE, SET, FAILOVER, DROP, ADD and REMOVE REPLICA |
 //! | `VIEW SERVER STATE`, `VIEW ANY DEFINITION` | the conditions that the instance checks |
 //! | `ALTER ANY ENDPOINT`, `CONTROL ON ENDPOINT::quorate_endpoint` | stop, start; admit, deny |
 //! | `SELECT`, `INSERT`, `UPDATE ON master.dbo.quorate` | the epoch |
@@ -51,6 +51,7 @@ pub mod upgrade;
 pub use batch::{Batch, Carried, Context, FAILOVER_PROGRAM, HEALTH_PROGRAM, Login, PROGRAM, Unbuildable};
 pub use database::{ALLOW_CONTAINED, AS_OWNER};
 pub(super) use fence::end_late_sessions;
+pub use group::grant_control;
 
 use crate::decide::Step;
 

@@ -61,6 +61,7 @@ fn read_server(rows: &[Row]) -> Result<Server, String> {
         version: row.text("product_version")?.unwrap_or_default(),
         edition: row.text("edition")?.unwrap_or_default(),
         engine_edition: row.number("engine_edition")?.unwrap_or_default(),
+        allows_contained: row.number("allows_contained")? == Some(1),
         uptime: row.number("uptime")?,
         certificate: None,
     })

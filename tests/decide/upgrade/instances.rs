@@ -63,6 +63,7 @@ impl World {
                 self.lent.runner.take_if(|at| *at == ordinal);
             }
             SqlStep::ForgetPartner { partner, .. } => drop(self.trusts(side, ordinal).remove(&key_of(partner))),
+            SqlStep::AllowContained { .. } => unreachable!("no instance of this model has the option"),
             SqlStep::PrepareRunner { .. } | SqlStep::CarryLogin { .. } | SqlStep::ChangePrincipal { .. } => {}
         }
         true

@@ -40,6 +40,7 @@ use crate::{
 pub fn batches(step: &SqlStep, context: &Context<'_>) -> Result<Vec<Batch>, Unbuildable> {
     let one = |batch| Ok(vec![batch]);
     match step {
+        SqlStep::AllowContained { .. } => one(Batch::new(super::Login::Admin, super::ALLOW_CONTAINED.into())),
         SqlStep::TrustPartner { partner, certificate, .. } => one(partner::trust(partner, certificate, context)?),
         SqlStep::ForgetPartner { partner, .. } => one(partner::forget(partner)?),
         SqlStep::CreateLink { at, link, from, to } => one(link::create(&at.group, link, &members([from, to]), "")),
