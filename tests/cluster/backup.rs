@@ -65,7 +65,7 @@ pub(crate) fn disaster(megabytes: u64) {
 }
 
 /// A folder in the bucket of `lab store`. `None`: that of the group's namespace.
-fn store(path: Option<&str>) -> Value {
+pub(crate) fn store(path: Option<&str>) -> Value {
     json!({"endpoint": "s3.store.svc:9000", "bucket": "backups", "path": path, "secretName": "shop-backups"})
 }
 
@@ -90,7 +90,7 @@ fn fill(megabytes: u64) {
 }
 
 /// Returns the second of the backup.
-fn back_up_once(limit: u64) -> i64 {
+pub(crate) fn back_up_once(limit: u64) -> i64 {
     let backup = json!({
         "apiVersion": "quorate.dev/v1alpha1", "kind": "Backup", "metadata": {"name": "now", "namespace": NAMESPACE},
         "spec": {"availabilityGroup": "orders", "keepDays": 365},
@@ -102,7 +102,7 @@ fn back_up_once(limit: u64) -> i64 {
 }
 
 /// Lets one drill run, and checks that it leaves no volume behind.
-fn drill(limit: u64) {
+pub(crate) fn drill(limit: u64) {
     let claims = || kubectl(&["get", "pvc", "-n", NAMESPACE, "-o", "name"]);
     let before = claims();
     // The drill chooses its moment, which may be before any table was made.
@@ -126,7 +126,7 @@ fn protected_beyond(second: i64, limit: u64) -> (i64, i64) {
     let pods = kubectl_json(&["get", "pods", "-n", NAMESPACE, "-l", "quorate.dev/backup=orders"]);
     let mut pods = pods["items"].as_array().unwrap().iter();
     let pod = pods.find(|pod| text(pod, "/metadata/ownerReferences/0/kind") == "ReplicaSet").unwrap();
-    let page = format!("{}:8080/metrics", text(pod, "/status/podIP"));
+    let page = format!("{}/metrics", std::net::SocketAddr::new(text(pod, "/status/podIP").parse().unwrap(), 8080));
     let mut most = 0;
     let reached = slowly(limit, "the log is in the bucket", || {
         let (now, metrics) = (Timestamp::now().as_second(), lab(&["get", &page]));

@@ -7,11 +7,14 @@
 
 mod backup;
 mod clones;
+mod gitops;
 mod ground;
 mod group;
 mod install;
+mod ipv6;
 mod long;
 mod manifests;
+mod network_policies;
 mod platforms;
 mod release;
 mod shop;

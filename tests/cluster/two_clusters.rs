@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use crate::{shop::*, support::*};
+use crate::{network_policies, shop::*, support::*};
 
 /// The longest allowed pause in seconds of a leader whose commits are asynchronous, whatever happens to the path.
 const NOTHING: f64 = 2.0;
@@ -217,6 +217,21 @@ fn exchange_cards(east: Region, west: Region) {
     for (from, to) in [(east, west), (west, east)] {
         to.apply(&wait_until(180, "a card", || try_kubectl(&from.with(&["quorate", "card", from.group]))));
     }
+}
+
+#[test]
+#[ignore = "needs the lab with two clusters"]
+fn the_policies_of_the_guide_allow_a_twin() {
+    let _both = Both::new();
+    let _enforced = network_policies::deny_by_default();
+    apply(&network_policies::of_the_guide().replace("198.51.100.7/32", "10.244.0.0/16"));
+    network_policies::restart_the_operator();
+    let example = with_the_stand_in(include_str!("../../deploy/examples/twins.yaml"));
+    let (east, west) = example.split_once("---\n").unwrap();
+    EAST.apply(&east.replace("services: {", &format!("services: {{allowFrom: [{}], ", network_policies::NODES)));
+    WEST.apply(west);
+    exchange_cards(EAST, WEST);
+    WEST.follows(EAST, 1);
 }
 
 /// Each cut is told by the groups that it concerns, stops no writer, and heals by itself.

@@ -15,5 +15,4 @@ conntrack:
 nftables:
   minSyncPeriod: 0s
   syncPeriod: 30s
-healthzBindAddress: @NODE_ADDRESS@:10256
 metricsBindAddress: 127.0.0.1:10249

@@ -25,7 +25,9 @@ const INSTALL: &str = include_str!("../programs/kubernetes.py");
 
 /// Compiling takes a third less time without inlining, and without the debug information that the linker removes
 /// anyway.
-const COMPILED: &str = "-gcflags=all=-l -dwarf=false";
+pub(crate) const COMPILED: &str = "-gcflags=all=-l -dwarf=false";
+/// The garbage collector of the Go compiler would take a quarter of the time, so it runs only at this much memory.
+pub(crate) const GO_SETTINGS: [(&str, &str); 3] = [("CGO_ENABLED", "0"), ("GOGC", "off"), ("GOMEMLIMIT", "2GiB")];
 
 /// The source of the other programs. It is one Go module, so that shared packages are compiled only once.
 const SOURCE: [(&str, &str); 7] = [
@@ -47,6 +49,25 @@ pub(crate) struct Binaries {
 impl Binaries {
     pub(crate) fn program(&self, name: &str) -> PathBuf {
         self.programs.join(name)
+    }
+
+    /// Compiles programs of the Go module, unless they are there.
+    pub(crate) fn with(self, names: &[&str], progress: Progress) -> Result<Self> {
+        let _lock = lock()?;
+        for name in names.iter().filter(|name| !self.program(name).exists()) {
+            let partial = self.program("partial");
+            let mut command = Command::new("go");
+            command.args(["build", "-trimpath", "-mod=readonly", COMPILED, "-ldflags=-s -w", "-o"]);
+            command.arg(&partial).arg(format!("./{name}")).current_dir(self.programs.join("source")).envs(GO_SETTINGS);
+            shell::long_job(
+                &mut command,
+                &self.programs.join("build.log"),
+                &format!("building {name}, once"),
+                progress,
+            )?;
+            fs::rename(&partial, self.program(name)).at(&partial)?;
+        }
+        Ok(self)
     }
 }
 
@@ -77,14 +98,23 @@ pub(crate) fn fingerprint<'a>(parts: impl IntoIterator<Item = (&'a str, &'a [u8]
     hash.finalize().iter().take(8).map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// Installs and builds the programs, unless they are in the cache.
-pub(crate) fn ensure(progress: Progress) -> Result<Binaries> {
-    let cache = cache()?;
-    // Two builds at the same time would only compete for the processors. The second command waits and uses the result
-    // of the first.
-    let guard = cache.join("build.lock");
+/// Two builds at the same time would only compete for the processors. The second one waits and uses the result of the first.
+fn lock() -> Result<File> {
+    let guard = cache()?.join("build.lock");
     let file = File::create(&guard).at(&guard)?;
     file.lock().at(&guard)?;
+    Ok(file)
+}
+
+/// What every cluster needs.
+pub(crate) fn of_a_cluster(progress: Progress) -> Result<Binaries> {
+    packaged(progress)?.with(&["pause", "etcd", "coredns"], progress)
+}
+
+/// Installs the programs that come as packages, unless they are in the cache.
+pub(crate) fn packaged(progress: Progress) -> Result<Binaries> {
+    let cache = cache()?;
+    let _lock = lock()?;
     let installed = KUBERNETES.join(" ");
     let packages = [("installer", INSTALLER), ("install", INSTALL), ("kubernetes", &installed), ("compiled", COMPILED)];
     let packages = packages.map(|(name, text)| (name, text.as_bytes()));
@@ -93,14 +123,11 @@ pub(crate) fn ensure(progress: Progress) -> Result<Binaries> {
     let hash = fingerprint(source.chain(packages).chain([("toolchain", toolchain.as_bytes())]));
     let programs = cache.join(format!("programs-{hash}"));
     if !programs.exists() {
-        progress.say(
-            "installing Kubernetes, and building etcd, CoreDNS and versitygw: about 3 minutes on two free cores, once",
-        );
+        progress.say("installing Kubernetes, once");
         let work = cache.join(format!("programs-{hash}.partial"));
-        build(&work, progress)?;
+        write_source(&work)?;
         kubernetes(&work, progress)?;
         fs::rename(&work, &programs).at(&programs)?;
-        progress.say("the programs of the cluster are there");
     }
     Ok(Binaries { programs })
 }
@@ -111,7 +138,7 @@ fn toolchain() -> Result<String> {
         .map_err(|error| Error::refused(format!("the lab builds CoreDNS with Go 1.26 or later; {error}")))
 }
 
-fn build(work: &Path, progress: Progress) -> Result<()> {
+fn write_source(work: &Path) -> Result<()> {
     let source = work.join("source");
     if work.exists() {
         fs::remove_dir_all(work).at(work)?;
@@ -122,16 +149,9 @@ fn build(work: &Path, progress: Progress) -> Result<()> {
         fs::create_dir_all(directory).at(directory)?;
         fs::write(&file, text).at(&file)?;
     }
-    let mut command = Command::new("go");
-    command.args(["build", "-trimpath", "-mod=readonly", COMPILED, "-ldflags=-s -w", "-o"]);
-    command.arg(work).arg("./...").current_dir(&source).env("CGO_ENABLED", "0");
-    // The garbage collector of the Go compiler took a quarter of the time. It now runs only when the compiler has used
-    // this much memory.
-    command.env("GOGC", "off").env("GOMEMLIMIT", "2GiB");
-    shell::long_job(&mut command, &work.join("build.log"), "building etcd, CoreDNS and versitygw", progress)
+    Ok(())
 }
 
-/// Installs Kubernetes beside the programs that were built.
 fn kubernetes(work: &Path, progress: Progress) -> Result<()> {
     let (python, packages) = (work.join("python"), work.join("packages"));
     python::environment(&python, INSTALLER, progress)?;

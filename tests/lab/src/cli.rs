@@ -10,6 +10,7 @@ use crate::client::Sql;
 use crate::components::Action;
 use crate::error::Result;
 use crate::faults::{Blow, End};
+use crate::ip_family::IpFamily;
 use crate::layout::{DRIVER, Layout, Node, Region};
 use crate::lock::Lock;
 use crate::power::NodeAction;
@@ -46,6 +47,9 @@ enum Command {
         /// Start a cluster in the west, too. The two reach each other at the addresses of load balancers only
         #[arg(long)]
         twin: bool,
+        /// The addresses of nodes, pods and Services of a new cluster. Load balancers and `cut` need ipv4, the default
+        #[arg(long, conflicts_with = "twin")]
+        ip_family: Option<IpFamily>,
     },
     /// Stop all clusters, and remove what a crash has left
     Down {
@@ -208,8 +212,12 @@ struct Target {
 pub(crate) fn run(cli: Cli) -> Result<i32> {
     let (layout, progress) = (Layout::from_environment(cli.region), Progress::start());
     match cli.command {
-        Command::Up { twin: true } => locked("up").and_then(|_lock| cluster::up_with_twin(&layout, progress))?,
-        Command::Up { .. } => locked("up").and_then(|_lock| cluster::up(&layout, progress))?,
+        Command::Up { twin: true, .. } => locked("up").and_then(|_lock| cluster::up_with_twin(&layout, progress))?,
+        Command::Up { ip_family, .. } => {
+            let _lock = locked("up")?;
+            ip_family.unwrap_or_else(|| IpFamily::of(&layout)).choose(&layout)?;
+            cluster::up(&layout, progress)?;
+        }
         Command::Down { purge } => locked("down").and_then(|_lock| cluster::down(&layout, purge, progress))?,
         Command::Demo { story } => locked("demo").and_then(|_lock| show(&layout, story, progress))?,
         Command::Test { only: Some(part), .. } => {
@@ -222,6 +230,7 @@ pub(crate) fn run(cli: Cli) -> Result<i32> {
         Command::Install => {
             cluster::needs(layout.region())?;
             product::load_images(&layout, progress)?;
+            store::program(progress)?;
             product::install(&layout, progress)?;
         }
         Command::Bench(options) => {
@@ -286,7 +295,8 @@ fn show(layout: &Layout, story: Story, progress: Progress) -> Result<()> {
 /// A command that uses the network and the DNS of the cluster. Everything else is as on the machine.
 pub(crate) fn inside(layout: &Layout, command: &[OsString]) -> Result<Process> {
     cluster::needs(layout.region())?;
-    let (resolver, dns) = (layout.root().join("driver-resolv.conf"), layout.region().dns());
+    let resolver = layout.root().join("driver-resolv.conf");
+    let dns = IpFamily::of(layout).first(&layout.region().dns());
     shell::put(
         &resolver,
         &format!("nameserver {dns}\nsearch svc.cluster.local cluster.local\noptions timeout:1 attempts:3\n"),

@@ -11,6 +11,7 @@ use serde_json::Value;
 use crate::binaries::{self, Binaries};
 use crate::control_plane::{self, Component};
 use crate::error::{AtPath as _, Error, Result};
+use crate::ip_family::IpFamily;
 use crate::layout::{CGROUP, Layout, NODES, Node, Region, WAN};
 use crate::processes::{self, Memory};
 use crate::progress::Progress;
@@ -21,7 +22,7 @@ use crate::{cgroups, images, kubectl, network, node, packages, pki, wan};
 pub(crate) fn up(layout: &Layout, progress: Progress) -> Result<()> {
     must_be_root()?;
     packages::ensure(progress)?;
-    let binaries = binaries::ensure(progress)?;
+    let binaries = binaries::of_a_cluster(progress)?;
     prepare(layout, &binaries)?;
     link(&packages::runtime(&binaries::cache()?, progress)?, &layout.runtime())?;
     power_on(layout, progress)
@@ -31,6 +32,7 @@ pub(crate) fn up(layout: &Layout, progress: Progress) -> Result<()> {
 pub(crate) fn up_with_twin(layout: &Layout, progress: Progress) -> Result<()> {
     must_be_root()?;
     packages::ensure(progress)?;
+    IpFamily::of(layout).needs_ipv4("a second cluster")?;
     wan::up()?;
     Region::ALL.into_iter().try_for_each(|region| up(&layout.of(region), progress))
 }
@@ -41,7 +43,8 @@ pub(crate) fn power_on(layout: &Layout, progress: Progress) -> Result<()> {
     if !layout.kubeconfig().exists() {
         return needs(region);
     }
-    network::up(region)?;
+    let family = IpFamily::of(layout);
+    network::up(region, family)?;
     if network::exists(WAN) {
         wan::plug(region)?;
     }
@@ -55,7 +58,7 @@ pub(crate) fn power_on(layout: &Layout, progress: Progress) -> Result<()> {
         progress.say("API server ready");
         control_plane::start(layout, Component::KubeControllerManager)?;
         control_plane::start(layout, Component::KubeScheduler)?;
-        kubectl::apply(layout, &include_str!("../config/base.yaml").replace("@DNS@", &region.dns()))?;
+        kubectl::apply(layout, &include_str!("../config/base.yaml").replace("@DNS@", &family.first(&region.dns())))?;
         control_plane::start(layout, Component::Provisioner)?;
         for node in nodes {
             node.join().map_err(|_| Error::refused("starting a node failed"))??;
@@ -110,7 +113,7 @@ fn prepare(layout: &Layout, binaries: &Binaries) -> Result<()> {
     Ok(())
 }
 
-fn link(target: &Path, name: &Path) -> Result<()> {
+pub(crate) fn link(target: &Path, name: &Path) -> Result<()> {
     if fs::read_link(name).is_ok_and(|old| old == target) {
         return Ok(());
     }

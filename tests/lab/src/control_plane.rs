@@ -9,6 +9,7 @@ use std::time::Duration;
 use rustix::process::Signal;
 
 use crate::error::{AtPath as _, Error, Result};
+use crate::ip_family::IpFamily;
 use crate::layout::{DRIVER, Layout, WAN};
 use crate::quirk::Quirk;
 use crate::{network, shell};
@@ -93,8 +94,8 @@ fn apiserver(layout: &Layout) -> Vec<String> {
         "--etcd-servers=http://127.0.0.1:2379".to_owned(),
         "--bind-address=0.0.0.0".to_owned(),
         "--secure-port=6443".to_owned(),
-        format!("--advertise-address={}", layout.region().gateway()),
-        format!("--service-cluster-ip-range={}", layout.region().services()),
+        format!("--advertise-address={}", IpFamily::of(layout).first(&layout.region().gateway())),
+        format!("--service-cluster-ip-range={}", IpFamily::of(layout).all(&layout.region().services()).join(",")),
         "--authorization-mode=Node,RBAC".to_owned(),
         "--enable-admission-plugins=NodeRestriction".to_owned(),
         format!("--client-ca-file={}", pki("ca.crt")),

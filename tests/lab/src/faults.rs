@@ -10,6 +10,7 @@ use std::net::Ipv4Addr;
 use rustix::process::Signal;
 
 use crate::error::{AtPath as _, Error, Result};
+use crate::ip_family::IpFamily;
 use crate::layout::{Layout, Node, Region};
 use crate::quirk::Quirk;
 use crate::{cgroups, kubectl, network, shell};
@@ -154,6 +155,7 @@ pub(crate) fn refresh(layout: &Layout) -> Result<()> {
 
 /// Drops all packets between two ends, or only those from the first to the second.
 pub(crate) fn cut(layout: &Layout, a: End, b: End, one_way: bool) -> Result<()> {
+    IpFamily::of(layout).needs_ipv4("a cut")?;
     if a == b {
         return Err(Error::refused("both ends of the cut are the same"));
     }

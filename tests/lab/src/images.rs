@@ -114,7 +114,7 @@ fn programs(arguments: &[&str], progress: Progress) -> Result<Vec<PathBuf>> {
             // Quorate itself takes one processor for minutes, and the programs of the cluster are built on the other one. On
             // Linux the priority is that of this thread, and of the processes that it starts.
             let _ = rustix::process::nice(19);
-            binaries::ensure(progress)
+            binaries::of_a_cluster(progress)
         });
         (shell::long_job(&mut build.optimized(arguments), &directory.join("build.log"), what, progress), others.join())
     });

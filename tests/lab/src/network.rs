@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::error::Result;
+use crate::ip_family::IpFamily;
 use crate::layout::{DRIVER, Layout, Node, Region};
 use crate::shell;
 
@@ -87,7 +88,7 @@ pub(crate) fn through_nodes(region: Region, range: &str) -> String {
 }
 
 /// Creates the namespaces of the control plane and of the driver, and the cable between them.
-pub(crate) fn up(region: Region) -> Result<()> {
+pub(crate) fn up(region: Region, family: IpFamily) -> Result<()> {
     let bridge = region.namespace();
     // A crash may have left an incomplete namespace. The links of the bridge show that.
     if exists(bridge) && !has_link(bridge, "qbr0") {
@@ -102,7 +103,7 @@ pub(crate) fn up(region: Region) -> Result<()> {
             "route add unreachable default".to_owned(),
         ];
         lines.extend(pod_routes(region, None));
-        batch(bridge, &lines)
+        batch(bridge, &family.commands(&lines))
     })?;
     make(DRIVER, || Ok(()))?;
     // The driver has a cable to each cluster, and must not become a path between them.
@@ -114,7 +115,7 @@ pub(crate) fn up(region: Region) -> Result<()> {
     let mut lines = address(&region.driver(), region.name());
     lines.extend(pod_routes(region, None));
     lines.extend([region.services(), region.balancers()].map(|range| through_nodes(region, &range)));
-    batch(DRIVER, &lines)
+    batch(DRIVER, &family.commands(&lines))
 }
 
 /// Whether the cluster of a region has power.
@@ -153,7 +154,8 @@ pub(crate) fn node_up(layout: &Layout, node: Node) -> Result<()> {
         let ranges = [region.services(), region.balancers(), region.other().balancers()];
         lines.extend(ranges.map(|range| format!("route add {range} via {}", region.gateway())));
         lines.extend(pod_routes(region, Some(node)));
-        batch(&namespace, &lines)?;
+        batch(&namespace, &IpFamily::of(layout).commands(&lines))?;
+        set(&namespace, &["net.ipv6.conf.all.forwarding=1", "net.ipv6.conf.default.accept_dad=0"])?;
         set(&namespace, &["net.ipv4.ip_forward=1", "net.ipv4.conf.all.rp_filter=0"])?;
         crate::faults::apply_cuts(layout, node)
     })

@@ -7,8 +7,10 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
+use serde_json::{Value, json};
 
 use crate::error::{AtPath as _, Error, Result};
+use crate::ip_family::IpFamily;
 use crate::layout::{Layout, Node};
 use crate::node_init::{MOUNTS, SCRATCH, SERVICES};
 use crate::shell::{self, Look, put};
@@ -40,11 +42,15 @@ fn configure(layout: &Layout, node: Node) -> Result<()> {
         fs::create_dir_all(&directory).at(&directory)?;
     }
     let etc = state.join("etc");
+    let family = IpFamily::of(layout);
+    let ranges: Value = family.all(&node.pod_range()).iter().map(|range| json!([{"subnet": range}])).collect();
+    let routes: Value = family.all("0.0.0.0/0").iter().map(|range| json!({"dst": range})).collect();
     let fill = |text: &str| {
-        text.replace("@NODE_ADDRESS@", &node.address())
-            .replace("@POD_RANGE@", &node.pod_range())
-            .replace("@PODS@", &node.region().pods())
-            .replace("@DNS@", &node.region().dns())
+        text.replace("@NODE_ADDRESS@", &family.first(&node.address()))
+            .replace("@POD_RANGES@", &ranges.to_string())
+            .replace("@POD_ROUTES@", &routes.to_string())
+            .replace("@PODS@", &family.all(&node.region().pods()).join(","))
+            .replace("@DNS@", &family.first(&node.region().dns()))
             .replace("@CGROUP@", &format!("/{}", node.cgroup()))
             .replace("@SNAPSHOTTER@", if on_overlay(&state) { "native" } else { "overlayfs" })
     };

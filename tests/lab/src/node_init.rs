@@ -17,6 +17,7 @@ use rustix::process::{Pid, Signal, WaitOptions, kill_process, wait};
 
 use crate::cgroups;
 use crate::error::{AtPath as _, Error, Result};
+use crate::ip_family::IpFamily;
 use crate::layout::{Layout, Node};
 
 /// The directories in the state of a node, each with the fixed path where the programs of the node expect it.
@@ -29,7 +30,7 @@ pub(crate) const MOUNTS: [(&str, &str); 6] = [
     ("volumes", "/var/lib/lab-volumes"),
 ];
 pub(crate) const SCRATCH: [&str; 1] = ["/var/log/containers"];
-pub(crate) const SERVICES: [&str; 3] = ["containerd", "kubelet", "kube-proxy"];
+pub(crate) const SERVICES: [&str; 4] = ["containerd", "kubelet", "kube-proxy", "network-policies"];
 /// Pause before a service is restarted, as in a service manager. It is long enough to avoid a busy loop, and too short
 /// to matter.
 const RESTART_AFTER: Duration = Duration::from_secs(1);
@@ -120,6 +121,7 @@ fn start(layout: &Layout, node: Node, state: &Path, name: &str) -> Result<Pid> {
     let program = |name: &str| layout.programs().join(name);
     let mut command = match name {
         "containerd" => Command::new(layout.runtime().join(name)),
+        "network-policies" => Command::new(state.join(name)),
         _ => Command::new(program(name)),
     };
     match name {
@@ -130,8 +132,12 @@ fn start(layout: &Layout, node: Node, state: &Path, name: &str) -> Result<Pid> {
         }
         "kubelet" => {
             command.args(["--config=/etc/lab/kubelet.yaml", "--kubeconfig=/etc/lab/kubelet.kubeconfig", "--v=1"]);
-            command.arg(format!("--hostname-override={node}")).arg(format!("--node-ip={}", node.address()));
+            let addresses = IpFamily::of(layout).all(&node.address()).join(",");
+            command.arg(format!("--hostname-override={node}")).arg(format!("--node-ip={addresses}"));
             command.arg(format!("--node-labels=topology.kubernetes.io/zone=z{}", node.number()));
+        }
+        "network-policies" => {
+            command.arg(node.to_string()).env("KUBECONFIG", layout.of(node.region()).kubeconfig());
         }
         _ => {
             command.arg("--config=/etc/lab/kube-proxy.yaml").arg(format!("--hostname-override={node}"));

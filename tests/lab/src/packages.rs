@@ -12,9 +12,10 @@ const APT: &str = "/usr/bin/apt-get";
 const INSTALL: [&str; 3] = ["install", "--no-install-recommends", "--no-upgrade"];
 
 /// A file that shows that the package is installed, and the name of the package.
-const NEEDED: [(&str, &str); 6] = [
+const NEEDED: [(&str, &str); 7] = [
     ("/usr/lib/cni/ptp", "containernetworking-plugins"),
     ("/usr/sbin/nft", "nftables"),
+    ("/usr/sbin/iptables-nft", "iptables"),
     ("/bin/ip", "iproute2"),
     ("/usr/bin/nsenter", "util-linux"),
     ("/sbin/sysctl", "procps"),

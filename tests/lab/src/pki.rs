@@ -9,6 +9,7 @@ use rcgen::{
 };
 
 use crate::error::{AtPath as _, Result};
+use crate::ip_family::ipv6;
 use crate::layout::Region;
 
 const ADMINISTRATORS: &str = "system:masters";
@@ -32,7 +33,7 @@ pub(crate) fn make(directory: &Path, region: Region) -> Result<()> {
 
     let mut server = names(&["localhost", "kubernetes", "kubernetes.default", "kubernetes.default.svc"]);
     server.push("kubernetes.default.svc.cluster.local".to_owned());
-    server.extend([region.gateway(), region.first_service(), "127.0.0.1".to_owned()]);
+    server.extend([region.gateway(), region.first_service(), ipv6(&region.first_service()), "127.0.0.1".to_owned()]);
     authority.sign(directory, "apiserver", "kube-apiserver", None, server)?;
     authority.sign(directory, "apiserver-kubelet", "kube-apiserver-kubelet-client", Some(ADMINISTRATORS), vec![])?;
     for (file, user, group) in [
@@ -51,7 +52,7 @@ pub(crate) fn make(directory: &Path, region: Region) -> Result<()> {
             &file,
             &user,
             Some("system:nodes"),
-            vec![node.address(), node.to_string()],
+            vec![node.address(), ipv6(&node.address()), node.to_string()],
         )?;
     }
     write(directory, "done", "")

@@ -11,9 +11,10 @@ use rustix::process::Signal;
 use crate::components::{self, Action};
 use crate::control_plane::{self, Component};
 use crate::error::{AtPath as _, Result};
+use crate::ip_family::IpFamily;
 use crate::layout::Layout;
 use crate::progress::Progress;
-use crate::{cluster, faults, kubectl, shell};
+use crate::{cluster, faults, kubectl, network, node, platforms, shell};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Quirk {
@@ -35,6 +36,8 @@ pub(crate) enum Quirk {
     DeniedTraffic,
     /// A policy adds a label to each Service and StatefulSet that is written
     ChangingPolicy,
+    /// NetworkPolicies are enforced, on each node until it is switched off
+    NetworkPolicies,
 }
 
 impl Quirk {
@@ -94,6 +97,7 @@ pub(crate) fn turn(layout: &Layout, quirk: Quirk, state: State, progress: Progre
             }
         }
         Quirk::DeniedTraffic => faults::refresh(layout)?,
+        Quirk::NetworkPolicies => network_policies(layout, on, progress)?,
         Quirk::DeadWebhook => {
             let webhook = include_str!("../config/dead-webhook.yaml").replace("@NOBODY@", &layout.region().unused());
             objects(layout, &webhook, on)?;
@@ -101,6 +105,20 @@ pub(crate) fn turn(layout: &Layout, quirk: Quirk, state: State, progress: Progre
         Quirk::ChangingPolicy => objects(layout, include_str!("../config/changing-policy.yaml"), on)?,
     }
     progress.say(if on { "on" } else { "off" });
+    Ok(())
+}
+
+/// The enforcer would ask for its packets with nftables, but not every kernel has a queue there.
+fn network_policies(layout: &Layout, on: bool, progress: Progress) -> Result<()> {
+    IpFamily::of(layout).needs_ipv4("this quirk")?;
+    let name = "network-policies";
+    let program = platforms::build(progress)?.join(name);
+    let rule = if on { "-A FORWARD -m conntrack --ctstate NEW -j NFQUEUE --queue-num 100" } else { "-F FORWARD" };
+    for node in layout.region().nodes() {
+        cluster::link(&program, &layout.node(node).join(name))?;
+        node::want(layout, node, name, on)?;
+        shell::output(network::inside(&node.namespace(), "iptables-nft").args(rule.split(' ')))?;
+    }
     Ok(())
 }
 

@@ -72,7 +72,7 @@ pub(crate) fn write(release: &Release, progress: Progress) -> Result<()> {
             folder.display()
         )));
     }
-    let programs = binaries::ensure(progress)?;
+    let programs = binaries::packaged(progress)?;
     let partial = PathBuf::from(format!("{}.partial", folder.display()));
     let _ = fs::remove_dir_all(&partial);
     fs::create_dir_all(&partial).at(&partial)?;

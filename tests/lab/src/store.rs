@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::path::PathBuf;
 
 use serde_json::json;
 
@@ -9,13 +10,18 @@ use crate::error::{AtPath as _, Result};
 use crate::layout::Layout;
 use crate::progress::Progress;
 use crate::shell::{self, Look};
-use crate::{cluster, images, kubectl, pki};
+use crate::{binaries, cluster, images, kubectl, pki};
 
 pub(crate) const NAMESPACE: &str = "store";
 const HOST: &str = "s3.store.svc";
 const SECRET: &str = "shop-backups";
 /// Keys of Amazon have `/` and `+`, too.
 const KEY: [(&str, &str); 2] = [("accessKeyId", "LAB"), ("secretAccessKey", "key/of+TheLab0123456789")];
+
+/// Builds the server, unless it is there. Tests cannot, because the lab's network leads nowhere.
+pub(crate) fn program(progress: Progress) -> Result<PathBuf> {
+    Ok(binaries::of_a_cluster(progress)?.with(&["s3"], progress)?.program("s3"))
+}
 
 /// Starts the server unless it runs, and gives a namespace the Secret for it. Returns the `store` for a spec.
 pub(crate) fn offer(layout: &Layout, namespace: &str, progress: Progress) -> Result<String> {
@@ -33,7 +39,7 @@ pub(crate) fn offer(layout: &Layout, namespace: &str, progress: Progress) -> Res
     };
     if kubectl::output(layout, &["get", "pod/s3", "--namespace", NAMESPACE, "--ignore-not-found"])?.is_empty() {
         secret(NAMESPACE, "s3", &["tls.crt", "tls.key"])?;
-        cluster::load(layout, &images::store(&layout.programs().join("s3"))?, progress)?;
+        cluster::load(layout, &images::store(&program(progress)?)?, progress)?;
         // A new namespace takes no pod until it has its service account.
         shell::wait_until(30, "the pod of the S3 server to be accepted", || {
             let applied = kubectl::apply(layout, include_str!("../config/store.yaml"));

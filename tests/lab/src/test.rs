@@ -11,11 +11,15 @@ use std::time::{Duration, Instant};
 use crate::binaries::{self, Binaries};
 use crate::cargo::{Build, OPTIMIZED, TARGET, UNOPTIMIZED};
 use crate::error::{AtPath as _, Error, Result};
+use crate::ip_family::IpFamily;
 use crate::layout::{Layout, Region};
 use crate::progress::Progress;
 use crate::release::Release;
 use crate::results::{Tally, finished_in, story};
-use crate::{cgroups, cli, cluster, history, images, kubectl, mutants, packages, product, python, release, shell};
+use crate::{
+    cgroups, cli, cluster, history, images, kubectl, mutants, packages, platforms, product, python, release, shell,
+    store,
+};
 
 /// The database driver reads the trust store of the machine for every connection. No test needs the trust store, so it is
 /// replaced by an empty one. Without `force`, that has no effect where the variables are set already.
@@ -52,6 +56,8 @@ pub(crate) enum Part {
     CargoInstall,
     /// Update each released version to this one, and go back to the last; needs the history of the repository
     Versions,
+    /// Try IPv6, dual stack, network policies, and the engines of Flux and Argo CD
+    Platforms,
 }
 
 #[derive(Clone)]
@@ -76,7 +82,14 @@ pub(crate) fn run(layout: &Layout, long: bool, cluster_only: bool, progress: Pro
         let release = run.trial_release();
         // The Rust compiler leaves a processor idle for minutes while it waits for single crates. The programs of the
         // cluster and the release are built during that time.
-        run.both(|run| if cluster_only { Ok(()) } else { run.compile() }, |run| run.write(&release))?;
+        run.both(
+            |run| if cluster_only { Ok(()) } else { run.compile() },
+            |run| {
+                run.write(&release)?;
+                run.step("Go programs", |run| store::program(run.progress))?;
+                run.step("go vet", |run| platforms::lint(run.progress))
+            },
+        )?;
         let images = run.images()?;
         let in_real_time = |run: &mut Run<'_>| {
             run.both(|run| run.without_cluster(cluster_only), |run| run.try_release(&release, &images))?;
@@ -90,6 +103,7 @@ pub(crate) fn run(layout: &Layout, long: bool, cluster_only: bool, progress: Pro
             None => run.stories(None).and_then(|()| in_real_time(run)),
         }?;
         if long {
+            run.try_platforms(&images)?;
             run.try_versions(&images)?;
             run.try_cargo_install(&images)?;
         }
@@ -111,6 +125,7 @@ pub(crate) fn only(layout: &Layout, part: Part, progress: Progress) -> Result<i3
                 run.try_release(&release, &images)
             }
             Part::CargoInstall => run.try_cargo_install(&images),
+            Part::Platforms => run.try_platforms(&images),
             Part::Versions => run.try_versions(&images),
         }
     })
@@ -225,7 +240,7 @@ impl Run<'_> {
             let command = self.cargo(&[TESTS.as_slice(), &PROGRAMS, &NOT_STORIES].concat());
             self.step("tests without the cluster", |run| run.tests(command, "tests", None))?;
         }
-        self.workflows(&binaries::ensure(self.progress)?)
+        self.workflows(&binaries::packaged(self.progress)?.with(&["actionlint"], self.progress)?)
     }
 
     /// Workflows cannot run here. They are checked in the way GitHub reads them.
@@ -252,6 +267,7 @@ impl Run<'_> {
 
     /// The images for the lab. They are built before a cluster competes for the processors.
     fn images(&mut self) -> Result<Vec<PathBuf>> {
+        store::program(self.progress)?;
         self.step("images", |run| images::with_cluster_tests(run.progress))
     }
 
@@ -268,6 +284,23 @@ impl Run<'_> {
         self.on_a_new_lab(cluster::up, &[images, &[image]].concat(), |run| {
             run.step("tests of the installed program", |run| run.cluster_tests(Region::East, "install", &["install::"]))
         })
+    }
+
+    fn try_platforms(&mut self, images: &[PathBuf]) -> Result<()> {
+        let programs = self.step("the programs of platforms", |run| platforms::build(run.progress))?;
+        self.settings.push(("QUORATE_GITOPS", programs.join("gitops").into()));
+        for (family, name, modules) in [
+            (IpFamily::Ipv6, "ipv6", ["ipv6::"].as_slice()),
+            (IpFamily::Dual, "dual-stack", &["ipv6::"]),
+            (IpFamily::Ipv4, "gitops-and-policies", &["gitops::", "network_policies::"]),
+        ] {
+            let up = |layout: &Layout, progress| family.choose(layout).and_then(|()| cluster::up(layout, progress));
+            self.on_a_new_lab(up, images, |run| {
+                product::install(run.layout, run.progress)?;
+                run.step(name, |run| run.cluster_tests(Region::East, name, modules))
+            })?;
+        }
+        Ok(())
     }
 
     /// Updates each release. The last one then gets its group back, and also one that this version has made.
@@ -292,7 +325,7 @@ impl Run<'_> {
 
     fn on_a_new_lab(
         &mut self,
-        up: fn(&Layout, Progress) -> Result<()>,
+        up: impl FnOnce(&Layout, Progress) -> Result<()>,
         images: &[PathBuf],
         tests: impl FnOnce(&mut Self) -> Result<()>,
     ) -> Result<()> {
@@ -326,6 +359,7 @@ impl Run<'_> {
     }
 
     fn long_tests(&mut self) -> Result<()> {
+        platforms::build(self.progress)?;
         self.step("tests of the lab itself", |run| run.cluster_tests(Region::East, "ground", &["ground::"]))?;
         product::install(self.layout, self.progress)?;
         let long = ["clones::", "long::", "stages::", "tables::", "window::"];

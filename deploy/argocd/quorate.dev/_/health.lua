@@ -1,4 +1,4 @@
--- Tells Argo CD the health of an AvailabilityGroup, a Failover or a RollingUpgrade.
+-- Tells Argo CD the health of an AvailabilityGroup, a Backup, a Failover or a RollingUpgrade.
 local conditions = {}
 for _, condition in ipairs((obj.status or {}).conditions or {}) do
   conditions[condition.type] = condition
