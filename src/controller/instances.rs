@@ -109,7 +109,7 @@ impl Instances {
                 break;
             }
         }
-        // A group of an older format, and a link, get this right when they first need it. The step is planned again.
+        // A link, and a group on which it is missing, get this right when it is first needed. The step is planned again.
         if batch.login == Login::Act
             && answer.as_ref().is_err_and(Error::is_right_missing)
             && let Some(admin) = &present.admin

@@ -106,5 +106,5 @@ fn to_format_3(_: &Context<'_>) -> Result<Vec<String>, Unbuildable> {
              INSERT INTO master.dbo.quorate_format (id, number, needs) VALUES (1, {number}, {needs});"
         ),
     ];
-    Ok(vec!["BEGIN TRANSACTION;".into(), indented(&lines), "COMMIT TRANSACTION;".into()])
+    Ok(vec![super::grant_control().text, "BEGIN TRANSACTION;".into(), indented(&lines), "COMMIT TRANSACTION;".into()])
 }
