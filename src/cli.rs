@@ -25,6 +25,7 @@ mod run;
 mod screen;
 #[cfg(unix)]
 mod script;
+mod session;
 pub mod sql;
 #[cfg(unix)]
 mod stage;
@@ -32,11 +33,12 @@ pub mod status;
 pub mod twin;
 pub mod why;
 
-pub use cluster::Session;
 pub use exit::Exit;
+pub use session::Session;
 
-use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use clap::{Args as _, CommandFactory, FromArgMatches, Parser, Subcommand};
 use exit::print_answer;
+use std::ffi::OsString;
 
 /// An operator for SQL Server Always On availability groups.
 #[derive(Debug, Parser)]
@@ -92,7 +94,8 @@ impl Cli {
             let is_hidden = it.is_hide_set() || is_plugin && !plugin::Command::has_subcommand(it.get_name());
             it.hide(is_hidden)
         });
-        Self::from_arg_matches(&command.get_matches()).unwrap_or_else(|error| error.exit())
+        let matches = command.args_override_self(true).get_matches_from(verb_first(std::env::args_os().collect()));
+        Self::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
     }
 
     pub fn run(self) -> Exit {
@@ -122,6 +125,23 @@ impl Cli {
             Command::Pod { verb } => pod::run(verb),
         }
     }
+}
+
+/// Options may stand before the verb, as with kubectl: `-n shop status` becomes `status -n shop`.
+fn verb_first(mut arguments: Vec<OsString>) -> Vec<OsString> {
+    let of_kubectl = cluster::Cluster::augment_args(clap::Command::new(""));
+    let takes_value =
+        |word: &str| word == "-n" || of_kubectl.get_arguments().any(|it| it.get_long() == word.strip_prefix("--"));
+    let word = |at: usize| arguments.get(at).and_then(|word| word.to_str());
+    let mut at = 1;
+    while let Some(option) = word(at).filter(|word| word.starts_with('-')) {
+        at += 1 + usize::from(takes_value(option));
+    }
+    if word(at).is_some_and(plugin::Command::has_subcommand) {
+        let verb = arguments.remove(at);
+        arguments.insert(1, verb);
+    }
+    arguments
 }
 
 /// Every custom resource definition, as one YAML stream.

@@ -16,6 +16,8 @@ mod deploy;
 mod fields;
 #[path = "generated/forms.rs"]
 mod forms;
+#[path = "generated/kubeconfig.rs"]
+mod kubeconfig;
 #[path = "generated/monitoring.rs"]
 mod monitoring;
 

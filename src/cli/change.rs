@@ -1,6 +1,6 @@
 //! Commands that change one field of a spec: `kubectl quorate pause`, `resume`, `restart`, `approve` and `abort`.
 
-use super::cluster::{Session, in_words};
+use super::session::{Session, in_words};
 use crate::api::{AvailabilityGroup, Kind, RollingUpgrade, to_yaml};
 use crate::model::{update::UpdateMode, upgrade::Approval};
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::ObjectMeta, jiff::Timestamp};

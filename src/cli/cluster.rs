@@ -1,23 +1,23 @@
-//! The connection of commands that people run on their own machine.
+//! Finds the cluster of a command in the way of kubectl.
 
-use crate::api::Kind;
+use super::{
+    screen,
+    session::{Session, in_words},
+};
 use hyper::Uri;
 use hyper_util::client::proxy::matcher::Matcher;
 use kube::{
-    Api, Client, ResourceExt as _,
-    api::PostParams,
-    config::{Config, KubeConfigOptions},
+    Client,
+    config::{Config, KubeConfigOptions, Kubeconfig},
 };
-use serde::Serialize;
-use std::{error::Error, process::Command, time::Duration};
+use std::{env, path::PathBuf, process::Command, time::Duration};
 
 /// Time limit for connecting to the API server.
 const CONNECT: Duration = Duration::from_secs(5);
-/// Time limit for an answer of the API server.
-const ANSWER: Duration = Duration::from_secs(20);
 
 /// The cluster and the namespace, as for kubectl.
 #[derive(Debug, clap::Args)]
+#[command(next_help_heading = "Options of kubectl")]
 pub struct Cluster {
     /// Namespace of the group; by default that of the context
     #[arg(short, long, value_name = "NAME")]
@@ -25,39 +25,110 @@ pub struct Cluster {
     /// Context of the kubeconfig
     #[arg(long, value_name = "NAME")]
     context: Option<String>,
+    /// The kubeconfig; by default the files in $KUBECONFIG, or ~/.kube/config
+    #[arg(long, value_name = "FILE")]
+    kubeconfig: Option<String>,
+    /// Cluster of the kubeconfig
+    #[arg(long, value_name = "NAME")]
+    cluster: Option<String>,
+    /// User of the kubeconfig
+    #[arg(long, value_name = "NAME")]
+    user: Option<String>,
+    /// User or service account to impersonate
+    #[arg(long = "as", value_name = "NAME")]
+    as_user: Option<String>,
+    /// Group to impersonate; may be given several times
+    #[arg(long, value_name = "NAME", requires = "as_user")]
+    as_group: Vec<String>,
+    /// How long to wait for an answer of the API server; 0 is for ever
+    #[arg(long, value_name = "TIME", default_value = "20s", value_parser = time_limit)]
+    request_timeout: Duration,
+}
+
+fn time_limit(text: &str) -> Result<Duration, &'static str> {
+    let with_unit = || text.parse::<jiff::SignedDuration>().ok()?.try_into().ok();
+    text.parse().ok().map(Duration::from_secs).or_else(with_unit).ok_or("write a time such as 30s or 2m")
 }
 
 impl Cluster {
-    /// Whether the command line names a namespace or a context.
+    /// Whether the command line names a namespace or a cluster.
     pub fn is_named(&self) -> bool {
-        self.namespace.is_some() || self.context.is_some()
+        self.namespace.is_some() || !self.options().is_empty()
     }
 
-    /// Does some work in the namespace. Fails if there is no usable kubeconfig.
+    /// Does some work in the namespace. An error names the context.
     pub fn with<T, F: Future<Output = Result<T, String>>>(&self, work: impl FnOnce(Session) -> F) -> Result<T, String> {
+        screen::set_kubectl_options(&self.options());
+        let kubeconfig = self.read_kubeconfig()?;
+        let context = self.context.clone().or_else(|| kubeconfig.as_ref()?.current_context.clone());
         let runtime =
             tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(|error| in_words(&error))?;
-        let answer = runtime.block_on(async {
-            let options = KubeConfigOptions { context: self.context.clone(), ..KubeConfigOptions::default() };
-            let mut config = Config::from_kubeconfig(&options).await.map_err(|error| in_words(&error))?;
-            config.proxy_url.take_if(|proxy| is_exempt(&config.cluster_url, proxy));
-            // A repeated request could be carried out twice.
-            config.default_retry = false;
-            (config.connect_timeout, config.read_timeout) = (Some(CONNECT), Some(ANSWER));
-            let namespace = self.namespace.clone().unwrap_or_else(|| config.default_namespace.clone());
-            let client = Client::try_from(config).map_err(|error| in_words(&error))?;
-            work(Session { client, namespace }).await
-        });
+        let answer = runtime.block_on(async { work(self.session(kubeconfig).await?).await });
         // A name lookup that hangs must not delay the exit.
         runtime.shutdown_timeout(Duration::from_millis(100));
-        answer
+        answer.map_err(|error| context.map(|context| format!("context {context}: {error}")).unwrap_or(error))
+    }
+
+    /// Merges those of the files that exist. `None`: there is none, and the command runs in a pod.
+    fn read_kubeconfig(&self) -> Result<Option<Kubeconfig>, String> {
+        let paths: Vec<PathBuf> = match (&self.kubeconfig, env::var_os("KUBECONFIG")) {
+            (Some(file), _) => vec![file.into()],
+            (None, Some(list)) if !list.is_empty() => env::split_paths(&list).collect(),
+            (None, _) => vec![env::home_dir().unwrap_or_default().join(".kube/config")],
+        };
+        let mut merged: Option<Kubeconfig> = None;
+        for path in paths.iter().filter(|path| !matches!(path.try_exists(), Ok(false))) {
+            let next = Kubeconfig::read_from(path).and_then(|mut next| {
+                next.current_context.take_if(|name| name.is_empty());
+                merged.unwrap_or_default().merge(next)
+            });
+            merged = Some(next.map_err(|error| format!("{}: {}", path.display(), in_words(&error)))?);
+        }
+        let needs_file = [&self.kubeconfig, &self.context, &self.cluster, &self.user].into_iter().any(Option::is_some);
+        if merged.is_none() && (needs_file || env::var_os("KUBERNETES_SERVICE_HOST").is_none()) {
+            let paths: Vec<_> = paths.iter().map(|path| path.to_string_lossy()).collect();
+            return Err(format!("there is no kubeconfig at {}; name one with --kubeconfig", paths.join(" or ")));
+        }
+        Ok(merged)
+    }
+
+    async fn session(&self, kubeconfig: Option<Kubeconfig>) -> Result<Session, String> {
+        let options =
+            KubeConfigOptions { context: self.context.clone(), cluster: self.cluster.clone(), user: self.user.clone() };
+        let mut config = match kubeconfig {
+            Some(file) => Config::from_custom_kubeconfig(file, &options).await.map_err(|error| in_words(&error))?,
+            None => Config::incluster().map_err(|error| in_words(&error))?,
+        };
+        if self.as_user.is_some() {
+            config.auth_info.impersonate = self.as_user.clone();
+            config.auth_info.impersonate_groups = Some(self.as_group.clone());
+        }
+        config.proxy_url.take_if(|proxy| is_exempt(&config.cluster_url, proxy));
+        // A repeated request could be carried out twice.
+        config.default_retry = false;
+        config.connect_timeout = Some(CONNECT);
+        config.read_timeout = Some(self.request_timeout).filter(|limit| !limit.is_zero());
+        let namespace = self.namespace.clone().unwrap_or_else(|| config.default_namespace.clone());
+        Ok(Session { client: Client::try_from(config).map_err(|error| in_words(&error))?, namespace })
+    }
+
+    /// The options with which kubectl reaches the same cluster as the same user.
+    fn options(&self) -> Vec<String> {
+        let all = [
+            ("kubeconfig", self.kubeconfig.as_slice()),
+            ("context", self.context.as_slice()),
+            ("cluster", self.cluster.as_slice()),
+            ("user", self.user.as_slice()),
+            ("as", self.as_user.as_slice()),
+            ("as-group", self.as_group.as_slice()),
+        ];
+        all.into_iter().flat_map(|(name, values)| values.iter().map(move |value| format!("--{name}={value}"))).collect()
     }
 
     /// A call of kubectl for the same cluster, without its arguments.
     pub fn kubectl(&self, namespace: &str) -> Command {
         let mut command = Command::new("kubectl");
-        command.args(["--namespace", namespace]);
-        command.args(self.context.iter().flat_map(|context| ["--context", context]));
+        command.args(["--namespace", namespace]).args(self.options());
         command
     }
 }
@@ -65,56 +136,8 @@ impl Cluster {
 /// Whether kubectl would reach a cluster without the proxy of the environment: it is on this machine, or `NO_PROXY` names
 /// it. The client library uses that proxy for every cluster.
 fn is_exempt(cluster: &Uri, proxy: &Uri) -> bool {
-    let mut variables = ["HTTPS_PROXY", "https_proxy"].into_iter().filter_map(|name| std::env::var(name).ok());
+    let mut variables = ["HTTPS_PROXY", "https_proxy"].into_iter().filter_map(|name| env::var(name).ok());
     let is_local = matches!(cluster.host(), Some("localhost" | "127.0.0.1" | "[::1]"));
     variables.any(|value| value.parse::<Uri>().is_ok_and(|value| value == *proxy))
         && (is_local || Matcher::from_env().intercept(cluster).is_none())
-}
-
-/// A client, and the namespace in which a command works.
-#[derive(Clone)]
-pub struct Session {
-    pub client: Client,
-    pub namespace: String,
-}
-
-impl Session {
-    pub(super) fn api<K: Kind>(&self) -> Api<K> {
-        Api::namespaced(self.client.clone(), &self.namespace)
-    }
-
-    pub(super) async fn get<K: Kind>(&self, name: &str) -> Result<Option<K>, String> {
-        self.api().get_opt(name).await.map_err(|error| in_words(&error))
-    }
-
-    /// An object by its name. It is an error if there is none.
-    pub(super) async fn find<K: Kind>(&self, name: &str) -> Result<K, String> {
-        self.get(name).await?.ok_or_else(|| format!("namespace {} has no {} {name}", self.namespace, K::kind(&())))
-    }
-
-    /// Creates a request under a new name that begins with that of its group. Returns the name.
-    pub(super) async fn create<K: Kind + Serialize>(&self, group: &str, mut request: K) -> Result<String, String> {
-        request.meta_mut().name = None;
-        request.meta_mut().generate_name = Some(format!("{group}-"));
-        Ok(self.api().create(&PostParams::default(), &request).await.map_err(|error| in_words(&error))?.name_any())
-    }
-}
-
-/// An error with its causes.
-pub fn in_words(error: &(dyn Error + 'static)) -> String {
-    if let Some(kube::Error::Api(status)) = error.downcast_ref()
-        && !status.message.is_empty()
-    {
-        return status.message.clone();
-    }
-    let mut causes = vec![error.to_string()];
-    let mut next = error.source();
-    while let Some(cause) = next {
-        let text = cause.to_string();
-        if !causes.iter().any(|known| known.contains(&text)) {
-            causes.push(text);
-        }
-        next = cause.source();
-    }
-    causes.join(": ")
 }

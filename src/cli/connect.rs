@@ -1,6 +1,9 @@
 //! `kubectl quorate connect`: connection strings for a group, and how clients come to trust it.
 
-use super::{cluster::Session, screen::wrapped};
+use super::{
+    screen::{kubectl, wrapped},
+    session::Session,
+};
 use crate::{
     api::{self, AvailabilityGroup},
     resources,
@@ -40,9 +43,8 @@ pub async fn connect(session: Session, name: &str) -> Result<String, String> {
             "",
             "Clients have to trust the group's own authority: .NET and ODBC on Linux by the certificates of the system, JDBC by the option trustStore. To get its certificate:",
         );
-        text += &format!(
-            "\nkubectl get cm {authority} -n {namespace} -o 'jsonpath={{.data.ca\\.crt}}' > {authority}.crt\n"
-        );
+        let command = kubectl(&format!("get cm {authority} -n {namespace} -o 'jsonpath={{.data.ca\\.crt}}'"));
+        text += &format!("\n{command} > {authority}.crt\n");
         return Ok(text);
     };
     text += &wrapped(

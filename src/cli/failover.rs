@@ -1,13 +1,13 @@
 //! `kubectl quorate failover`: asks for a planned switchover and waits for its end.
 
-use super::{cluster::Session, exit::print_progress, status::warn_of_silence};
+use super::{exit::print_progress, session::Session, status::warn_of_silence};
 use crate::api::condition::{find, holds};
 use crate::api::{
     AvailabilityGroup, Failover,
     v1alpha1::failover::{EXPIRES_AFTER_SECONDS, FailoverSpec},
 };
 use crate::model::condition::ConditionType;
-use kube::api::DeleteParams;
+use kube::{Resource as _, api::DeleteParams};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -25,7 +25,11 @@ pub async fn failover(session: Session, group: &str, target: Option<String>) -> 
 pub async fn ask(session: &Session, spec: FailoverSpec) -> Result<String, String> {
     warn_of_silence(session).await;
     let (group, namespace) = (spec.availability_group.clone(), &session.namespace);
-    let name = session.create(&group, Failover::new("", spec)).await?;
+    let mut request = Failover::new("", spec);
+    // It is deleted with its group. Somebody who may not read the group can still ask.
+    let owner = session.find::<AvailabilityGroup>(&group).await.ok().and_then(|group| group.owner_ref(&()));
+    request.metadata.owner_references = owner.map(|owner| vec![owner]);
+    let name = session.create(&group, request).await?;
     let began = Instant::now();
     print_progress(&format!(
         "Failover {name} asks for it; to cancel it while it waits: kubectl delete failover {name} -n {namespace}"

@@ -1,9 +1,9 @@
 //! `kubectl quorate force`: a failover that may lose acknowledged commits, after a person has accepted that.
 
 use super::{
-    cluster::Session,
     failover::ask,
     screen::wrapped,
+    session::Session,
     status::{condition, missing, replica},
     why::paragraph,
 };

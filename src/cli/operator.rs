@@ -1,6 +1,9 @@
 //! The leading operator, as commands on a person's machine find and ask it.
 
-use super::cluster::{Cluster, Session, in_words};
+use super::{
+    cluster::Cluster,
+    session::{Session, in_words},
+};
 use crate::controller::LEASE;
 use k8s_openapi::{api::coordination::v1::Lease, jiff::Timestamp};
 use kube::Api;
@@ -62,7 +65,7 @@ impl Leader {
         let mut command = cluster.kubectl(&self.namespace);
         command.args(["port-forward", "--address=127.0.0.1", &format!("pod/{}", self.pod), ":http"]);
         let forward = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
-        let mut forward = forward.map_err(|error| format!("kubectl does not start: {error}"))?;
+        let mut forward = forward.map_err(|error| format!("cannot start kubectl: {error}"))?;
         // Its first line is `Forwarding from 127.0.0.1:40123 -> 8080`.
         let line = forward.stdout.as_mut().and_then(|stdout| BufReader::new(stdout).lines().next()?.ok());
         let port = line.and_then(|line| line.split_once(':')?.1.split(' ').next()?.parse().ok());

@@ -21,6 +21,9 @@ pub enum Command {
     Status {
         /// All groups of the namespace, if not given
         group: Option<String>,
+        /// List the groups of all namespaces
+        #[arg(short = 'A', long, conflicts_with = "group")]
+        all_namespaces: bool,
         /// Show it again whenever it changes
         #[arg(short, long)]
         watch: bool,
@@ -169,8 +172,13 @@ impl Command {
                     None => explain::of_group(&cluster, &group, json),
                 }
             }
-            Self::Status { group, watch: true, cluster } => cluster.with(|session| status::watch(session, group)),
-            Self::Status { group, cluster, .. } => cluster.with(|session| status::status(session, group)),
+            Self::Status { group, all_namespaces, watch, cluster } => cluster.with(async |session| {
+                let once = async || match all_namespaces {
+                    true => status::everywhere(session.clone()).await,
+                    false => status::status(session.clone(), group.clone()).await,
+                };
+                if watch { status::watch(once).await } else { once().await }
+            }),
             Self::Why(it) => match it.cluster.with(|session| why::why(session, &it.group)) {
                 Ok((text, is_well)) if !is_well => {
                     print_answer(Ok(text));

@@ -2,9 +2,9 @@
 
 use super::{
     change::change,
-    cluster::Session,
     exit::print_progress,
     screen::wrapped,
+    session::Session,
     status::{condition, warn_of_silence},
 };
 use crate::api::condition::holds;
@@ -247,5 +247,5 @@ fn manifest(group: AvailabilityGroup, name: &str, from: RestoreFrom) -> Result<S
     let mut made = AvailabilityGroup::new(name, spec);
     made.metadata.namespace = group.metadata.namespace;
     let text = to_yaml(&json!(made)).map_err(|error| error.to_string())?;
-    Ok(format!("# Nothing was changed. Read this, then give it to: kubectl apply -f -\n{text}"))
+    Ok(format!("# Nothing was changed. Read this, then give it to: {}\n{text}", super::screen::kubectl("apply -f -")))
 }

@@ -1,8 +1,8 @@
 //! `kubectl quorate report`: objects, events and logs of a group in one file, without any Secret.
 
 use super::{
-    cluster::{Session, in_words},
     operator::{Leader, SYSTEM, leader},
+    session::{Session, in_words},
 };
 use crate::{
     api::{AvailabilityGroup, Backup, Failover, RollingUpgrade, to_yaml},

@@ -1,6 +1,7 @@
 //! Text for a terminal.
 
 use k8s_openapi::jiff::Timestamp;
+use std::sync::OnceLock;
 use textwrap::{Options, WordSplitter};
 
 /// Width of a screen, in characters.
@@ -25,6 +26,29 @@ pub fn printable(text: &str) -> String {
 /// Stands for a space at which no line may end.
 const FIRM: &str = "\u{a0}";
 
+/// The options of the command line that choose a cluster, each with a space after it.
+static KUBECTL_OPTIONS: OnceLock<String> = OnceLock::new();
+
+/// Every command that is suggested from now on gets these options. Without them, it would act on another cluster.
+pub fn set_kubectl_options(options: &[String]) {
+    let for_shell = |option: &String| match option.chars().all(|c| c.is_alphanumeric() || "-_=./:@".contains(c)) {
+        true => format!("{option} "),
+        false => format!("'{}' ", option.replace('\'', r"'\''")),
+    };
+    KUBECTL_OPTIONS.get_or_init(|| options.iter().map(for_shell).collect());
+}
+
+/// A command to suggest. kubectl finds a plugin only if no option stands before its name.
+pub fn kubectl(arguments: &str) -> String {
+    let options = KUBECTL_OPTIONS.get().map_or("", String::as_str);
+    match arguments.strip_prefix("quorate ") {
+        // A card may have to come from the other cluster.
+        Some(rest) if rest.starts_with("card") => format!("kubectl {arguments}"),
+        Some(rest) => format!("kubectl quorate {options}{rest}"),
+        None => format!("kubectl {options}{arguments}"),
+    }
+}
+
 /// Keeps each command on one line, so that it can be copied.
 fn with_firm_commands(text: &str) -> String {
     let mut parts = text.split("kubectl ");
@@ -32,7 +56,7 @@ fn with_firm_commands(text: &str) -> String {
     for part in parts {
         let end = part.find([';', ',', ')', '"']).into_iter().chain(part.find(". ")).min().unwrap_or(part.len());
         let (command, rest) = part.split_at(end);
-        out += &format!("kubectl{FIRM}{}{rest}", command.replace(' ', FIRM));
+        out += &format!("{}{rest}", kubectl(command).replace(' ', FIRM));
     }
     out
 }

@@ -1,9 +1,6 @@
 //! `kubectl quorate sql`: runs `sqlcmd` beside the primary, or beside a secondary, as the administrator of that instance.
 
-use super::{
-    cluster::{Cluster, Session},
-    status::replica,
-};
+use super::{cluster::Cluster, session::Session, status::replica};
 use crate::{
     api::{
         AvailabilityGroup,
@@ -103,7 +100,7 @@ pub fn run(cluster: &Cluster, place: &Place, read: bool, query: Option<&str>) ->
         command.args(["sh", "-c", script, &pipe]);
         command
     };
-    let absent = |error: io::Error| format!("kubectl does not start: {error}");
+    let absent = |error: io::Error| format!("cannot start kubectl: {error}");
     let mut giver = exec(&["--stdin"], GIVE)
         .stdin(Stdio::piped())
         .stdout(Stdio::null())

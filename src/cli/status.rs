@@ -1,10 +1,9 @@
 //! `kubectl quorate status`: one screen about a group, for an administrator who was woken up.
 
 use super::{
-    cluster::{Session, in_words},
-    exit::print_progress,
     operator::{Leader, SYSTEM, leader},
     screen::{ago, printable, wrapped},
+    session::{Session, in_words},
 };
 use crate::api::condition::{holds, is_true};
 use crate::model::condition::ConditionType;
@@ -16,7 +15,7 @@ use crate::{
     decide::Reason,
 };
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Condition, jiff::Timestamp};
-use kube::{ResourceExt as _, api::ListParams};
+use kube::{Api, ResourceExt as _, api::ListParams};
 use std::{
     fmt::Write as _,
     io::{IsTerminal as _, Write as _, stdout},
@@ -36,16 +35,26 @@ pub async fn status(session: Session, group: Option<String>) -> Result<String, S
     Ok(if all.is_empty() { format!("namespace {} has no AvailabilityGroup", session.namespace) } else { head + &all })
 }
 
+/// Lists the groups of all namespaces.
+pub async fn everywhere(session: Session) -> Result<String, String> {
+    let head = silence(&session, Timestamp::now()).await;
+    let all = Api::all(session.client).list(&ListParams::default()).await.map_err(|error| in_words(&error))?;
+    let one = |group: &AvailabilityGroup| {
+        wrapped("", &format!("{}/{}: {}", group.namespace().unwrap_or_default(), group.name_any(), summary(group)))
+    };
+    let all: String = all.items.iter().map(one).collect();
+    Ok(if all.is_empty() { "the cluster has no AvailabilityGroup".into() } else { head + &all })
+}
+
 /// How often `--watch` asks. No event shows that the operator has stopped.
 const ASKS: Duration = Duration::from_secs(2);
 
 /// Shows the status again whenever it has changed, until nobody reads it any more. An error is shown in its place.
-pub async fn watch(session: Session, group: Option<String>) -> Result<String, String> {
+pub async fn watch(status: impl AsyncFn() -> Result<String, String>) -> Result<String, String> {
     let clear = if stdout().is_terminal() { "\u{1b}[H\u{1b}[2J" } else { "" };
     let mut shown = String::new();
     loop {
-        let now = status(session.clone(), group.clone()).await;
-        let now = now.unwrap_or_else(|error| wrapped("error: ", &error));
+        let now = status().await.unwrap_or_else(|error| wrapped("error: ", &error));
         if now != shown && writeln!(stdout(), "{clear}{}", printable(&now)).is_err() {
             return Ok(String::new());
         }
@@ -69,10 +78,7 @@ pub(super) async fn silence(session: &Session, now: Timestamp) -> String {
 
 /// Says so if no operator may be there to serve a request.
 pub(super) async fn warn_of_silence(session: &Session) {
-    let silence = silence(session, Timestamp::now()).await;
-    if !silence.is_empty() {
-        print_progress(&silence);
-    }
+    eprint!("{}", silence(session, Timestamp::now()).await);
 }
 
 /// What can be restored.

@@ -1,10 +1,10 @@
 //! `kubectl quorate card`, and the commands that change which twin leads.
 
 use super::{
-    cluster::Session,
     failover::ask,
     force::{Accept, forced},
     screen::wrapped,
+    session::Session,
 };
 use crate::{
     api::{self, AvailabilityGroup, v1alpha1::failover::FailoverSpec},

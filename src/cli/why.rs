@@ -1,12 +1,12 @@
 //! `kubectl quorate why`: one paragraph about what keeps a group from being ready and safe.
 
 use super::{
-    cluster::Session,
     screen::{ago, wrapped},
+    session::Session,
     status::{condition, explained, is_current, silence, summary, trouble},
 };
-use crate::api::AvailabilityGroup;
 use crate::api::condition::is_true;
+use crate::api::{AvailabilityGroup, v1alpha1::AvailabilityGroupStatus};
 use crate::model::condition::ConditionType;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt as _;
@@ -33,7 +33,13 @@ pub fn paragraph(group: &AvailabilityGroup, now: Timestamp) -> (String, bool) {
     }
     // A group that is ready may wait for a person, too.
     let shown = trouble.unwrap_or(ready);
+    let others = other_problems(status);
     if let Some([.., person]) = explained(shown).filter(|_| shown.reason != "Healthy") {
+        let person = match person.starts_with("Nothing") {
+            true if shown.message.contains("to go on") => "Follow the advice above.",
+            true if !others.is_empty() => "Look at what is listed below.",
+            _ => person,
+        };
         text += &format!(". What to do: {person}");
     }
     let failover = condition(status, ConditionType::FailoverReady);
@@ -43,7 +49,50 @@ pub fn paragraph(group: &AvailabilityGroup, now: Timestamp) -> (String, bool) {
         let end = if text.ends_with('.') { "" } else { "." };
         text += &format!("{end} If the primary failed now, no replica would take over: {why}");
     }
-    let warnings =
-        status.warnings.iter().map(|warning| wrapped("", &format!("Warning {}: {}", warning.reason, warning.message)));
-    (wrapped("", &text) + &warnings.collect::<String>(), trouble.is_none() && can_fail_over && is_current(group, ready))
+    (wrapped("", &text) + &others, trouble.is_none() && can_fail_over && is_current(group, ready))
+}
+
+/// What may be wrong while a group is ready, in a paragraph each.
+fn other_problems(status: &AvailabilityGroupStatus) -> String {
+    let parts = [
+        (ConditionType::Recoverable, "Backups"),
+        (ConditionType::Proven, "Drill"),
+        (ConditionType::TwinFollows, "Twin"),
+    ];
+    let unmet = parts.into_iter().filter_map(|(kind, name)| {
+        let unmet = condition(status, kind).filter(|it| !is_true(it))?;
+        Some(format!("{name}, {}: {}", unmet.reason, unmet.message))
+    });
+    let warnings = status.warnings.iter().map(|warning| format!("Warning {}: {}", warning.reason, warning.message));
+    unmet.chain(warnings).map(|text| wrapped("", &text)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{api::condition::condition, decide::Reason};
+    use serde_json::json;
+
+    #[test]
+    fn no_reason_says_that_nothing_is_to_do_beside_a_problem() {
+        let spec = json!({
+            "acceptEula": true, "image": "sql", "synchronous": { "replicas": 3 }, "storage": { "size": "1Gi" }, "resources": {},
+        });
+        let mut group = AvailabilityGroup::new("orders", serde_json::from_value(spec).unwrap());
+        for reason in Reason::ALL {
+            let ready = |message| condition(ConditionType::Ready, false, *reason, message);
+            let unmet = |kind| json!({ "conditions": [ready(""), condition(kind, false, "Other", "broken")] });
+            for status in [
+                unmet(ConditionType::Recoverable),
+                unmet(ConditionType::Proven),
+                unmet(ConditionType::TwinFollows),
+                json!({ "conditions": [ready("")], "warnings": [{ "reason": "StepFails", "message": "broken" }] }),
+                json!({ "conditions": [ready("broken; to go on: mend it")] }),
+            ] {
+                group.status = serde_json::from_value(status).unwrap();
+                let (text, _) = paragraph(&group, Timestamp::UNIX_EPOCH);
+                assert!(text.contains("broken") && !text.replace("\n ", "").contains("do: Nothing"), "{text}");
+            }
+        }
+    }
 }

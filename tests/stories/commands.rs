@@ -112,6 +112,10 @@ async fn a_switchover_by_command_ends_when_clients_can_write_again() {
     let refused = ask("orders-9").await.unwrap_err();
     stage.check(refused.contains("orders-9 is not a replica of this group"), &refused);
     stage.ends_well(seconds(60), vec![client]).await;
+    stage.delete_group().await;
+    stage
+        .until("its requests go with it", seconds(10), |stage| stage.plane.api.all("failovers", "shop").is_empty())
+        .await;
 }
 
 #[tokio::test(start_paused = true)]

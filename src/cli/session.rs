@@ -1,0 +1,55 @@
+//! The requests that commands make in a namespace.
+
+use crate::api::Kind;
+use kube::{Api, Client, ResourceExt as _, api::PostParams};
+use serde::Serialize;
+use std::error::Error;
+
+/// A client, and the namespace in which a command works.
+#[derive(Clone)]
+pub struct Session {
+    pub client: Client,
+    pub namespace: String,
+}
+
+impl Session {
+    pub(super) fn api<K: Kind>(&self) -> Api<K> {
+        Api::namespaced(self.client.clone(), &self.namespace)
+    }
+
+    pub(super) async fn get<K: Kind>(&self, name: &str) -> Result<Option<K>, String> {
+        self.api().get_opt(name).await.map_err(|error| in_words(&error))
+    }
+
+    /// An object by its name. It is an error if there is none.
+    pub(super) async fn find<K: Kind>(&self, name: &str) -> Result<K, String> {
+        self.get(name).await?.ok_or_else(|| format!("namespace {} has no {} {name}", self.namespace, K::kind(&())))
+    }
+
+    /// Creates a request under a new name that begins with that of its group. Returns the name.
+    pub(super) async fn create<K: Kind + Serialize>(&self, group: &str, mut request: K) -> Result<String, String> {
+        request.meta_mut().name = None;
+        request.meta_mut().generate_name = Some(format!("{group}-"));
+        Ok(self.api().create(&PostParams::default(), &request).await.map_err(|error| in_words(&error))?.name_any())
+    }
+}
+
+/// An error with its causes.
+pub fn in_words(error: &(dyn Error + 'static)) -> String {
+    if let Some(kube::Error::Api(status)) = error.downcast_ref()
+        && !status.message.is_empty()
+    {
+        let remedy = if status.code == 401 { ": the cluster refuses your credentials; log in again" } else { "" };
+        return format!("{}{remedy}", status.message);
+    }
+    let mut causes = vec![error.to_string()];
+    let mut next = error.source();
+    while let Some(cause) = next {
+        let text = cause.to_string();
+        if !causes.iter().any(|known| known.contains(&text)) {
+            causes.push(text);
+        }
+        next = cause.source();
+    }
+    causes.join(": ")
+}
