@@ -105,8 +105,8 @@ FROM master.dbo.quorate_twin_logins AS l ORDER BY l.name;";
 const LAST_ERA: i64 = 1_000_000;
 /// Each replica of the twin becomes a batch for every instance, so their number has a limit.
 const MOST_REPLICAS: usize = 27;
-/// Bytes of a heartbeat. A part of it gets into the status of an upgrade. A database needs some 300.
-const LONGEST_HEARTBEAT: usize = 500_000;
+/// Bytes of a row, and of a heartbeat. Parts of them get into a status. A database needs some 300.
+const LONGEST_TEXT: usize = 500_000;
 
 /// Reads an answer to [`READ`] from the group of this name: what it reports, and its logins. The ages are those at
 /// `asked_at`, in seconds since 1970. The error is a sentence about the twin.
@@ -114,19 +114,7 @@ pub fn read(twin: &GroupName, answer: &[Vec<tiberius::Row>], asked_at: i64) -> R
     let [table, logins] = answer else { return Err("its answer has another form than expected".into()) };
     let cells = table.first().map(Cells).ok_or("its operator has told nothing yet")?;
     let json = cells.text("told")?.ok_or("its operator has told nothing yet")?;
-    let json: Value = serde_json::from_str(&json).unwrap_or_default();
-    format::check(&json).map_err(|too_new| format!("what its operator tells {too_new}"))?;
-    let row: Row =
-        serde_json::from_value(json).map_err(|_| "what its operator tells cannot be read by this version")?;
-    if row.card.name != *twin {
-        return Err(format!("{} answers in its place", row.card.name));
-    }
-    if !row.card.is_usable() || row.record.as_ref().is_some_and(|record| !(1..=LAST_ERA).contains(&record.era)) {
-        return Err("it tells a card or an era that cannot be true".into());
-    }
-    if row.certificates.len() > MOST_REPLICAS || !row.certificates.values().all(|it| is_hex(it)) {
-        return Err("it tells certificates that cannot be true".into());
-    }
+    let row = read_row(twin, &json)?;
     if logins.len() > MOST_LOGINS {
         return Err(format!("it has more than {MOST_LOGINS} logins"));
     }
@@ -166,11 +154,31 @@ pub fn read(twin: &GroupName, answer: &[Vec<tiberius::Row>], asked_at: i64) -> R
     ))
 }
 
+/// What the group of this name reports. The error is a sentence about it.
+pub fn read_row(twin: &GroupName, json: &str) -> Result<Row, String> {
+    if json.len() > LONGEST_TEXT {
+        return Err(format!("what its operator tells has more than {LONGEST_TEXT} bytes"));
+    }
+    let json: Value = serde_json::from_str(json).unwrap_or_default();
+    format::check(&json).map_err(|too_new| format!("what its operator tells {too_new}"))?;
+    let row: Row =
+        serde_json::from_value(json).map_err(|_| "what its operator tells cannot be read by this version")?;
+    if row.card.name != *twin {
+        return Err(format!("{} answers in its place", row.card.name));
+    }
+    if !row.card.is_usable() || row.record.as_ref().is_some_and(|record| !(1..=LAST_ERA).contains(&record.era)) {
+        return Err("it tells a card or an era that cannot be true".into());
+    }
+    if row.certificates.len() > MOST_REPLICAS || !row.certificates.values().all(|it| is_hex(it)) {
+        return Err("it tells certificates that cannot be true".into());
+    }
+    Ok(row)
+}
+
 /// The heartbeat, and whether any part of it cannot be read. A newer release may know more steps and reasons of upgrades. The
 /// last commits count all the same, because a disaster needs them.
-fn read_heartbeat(text: &str) -> (Option<Heartbeat>, bool) {
-    let Some(Ok(Value::Object(mut fields))) = (text.len() <= LONGEST_HEARTBEAT).then(|| serde_json::from_str(text))
-    else {
+pub fn read_heartbeat(text: &str) -> (Option<Heartbeat>, bool) {
+    let Some(Ok(Value::Object(mut fields))) = (text.len() <= LONGEST_TEXT).then(|| serde_json::from_str(text)) else {
         return (None, true);
     };
     let upgrades = fields.remove("upgrades").map_or_else(|| Ok(Default::default()), serde_json::from_value);

@@ -212,8 +212,8 @@ impl Run<'_> {
             ["test", "--locked", "--lib", "--package=quorate", "--package=quorate-policy", "--package=quorate-standin"];
         let command = self.cargo(&[units.as_slice(), &UNOPTIMIZED].concat());
         self.step("unit tests", |run| run.tests(command, "unit-tests", None))?;
-        // The benchmark is compiled, so that it keeps working, and does not run.
-        let compile = self.cargo(&[TESTS.as_slice(), &PROGRAMS, &["--test=*", "--bench=groups", "--no-run"]].concat());
+        // The benchmarks are compiled, so that they keep working, and do not run.
+        let compile = self.cargo(&[TESTS.as_slice(), &PROGRAMS, &["--test=*", "--bench=*", "--no-run"]].concat());
         self.step("compiling tests", |run| run.tests(compile, "build", None))
     }
 
