@@ -2,15 +2,23 @@
 
 use crate::{
     instances::{Instances, said},
-    questions::{Found, Question, questions, yes_or_no},
+    questions::{Found, Question, moved, questions, yes_or_no},
 };
 use futures::FutureExt;
+use quorate::sql::statement::collation::refuse_during_rebuild;
+use std::time::Duration;
 
 questions! { ABOUT_DATABASES;
     "Do CREATE USER FOR LOGIN and ALTER USER WITH LOGIN work after EXECUTE AS USER = N'dbo'?" yes,
         "`src/sql/statement/database.rs`; else no login gets a user, and nothing is backed up" => dbo_maps_users;
     "Does ADD DATABASE take a database that was just restored with its log, without a new backup?" yes,
         "`src/sql/statement/database.rs`; else every restore waits for a log backup by hand" => restored_database_is_added;
+    "Does a recovery of its own take KEEP_CDC and ENABLE_BROKER, also for a database without change data capture?" yes,
+        "`src/sql/backup/restore.rs`; else no restore of a group ends" => recovery_takes_options;
+    "Do OFFLINE and FAILOVER work without CONTROL on the group?" yes,
+        "`roles_need_control`; else they are refused once wherever that right is missing" => roles_change_without_control;
+    "Can the error log be searched for a change of the collation?" yes,
+        "`src/sql/statement/collation.rs`; else no instance with another collation is set up" => error_log_is_read;
 }
 
 async fn succeeds(instances: &Instances, sql: &str) -> Found {
@@ -27,13 +35,37 @@ async fn dbo_maps_users(instances: &Instances) -> Found {
     succeeds(instances, sql).await
 }
 
-async fn restored_database_is_added(instances: &Instances) -> Found {
+/// Replaces `shop` by its backups, and leaves it RESTORING.
+async fn restore(instances: &Instances) -> Result<(), String> {
     let [data, log] = ["bak", "trn"].map(|ending| format!("DISK = N'/var/opt/mssql/data/asked.{ending}'"));
     let restore = format!(
         "ALTER AVAILABILITY GROUP orders REMOVE DATABASE shop;
         BACKUP DATABASE shop TO {data} WITH FORMAT; BACKUP LOG shop TO {log} WITH FORMAT;
-        RESTORE DATABASE shop FROM {data} WITH REPLACE, NORECOVERY; RESTORE LOG shop FROM {log} WITH RECOVERY;"
+        RESTORE DATABASE shop FROM {data} WITH REPLACE, NORECOVERY; RESTORE LOG shop FROM {log} WITH NORECOVERY;"
     );
-    instances.person(0, &restore).await.map_err(said)?;
-    succeeds(instances, "ALTER AVAILABILITY GROUP orders ADD DATABASE shop;").await
+    instances.person(0, &restore).await.map(drop).map_err(said)
+}
+
+async fn restored_database_is_added(instances: &Instances) -> Found {
+    restore(instances).await?;
+    succeeds(instances, "RESTORE DATABASE shop WITH RECOVERY; ALTER AVAILABILITY GROUP orders ADD DATABASE shop;").await
+}
+
+async fn recovery_takes_options(instances: &Instances) -> Found {
+    restore(instances).await?;
+    succeeds(instances, "RESTORE DATABASE shop WITH RECOVERY, KEEP_CDC, ENABLE_BROKER;").await
+}
+
+async fn roles_change_without_control(instances: &Instances) -> Found {
+    for i in 0..2 {
+        instances.person(i, "REVOKE CONTROL ON AVAILABILITY GROUP::orders FROM quorate_act;").await.map_err(said)?;
+    }
+    let error = moved(instances).await.err();
+    yes_or_no(error.is_none(), error.unwrap_or("no error".into()))
+}
+
+async fn error_log_is_read(instances: &Instances) -> Found {
+    // The batch refuses an instance that has just started.
+    tokio::time::sleep(Duration::from_secs(20)).await;
+    succeeds(instances, &refuse_during_rebuild(Some("Latin1_General_BIN2"))).await
 }

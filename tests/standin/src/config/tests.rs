@@ -27,6 +27,8 @@ fn what_is_missing_at_the_first_start_is_named() {
     let bad = [("ACCEPT_EULA", "Y"), ("MSSQL_SA_PASSWORD", "Secret-1-word"), ("MSSQL_PID", "gold")];
     let leaked: &'static [_] = Box::leak(Box::new(bad));
     assert!(read(leaked).err().unwrap().contains("MSSQL_PID"));
+    std::fs::write(folder.path().join("mssql.conf"), "[network]\ntlsprotocols = 1.2,TLSv1\n").unwrap();
+    assert!(read(&leaked[..2]).err().unwrap().contains("'TLSv1' in network.tlsprotocols"));
 }
 
 fn switches(name: &'static str, value: &'static str) -> Result<Switches, String> {
