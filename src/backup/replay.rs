@@ -86,9 +86,13 @@ impl<'a> Replay<'a> {
         format!("{} from the {} backup {}/{}", self.name, files.kind, self.folder, files.stem)
     }
 
+    async fn receipt(&self, step: &Step) -> Result<Vec<u8>, Trouble> {
+        self.pod.stored(self.pod.bucket()?.get(&self.folder, &step.receipt.name()).await)
+    }
+
     async fn header(&self, step: &Step) -> Result<Header, Trouble> {
-        let content = self.pod.stored(self.pod.bucket()?.get(&self.folder, &step.receipt.name()).await)?;
-        serde_json::from_slice(&content).map_err(|error| Trouble::unreadable(format!("the receipt: {error}")))
+        serde_json::from_slice(&self.receipt(step).await?)
+            .map_err(|error| Trouble::unreadable(format!("the receipt: {error}")))
     }
 
     /// The batch that brings the database online. A drill and a renamed copy capture no changes and deliver no messages.
@@ -100,8 +104,15 @@ impl<'a> Replay<'a> {
         // The last receipt may have been written after a failover, without this fact.
         for step in self.plan.steps.last().into_iter().chain(self.plan.steps.first()) {
             if broker.is_none() {
-                broker = self.header(step).await?.broker;
+                let header = serde_json::from_slice::<Header>(&self.receipt(step).await?);
+                broker = header.ok().and_then(|header| header.broker);
             }
+        }
+        if broker.is_none() {
+            self.pod.say(format!(
+                "the backups of {} do not tell whether Service Broker was enabled; it stays off",
+                self.name
+            ));
         }
         Ok(restore::recover_as_original(&self.name, broker == Some(true)))
     }

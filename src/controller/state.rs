@@ -83,6 +83,7 @@ impl State {
             || self.applied.is_retry_due()
             || self.diagnostics.is_due()
             || self.queries.is_due()
+            || self.update.is_due()
             || self.protection.is_due()
             || self.twin.as_ref().is_some_and(|twin| twin.is_due())
     }

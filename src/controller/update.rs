@@ -187,6 +187,11 @@ impl Update {
         failures.work("reading or storing the settings that its pods had last", wrong);
     }
 
+    /// Whether settings wait to be stored.
+    pub fn is_due(&self) -> bool {
+        self.unsaved.is_some_and(Tries::is_due)
+    }
+
     async fn read(&mut self, kube: &Kube, group: &Group) -> Result<(), k8s::Error> {
         let set = group.name.stateful_set(Mode::Synchronous);
         let former = kube.annotation_of_set(&group.namespace, &set, resources::FORMER).await?;

@@ -154,7 +154,9 @@ fn end_of(job: &Job, pods: &[Pod]) -> Option<JobView> {
             let pod = pods.last().filter(|pod| is_only_pod && !is_evicted(pod))?;
             let ends = ends_in(pod);
             let is_held = pod.spec.as_ref()?.containers.len() > own.len() && ends.len() == own.len();
-            is_held.then(|| ends.iter().all(|end| end.exit_code == 0))?
+            let has_succeeded = ends.iter().all(|end| end.exit_code == 0);
+            let starts_again = !has_succeeded && pod.spec.as_ref()?.restart_policy.as_deref() == Some("OnFailure");
+            (is_held && !starts_again).then_some(has_succeeded)?
         }
         (complete, _) => complete.is_some(),
     };

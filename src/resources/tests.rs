@@ -178,6 +178,11 @@ fn the_servers_certificate_carries_every_name_that_clients_use() {
     assert_eq!(published_authority(&group, &authority.certificate)["data"]["ca.crt"], authority.certificate);
     let secret = server_certificate(&group, &authority, &new_key().unwrap()).unwrap();
     assert_eq!(secret["type"], "kubernetes.io/tls");
+    let pem = pem::parse(secret["stringData"]["tls.crt"].as_str().unwrap()).unwrap();
+    let (_, parsed) = x509_parser::parse_x509_certificate(pem.contents()).unwrap();
+    let key_identifier = x509_parser::oid_registry::OID_X509_EXT_AUTHORITY_KEY_IDENTIFIER;
+    assert!(parsed.extensions().iter().any(|it| it.oid == key_identifier), "RFC 5280 and Python require it");
+    assert!(parsed.validity().not_before.to_datetime() < rcgen::date_time_ymd(2019, 7, 1), "macOS requires it");
     let key = secret["stringData"]["tls.key"].as_str().unwrap();
     assert!(!is_outdated(Some(&authority.certificate), key, &authority));
     assert!(

@@ -95,3 +95,18 @@ fn pods_name_a_user_and_its_groups_unless_the_cluster_chooses_them() {
         }
     }
 }
+
+#[test]
+fn the_memory_of_the_backup_pod_follows_the_size_of_its_catalogue() {
+    for (seconds, days, databases, limit) in
+        [(300, 14, 1, "512Mi"), (300, 30, 100, "1536Mi"), (30, 14, 17, "1536Mi"), (300, 365, 20, "2560Mi")]
+    {
+        let mut group = group("backup.yaml");
+        group.databases = vec![group.databases[0].clone(); databases];
+        let policy = &mut group.protection.backup.as_mut().unwrap().policy;
+        policy.log_interval = std::time::Duration::from_secs(seconds);
+        policy.retention_days = days;
+        let deployment = resources::backup::deployment(&group, group.protection.backup.as_ref().unwrap(), true);
+        assert_eq!(deployment["spec"]["template"]["spec"]["containers"][0]["resources"]["limits"]["memory"], limit);
+    }
+}
