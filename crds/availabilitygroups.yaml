@@ -991,12 +991,8 @@ spec:
                   A text of your choice, such as `"2026-12-02"`. When it changes, every instance creates a new certificate for its
                   mirroring endpoint, one instance after another.
                 maxLength: 40
-                type: string
-                x-kubernetes-validations:
-                - message: >-
-                    spec.certificateRotation must consist of letters, digits, '.' and '-'; write a
-                    date, such as 2026-11-29
-                  rule: self.matches('^[A-Za-z0-9.-]+$')
+                pattern: ^[A-Za-z0-9.-]+$
+                x-kubernetes-preserve-unknown-fields: true
               collation:
                 description: "Collation of the instances. It cannot be changed later. Default: SQL_Latin1_General_CP1_CI_AS."
                 maxLength: 128
@@ -1887,6 +1883,9 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              disableSa:
+                description: "If true, `sa` is disabled on every instance once it is set up. Quorate never enables it again. Default: false."
+                type: boolean
               edition:
                 description: |-
                   Edition of the data replicas (`MSSQL_PID`): Developer, Evaluation, Standard, StandardDeveloper, Enterprise,
@@ -2846,13 +2845,15 @@ spec:
                   rule: "!(has(self.orCreate) && self.orCreate && has(self.pointInTime))"
               secondaryConnections:
                 description: |-
-                  Which clients may connect to secondaries: All, ReadIntentOnly (those with `ApplicationIntent=ReadOnly`) or "No" in quotes.
+                  Which clients may connect to secondaries: All, ReadIntentOnly (those with `ApplicationIntent=ReadOnly`) or No.
                   Default: All, or No with edition Standard.
                 enum:
                 - All
                 - ReadIntentOnly
                 - "No"
-                type: string
+                - false
+                maxLength: 1024
+                x-kubernetes-preserve-unknown-fields: true
               services:
                 description: Settings of the Services for clients, such as type and annotations.
                 properties:
@@ -4156,11 +4157,6 @@ spec:
                 spec.databases must hold one database with edition Standard, whose groups are
                 basic ones; make a group for each database, or set spec.edition to Enterprise
               rule: "!has(self.edition) || !self.edition.matches('(?i)standard') || !has(self.databases) || size(self.databases) <= 1"
-            - fieldPath: .secondaryConnections
-              message: >-
-                spec.secondaryConnections must be No with edition Standard, whose secondaries
-                cannot be read; leave it out, or set spec.edition to Enterprise
-              rule: "!has(self.edition) || !self.edition.matches('(?i)standard') || !has(self.secondaryConnections) || self.secondaryConnections == 'No'"
             - fieldPath: .configurationOnly.replicas
               message: "spec.configurationOnly.replicas must be 0 or 1: SQL Server allows one; set it to 1"
               rule: "!has(self.configurationOnly) || self.configurationOnly.replicas <= 1"
@@ -4222,10 +4218,6 @@ spec:
                 spec.twin needs distributed availability groups, which edition Standard lacks;
                 set spec.edition to Enterprise
               rule: "!has(self.twin) || !has(self.edition) || !self.edition.matches('(?i)standard')"
-            - message: >-
-                spec.twin needs spec.secondaryConnections All, because the operator reads the
-                copies; leave that out
-              rule: "!has(self.twin) || !has(self.secondaryConnections) || self.secondaryConnections == 'All'"
           status:
             default:
               observedGeneration: -1
@@ -4889,7 +4881,7 @@ spec:
                     description: The primary before the change.
                     type: string
                   kind:
-                    description: Planned, Unplanned or Forced.
+                    description: Planned, Unplanned, Forced, or Restart if the same replica became primary again.
                     type: string
                   steps:
                     description: The parts of the change, in order.
@@ -4931,6 +4923,13 @@ spec:
                 description: "Generation of the spec that this status describes. -1: the operator has not read the object yet."
                 format: int64
                 type: integer
+              passwordVersions:
+                additionalProperties:
+                  type: string
+                description: >-
+                  For `sa` and each login of the spec, the resourceVersion of its Secret whose
+                  password has reached every replica.
+                type: object
               primary:
                 description: The primary that serves clients.
                 type: string
@@ -5081,6 +5080,11 @@ spec:
                     type: object
                   from:
                     description: The version of SQL Server that the primary had then, for example `16.0.4225.2`.
+                    type: string
+                  fromRevision:
+                    description: >-
+                      Identifies the settings that the primary's pod had then, if the update is to
+                      change them.
                     type: string
                   message:
                     description: What happens now, or what the update waits for.

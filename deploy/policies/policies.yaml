@@ -95,6 +95,13 @@ spec:
         namespace
       reason: Forbidden
     - expression: >-
+        oldObject == null || (has(object.spec.disableSa) && object.spec.disableSa) == (has(oldObject.spec.disableSa) && oldObject.spec.disableSa)
+        || authorizer.group('').resource('secrets').namespace(request.namespace)
+        .check('get').allowed()
+      message: >-
+        spec.disableSa decides whether an administrator gets in: to change it needs the right to get secrets in this namespace
+      reason: Forbidden
+    - expression: >-
         !has(object.spec.twin)
         || (oldObject != null && has(oldObject.spec.twin) && object.spec.twin.card == oldObject.spec.twin.card)
         || authorizer.group('').resource('secrets').namespace(request.namespace)
@@ -230,7 +237,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata: {name: quorate-deletion, annotations: {helm.sh/resource-policy: keep}}
 spec: {policyName: quorate-deletion, validationActions: [Deny]}
 ---
-# The schema cannot have this rule: the values of spec.configuration have no single type. Without it, the status names the key.
+# The schema cannot have these rules, because their fields have no single type. Without them, the status names the field.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata: {name: quorate-configuration, annotations: {helm.sh/resource-policy: keep}}
@@ -255,6 +262,15 @@ spec:
       message: >-
         spec.configuration must not set hadr.*, eula.*, filelocation.*, memory.memorylimitmb, network.tcpport, network.ipaddress,
         network.tlscert or network.tlskey: they follow from other fields; remove the key
+    - expression: >-
+        !has(object.spec.edition) || !object.spec.edition.matches('(?i)standard') || !has(dyn(object.spec).secondaryConnections)
+        || string(dyn(object.spec).secondaryConnections) in ['No', 'false']
+      message: >-
+        spec.secondaryConnections must be No with edition Standard, whose secondaries cannot be read; leave it out, or set spec.edition
+        to Enterprise
+    - expression: >-
+        !has(object.spec.twin) || !has(dyn(object.spec).secondaryConnections) || string(dyn(object.spec).secondaryConnections) == 'All'
+      message: spec.twin needs spec.secondaryConnections All, because the operator reads the copies; leave that out
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

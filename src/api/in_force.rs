@@ -1,6 +1,6 @@
 //! The settings that are in force while a spec is invalid: each part with an error is taken from the last valid spec.
 
-use super::{AvailabilityGroup, FieldErrors, parse, parse::parse_leniently};
+use super::{AvailabilityGroup, FieldErrors, parse, parse::parse_leniently, size};
 use crate::model::Group;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
@@ -23,7 +23,7 @@ fn part_of(field: &str) -> Part {
     match field.trim_start_matches("spec.").split(['.', '[']).next() {
         Some("databases" | "restoreFrom" | "twin") => Part::Databases,
         Some("backup") => Part::Backup,
-        Some("logins") => Part::Logins,
+        Some("logins" | "disableSa") => Part::Logins,
         Some("failover") => Part::Failover,
         Some("services" | "upgradesFrom") => Part::Services,
         Some("certificateRotation") => Part::Certificates,
@@ -44,6 +44,8 @@ pub struct InForce {
 
 /// Reads a group whose spec may be invalid. `last_valid` is an earlier [`InForce::spec`]; the default is in the status.
 pub fn in_force(object: &AvailabilityGroup, last_valid: Option<&str>, prepare_image: &str) -> InForce {
+    let shrunk = shrunk(object);
+    let object = shrunk.as_ref().unwrap_or(object);
     let (group, errors) = parse_leniently(object, prepare_image);
     if errors.0.is_empty() {
         return InForce { group, spec: Some(json!(object.spec).to_string()), error: None };
@@ -64,6 +66,14 @@ pub fn in_force(object: &AvailabilityGroup, last_valid: Option<&str>, prepare_im
     InForce { group: Some(group), spec: None, error: Some(error) }
 }
 
+/// An object that is too large, as the watch delivers it. One that was read directly has to give the same result.
+fn shrunk(object: &AvailabilityGroup) -> Option<AvailabilityGroup> {
+    let mut spec = json!(object.spec);
+    let mut metadata = object.metadata.clone();
+    let spec = size::shrink(&mut spec, &mut metadata).then(|| serde_json::from_value(spec))?.ok()?;
+    Some(AvailabilityGroup { metadata, spec, status: object.status.clone() })
+}
+
 /// Takes more and more parts from the last valid spec, until the whole is valid.
 fn mix(object: &AvailabilityGroup, last: &str, errors: &FieldErrors, prepare_image: &str) -> Option<(Group, String)> {
     let last: Map<String, Value> = serde_json::from_str(last).ok()?;
@@ -80,7 +90,9 @@ fn mix(object: &AvailabilityGroup, last: &str, errors: &FieldErrors, prepare_ima
         let kept = last.iter().filter(|(field, _)| stalled.contains(&part_of(field)));
         let taken = present.iter().filter(|(field, _)| !stalled.contains(&part_of(field)));
         let spec: Value = kept.chain(taken).map(|(field, value)| (field.clone(), value.clone())).collect();
-        let mixed = AvailabilityGroup { spec: serde_json::from_value(spec).ok()?, ..object.clone() };
+        let mut mixed = AvailabilityGroup { spec: serde_json::from_value(spec).ok()?, ..object.clone() };
+        // They name the fields that were too large.
+        mixed.metadata.annotations = None;
         let mut more = match parse(&mixed, prepare_image) {
             Ok(group) => return Some((group, json!(mixed.spec).to_string())),
             Err(errors) => parts(&errors),
@@ -115,6 +127,7 @@ mod tests {
         let backup = json!({ "store": { "endpoint": "s3", "bucket": "b", "secretName": "s" }, "schedule": "never" });
         let update = json!({ "window": { "schedule": "never", "minutes": 60 } });
         let two = json!([{ "name": "orders" }, { "name": "stock" }]);
+        let large = json!({ "annotations": { "a": "x".repeat(size::LARGEST) } });
         // What is changed at once, and what of it is in force.
         let table = [
             (
@@ -124,6 +137,7 @@ mod tests {
             (json!({ "update": update, "image": "sql:2", "databases": two }), json!({ "databases": two })),
             (json!({ "restoreFrom": {}, "databases": two, "image": "sql:2" }), json!({ "image": "sql:2" })),
             (json!({ "backup": backup, "restoreFrom": {}, "databases": two }), json!({})),
+            (json!({ "pod": large, "image": "sql:2", "databases": two }), json!({ "databases": two })),
             (json!({ "databases": [], "paused": true }), json!({ "paused": true })),
             (json!({ "image": "", "failover": { "mode": "Manual" } }), json!({ "failover": { "mode": "Manual" } })),
         ];

@@ -6,6 +6,7 @@ pub mod condition;
 mod crd;
 mod in_force;
 pub mod parse;
+pub mod size;
 mod upgrade;
 pub mod v1alpha1;
 

@@ -12,6 +12,7 @@ pub use names::LONGEST_NAME;
 pub use upgrade::{parse_geo, parse_upgrade};
 pub use validator::{FieldError, FieldErrors};
 
+use super::size;
 use super::v1alpha1::{AvailabilityGroup, AvailabilityGroupSpec, pods::DeletionPolicy, status::Effective};
 use crate::model::{
     Database, Group, GroupName, Mode, ReplicaName, SecondaryConnections,
@@ -48,6 +49,11 @@ pub(super) fn parse_leniently(object: &AvailabilityGroup, prepare_image: &str) -
         "read the licence terms of SQL Server and accept them",
     );
     check_counts(&mut validator, spec);
+    for field in size::emptied(&object.metadata) {
+        let message = format!("is too large: a whole spec may have {} KiB", size::LARGEST / 1_024);
+        validator.reject(format!("spec.{field}"), message, "shorten it");
+    }
+    let rotation = spec.certificate_rotation.as_ref().map(|word| validator.text("spec.certificateRotation", word));
     let group = name.map(|name| Group {
         replicas: replicas(&name, spec),
         namespace: object.metadata.namespace.clone().unwrap_or_default(),
@@ -66,7 +72,8 @@ pub(super) fn parse_leniently(object: &AvailabilityGroup, prepare_image: &str) -
         }),
         failover: failover(&mut validator, spec),
         update: pods::update(&mut validator, spec),
-        certificate_rotation: names::certificate_rotation(&mut validator, spec.certificate_rotation.as_deref()),
+        certificate_rotation: names::certificate_rotation(&mut validator, rotation.as_deref()),
+        disable_sa: spec.disable_sa.unwrap_or_default(),
         paused: spec.paused.unwrap_or_default(),
         pods: pods(&mut validator, spec, &name, prepare_image),
         failover_only: !validator.0.is_empty(),

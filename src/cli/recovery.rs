@@ -221,6 +221,7 @@ fn manifest(group: AvailabilityGroup, name: &str, from: RestoreFrom) -> Result<S
         update: old.update,
         backup: old.backup,
         admin_secret: old.admin_secret,
+        disable_sa: old.disable_sa,
         storage: old.storage,
         resources: old.resources,
         pod: old.pod,

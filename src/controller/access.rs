@@ -180,19 +180,22 @@ pub async fn read(kube: &Kube, group: &Group, known: Option<&Access>, wall: Time
     let trust = read.trust(kube, group, earlier, wall).await;
     let mut version = format!("sa {sa_at}; operator {ours_at}");
     let mut logins = BTreeMap::new();
+    let resource_version = |login: &str, at: &str| Some((login.to_owned(), at.split_once('/')?.1.to_owned()));
+    let mut password_versions = BTreeMap::from_iter(resource_version("sa", &sa_at));
     for login in &group.logins {
         let (name, key) = &login.password_secret;
         let needed_by = (login.name.as_str() != LOGIN).then(|| format!("login {}", login.name));
         if let Ok((secret, at)) = read.secret(kube, group, name, &[key], needed_by.as_deref()).await {
             logins.extend(password(&secret, key).map(|password| (login.name.clone(), password)));
             version.push_str(&format!("; {} {at}", login.name));
+            password_versions.extend(needed_by.and(resource_version(login.name.as_str(), &at)));
         }
     }
     if let (Some(authorities), Some(look), Some(act)) =
         (trust.present(), password(&ours, "look"), password(&ours, "act"))
     {
         let admin = password(&ours, "admin");
-        read.access = Some(Access { authorities, trust, look, act, admin, sa, logins, version });
+        read.access = Some(Access { authorities, trust, look, act, admin, sa, logins, version, password_versions });
     }
     read
 }

@@ -256,7 +256,8 @@ fn has_own_reason(step: &Step, error: &Error) -> bool {
     /// 41104: the replica is not accepted back yet. 988: too few copies are synchronized for a CHECKPOINT.
     const WAITS: [i32; 2] = [41_104, 988];
     let number = error.number().unwrap_or_default();
-    let is_taken = number == guard::TAKEN && matches!(step, Step::Twin { .. } | Step::SetPasswords { .. });
+    let is_taken = number == guard::TAKEN
+        && matches!(step, Step::Twin { .. } | Step::SetPasswords { .. } | Step::DisableSa { .. });
     error.is_login_refused()
         || guard::ALL.contains(&number) && step.proof().is_none() && number != guard::BUSY && !is_taken
         || WAITS.contains(&number)

@@ -1,5 +1,6 @@
 //! Events for the changes of a status. Each transition gives one event, which is sent after the new status was written.
 
+use super::update::revision_of;
 use crate::{
     api::v1alpha1::{AvailabilityGroupStatus, status::ReplicaStatus},
     decide::{Observation, Reason, update::afterwards},
@@ -17,6 +18,13 @@ pub fn between(
         let known = before.databases.iter().any(|old| old.name == database.name && old.known);
         if !known {
             events.push((Reason::DatabaseAdded, format!("{} is in the group", database.name)));
+        }
+    }
+    for (login, version) in &after.password_versions {
+        if before.password_versions.get(login).is_some_and(|old| old != version) {
+            let message =
+                format!("every replica has the password of {login} from resourceVersion {version} of its Secret");
+            events.push((Reason::PasswordChanged, message));
         }
     }
     let last = after.last_failover.as_ref().filter(|last| !last.steps.is_empty());
@@ -45,11 +53,17 @@ pub fn completed(
     before: &AvailabilityGroupStatus,
     after: &AvailabilityGroupStatus,
     observation: &Observation,
-) -> Option<String> {
+) -> Option<(Reason, String)> {
     let update = before.update.as_ref().filter(|_| after.update.is_none())?;
     let now = observation.at / 1_000;
     let began = update.since.as_ref().map_or(now, |since| since.0.as_second());
     let took = |from: i64, to: i64| format!("{:#}", jiff::SignedDuration::from_secs((to - from).max(0)));
+    let revision = observation.record.as_ref().map(|record| revision_of(&observation.group, record.primary()));
+    if revision.is_some() && revision == update.from_revision {
+        let message =
+            format!("the update was taken back: every pod has its former settings after {}", took(began, now));
+        return Some((Reason::UpdateReverted, message));
+    }
     let mut parts = vec![format!("every pod has the settings of the spec after {}", took(began, now))];
     let last = after.last_failover.as_ref().and_then(|last| Some((last, last.at.as_ref()?.0.as_second())));
     if let Some((last, at)) = last.filter(|(_, at)| *at >= began) {
@@ -60,7 +74,7 @@ pub fn completed(
         parts.push(format!("SQL Server is {to} instead of {from}"));
         parts.extend(afterwards(observation));
     }
-    Some(parts.join("; "))
+    Some((Reason::UpdateCompleted, parts.join("; ")))
 }
 
 fn replicas(before: &AvailabilityGroupStatus, after: &AvailabilityGroupStatus, new: &[&str]) -> Vec<(Reason, String)> {

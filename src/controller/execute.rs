@@ -8,7 +8,7 @@ use crate::{
     k8s,
     leader::Permits,
     model::ReplicaName,
-    sql::{Batch, Error},
+    sql::{Batch, Error, Login, statement::grant_control},
     telemetry::{Health, metrics::Outcome},
 };
 use futures::future::join_all;
@@ -198,7 +198,13 @@ impl<S> Running<S> {
                 if permits.permit().is_none() {
                     return Err(Error::Retry("this process does not lead any more".into()));
                 }
-                instances.run(&replica, batch).await?;
+                let answer = instances.run(&replica, batch).await;
+                // A link gets this right when it is first needed. The step reports its own refusal, and is planned again.
+                let lacks_right = batch.login == Login::Act && answer.as_ref().is_err_and(Error::is_right_missing);
+                if lacks_right && permits.permit().is_some() {
+                    let _ = instances.run(&replica, &grant_control()).await;
+                }
+                answer?;
             }
             Ok(())
         };

@@ -7,7 +7,7 @@ use crate::{
         Answer, Batch, Error, Login, Secret, Servers, Target,
         error::LOGON_TRIGGER,
         password_on,
-        statement::{PROGRAM, grant_control, name},
+        statement::{PROGRAM, name},
     },
     telemetry::Health,
 };
@@ -40,6 +40,8 @@ pub struct Access {
     pub logins: BTreeMap<LoginName, Secret>,
     /// Identifies the versions of the Secrets from which all of this was read.
     pub version: String,
+    /// The resourceVersions of the Secrets of `sa` and of application logins, by login.
+    pub password_versions: BTreeMap<String, String>,
 }
 
 impl Access {
@@ -108,16 +110,6 @@ impl Instances {
             if !answer.as_ref().is_err_and(|error| error.is_login_refused() || is_fenced(error)) {
                 break;
             }
-        }
-        // A link, and a group on which it is missing, get this right when it is first needed. The step is planned again.
-        if batch.login == Login::Act
-            && answer.as_ref().is_err_and(Error::is_right_missing)
-            && let Some(admin) = &present.admin
-        {
-            let grant = grant_control();
-            let password = password_on(replica.as_str(), admin);
-            let target = self.target(present, replica, (name::ADMIN, &password), None, PROGRAM);
-            let _ = self.servers.run(&target, &grant.text, grant.within).await;
         }
         answer
     }

@@ -14,6 +14,7 @@ mod events;
 mod execute;
 mod failures;
 mod figures;
+mod free_space;
 mod image;
 mod in_flight;
 mod instances;

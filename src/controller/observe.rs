@@ -154,6 +154,7 @@ async fn observation(
         routed: snapshot.routed(),
         request: snapshot.request.as_ref().map(|request| request_of(request, wall)),
         passwords: instances.access.as_ref().map(|access| access.version.clone()).unwrap_or_default(),
+        password_versions: instances.access.as_ref().map(|access| access.password_versions.clone()).unwrap_or_default(),
         protection: protection::known(state.last_status.get().or(object.status.as_ref()), &snapshot.backups),
         certificates: state.credentials.endpoint_certificates(),
         ..Observation::new((**group).clone())
@@ -194,7 +195,7 @@ fn add_object(observation: &mut Observation, object: &AvailabilityGroup, state: 
     observation.update = UpdateFacts { crowded: observation.update.crowded, ..state.update.facts(object, group, wall) };
     observation.update.unusable_secrets = state.credentials.unusable_for_pods(group);
     observation.odd_passwords = state.credentials.odd_passwords();
-    observation.fullest_volume = state.queries.fullest_volume();
+    observation.fullest_volume = state.queries.free_space.fullest();
     observation.pending_volume = state.applied.pending_volume();
     observation.postponed = state.applied.is_postponed(object, group);
     forget_original(observation);

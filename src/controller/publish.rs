@@ -129,7 +129,7 @@ fn announce_changes<'a>(
 ) {
     let joined =
         accepted.filter_map(|step| if let Step::Join { replica, .. } = step { Some(replica.as_str()) } else { None });
-    let completed = events::completed(before, status, observation).map(|message| (Reason::UpdateCompleted, message));
+    let completed = events::completed(before, status, observation);
     for (reason, message) in events::between(before, status, &joined.collect::<Vec<_>>()).into_iter().chain(completed) {
         writes.announce(reason, &message);
     }

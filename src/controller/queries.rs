@@ -3,10 +3,11 @@
 use super::{
     background::{Background, SELDOM, Task, ended},
     failures::Failures,
+    free_space::FreeSpace,
     instances::{Instances, query},
 };
 use crate::{
-    decide::observation::{DatabaseUser, Facts, LogBackup, Volume},
+    decide::observation::{DatabaseUser, Facts, LogBackup},
     model::{DatabaseName, LoginName, ReplicaName, name::is_same},
     sql::{Batch, probe},
 };
@@ -17,6 +18,7 @@ use std::{
 
 const USERS: &str = "reading the users of its databases";
 const LOG_BACKUPS: &str = "reading when its logs were backed up";
+const FREE_SPACE: &str = "reading the free space of its volumes";
 /// How long a pass waits for the users, and for the log backups.
 const PATIENCE: Duration = Duration::from_millis(150);
 
@@ -36,8 +38,7 @@ pub struct Queries {
     reading_users: Option<Task<Users>>,
     /// Log backups of the databases, as a primary reported them last, and the last error.
     log_backups: Background<(Option<LogBackups>, Option<String>)>,
-    /// The fullest volume of a primary. No pass is made for it alone.
-    volume: Background<(ReplicaName, Volume)>,
+    pub free_space: FreeSpace,
     /// Logins that were taken out of the spec, and whether each of them still exists on a replica.
     unlisted_logins: Background<BTreeMap<LoginName, bool>>,
 }
@@ -57,7 +58,7 @@ impl Queries {
         failures: &mut Failures,
     ) {
         let Some((primary, facts)) = primary else {
-            return [USERS, LOG_BACKUPS].into_iter().for_each(|work| failures.work(work, None));
+            return [USERS, LOG_BACKUPS, FREE_SPACE].into_iter().for_each(|work| failures.work(work, None));
         };
         let alike = |wanted: &DatabaseName| {
             let online = facts.databases.iter().filter(|(_, facts)| facts.state == "ONLINE").map(|(name, _)| name);
@@ -75,11 +76,7 @@ impl Queries {
             }
         }
         failures.work(LOG_BACKUPS, self.read_log_backups(instances, primary).await);
-        self.volume.ask(SELDOM, || fullest_volume(instances.clone(), primary.clone())).await;
-    }
-
-    pub fn fullest_volume(&self) -> Option<(ReplicaName, Volume)> {
-        self.volume.get().cloned()
+        failures.work(FREE_SPACE, self.free_space.ask(instances, primary).await);
     }
 
     /// Adds the users to the answer of a replica, if they were read there.
@@ -141,11 +138,6 @@ impl Queries {
         known.ask(SELDOM, || existing_logins(instances.clone(), logins.clone())).await;
         logins.into_iter().filter(|name| exists(known, name) != Some(false)).collect()
     }
-}
-
-async fn fullest_volume(instances: Instances, primary: ReplicaName) -> Option<(ReplicaName, Volume)> {
-    let answer = instances.query_aside(&primary, probe::FULLEST_VOLUME).await.ok()?;
-    Some((primary, probe::read_volume(&answer)?))
 }
 
 /// This is separate from the probes, because a database may be locked.

@@ -24,7 +24,10 @@ use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::{Condition, Time},
     jiff::Timestamp,
 };
-use std::{collections::BTreeSet, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 use tokio::time::Instant;
 
 /// The previous status.
@@ -94,13 +97,14 @@ pub fn status(
         conditions: renew(old, conditions, generation, wall),
         primary: report.primary.as_ref().map(ToString::to_string),
         synced: Some(report.synced.clone()),
-        quorum: Some(quorum),
+        quorum: observation.record.is_some().then_some(quorum),
         connected: Some(format!("{connected}/{}", observation.group.replicas.len())),
         sequence_number: report.sequence_number.clone(),
         version: report.version.clone(),
         replicas: report.replicas.clone(),
         databases: databases(observation, report, before),
         logins: logins(observation),
+        password_versions: password_versions(observation, before),
         election: None,
         upgrade: None,
         twin: of_twin.map(|report| twin::status(observation, &report, before)),
@@ -185,6 +189,14 @@ fn logins(observation: &Observation) -> Vec<String> {
     listed.chain(unlisted).collect::<BTreeSet<_>>().into_iter().collect()
 }
 
+/// A login keeps its entry until every replica is known to have another password.
+fn password_versions(observation: &Observation, before: Before<'_>) -> BTreeMap<String, String> {
+    let mut versions = before.map(|status| status.password_versions.clone()).unwrap_or_default();
+    versions.retain(|name, _| name == "sa" || observation.group.logins.iter().any(|login| login.name.as_str() == name));
+    versions.extend(decide::setup::passwords_in_force(observation));
+    versions
+}
+
 /// The last log backup. An operator that has not read it yet keeps the value from the previous status.
 fn last_log_backup(name: &str, observation: &Observation, before: Before<'_>) -> Option<Time> {
     let read = observation.log_backups.iter().flatten().find(|(known, _)| known.as_str() == name);
@@ -198,7 +210,13 @@ fn last_log_backup(name: &str, observation: &Observation, before: Before<'_>) ->
 fn update(observation: &Observation, report: &Report, before: Before<'_>, wall: Timestamp) -> Option<Update> {
     let progress = report.update.as_ref()?;
     let before = before.and_then(|status| status.update.as_ref());
+    let outdated_revision = || {
+        let primary = observation.record.as_ref()?.primary();
+        let revision = observation.replicas.get(primary)?.pod.revision.clone();
+        revision.filter(|revision| *revision != revision_of(&observation.group, primary))
+    };
     Some(Update {
+        from_revision: before.map_or_else(outdated_revision, |update| update.from_revision.clone()),
         since: before.and_then(|update| update.since.clone()).or(Some(Time(wall))),
         from: before.and_then(|update| update.from.clone()).or_else(|| report.version.clone()),
         to: progress.to.clone(),
@@ -233,6 +251,7 @@ pub fn last_failover(observation: &Observation, record: &Election, parts: &[(Par
     let kind = match (&record.cause.forced, record.cause.planned) {
         (Some(_), _) => "Forced",
         (None, true) => "Planned",
+        (None, false) if record.cause.from.as_ref() == Some(record.primary()) => "Restart",
         (None, false) => "Unplanned",
     };
     let numbers: Vec<_> = observation.members().map(|(name, _, group)| format!("{name} at {}", group.number)).collect();

@@ -5,7 +5,7 @@
 
 use super::wakeups::Key;
 use crate::{
-    api::AvailabilityGroup,
+    api::{AvailabilityGroup, size},
     model::format::{self, TooNew},
     resources,
 };
@@ -31,7 +31,10 @@ pub struct WatchedGroup {
 
 impl WatchedGroup {
     pub fn new(object: DynamicObject) -> Self {
-        let object = stripped(object);
+        let mut object = stripped(object);
+        if let Some(spec) = object.data.get_mut("spec") {
+            size::shrink(spec, &mut object.metadata);
+        }
         let meta = object.meta();
         Self {
             json: serde_json::to_string(&object).unwrap_or_default().as_str().into(),
@@ -106,11 +109,12 @@ pub fn group_of(meta: &ObjectMeta) -> Option<Key> {
     Some((meta.namespace.clone()?, meta.labels.as_ref()?.get(resources::GROUP)?.clone()))
 }
 
-/// An object without field managers, labels, annotations and owners, which nothing reads from a store. They may be large.
+/// An object without field managers, labels, annotations, finalizers and owners, which nothing reads from a store. They may be large.
 pub fn stripped<K: Resource>(mut object: K) -> K {
     let meta = object.meta_mut();
     (meta.managed_fields, meta.annotations, meta.owner_references) = (None, None, None);
     meta.labels = None;
+    meta.finalizers = None;
     object
 }
 
@@ -122,9 +126,9 @@ mod tests {
     #[test]
     fn a_group_is_kept_without_what_anybody_may_write_beside_it_even_if_it_cannot_be_read() {
         let metadata = json!({ "name": "orders", "annotations": { "of-a-tenant": "x".repeat(250_000) }, "labels": { "of-a-tenant": "x".repeat(63) } });
-        let object = json!({ "metadata": metadata, "spec": { "image": 7 } });
+        let object = json!({ "metadata": metadata, "spec": { "image": 7, "pod": { "affinity": { "a": "x".repeat(1_200_000) } } } });
         let kept = WatchedGroup::new(serde_json::from_value(object).unwrap());
-        assert!(kept.json.len() < 100, "{}", kept.json);
+        assert!(kept.json.len() < 150, "{}", kept.json);
         let parsed = kept.parse().unwrap();
         assert!(parsed.0.is_err() && parsed.name_any() == "orders");
     }

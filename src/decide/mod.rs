@@ -40,7 +40,7 @@ pub mod saved;
 mod serving;
 pub mod session_timeout;
 mod settle;
-mod setup;
+pub mod setup;
 mod spread;
 mod step;
 mod switchover;

@@ -93,10 +93,13 @@ pub struct Observation {
     /// The versions of the Secrets from which the passwords were read, without the passwords. Empty: not read yet.
     #[serde(default)]
     pub passwords: String,
+    /// The resourceVersions of those Secrets, by login.
+    #[serde(default)]
+    pub password_versions: BTreeMap<String, String>,
     /// The logins whose Secrets have a line end or a byte order mark in the password.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub odd_passwords: Vec<String>,
-    /// The fullest volume of the primary, as of the last minute.
+    /// The fullest volume of the group, as of the last minutes.
     pub fullest_volume: Option<(ReplicaName, Volume)>,
     /// A sentence about a claim that does not have the size of the spec yet.
     pub pending_volume: Option<String>,
@@ -273,6 +276,7 @@ impl Observation {
             upgrade_gone: false,
             request: None,
             passwords: String::new(),
+            password_versions: BTreeMap::new(),
             odd_passwords: Vec::new(),
             fullest_volume: None,
             pending_volume: None,

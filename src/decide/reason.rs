@@ -215,6 +215,10 @@ reasons! {
         "Every pod has the image and the settings of the spec.",
         "Nothing more.",
         "Nothing.";
+    UpdateReverted: Note,
+        "The spec was changed back during an update, and every pod has its former settings.",
+        "Nothing more.",
+        "Nothing.";
     ReplicasDiffer: Note,
         "The group has other replicas than the spec.",
         "Adds and removes them one by one; not while a staged upgrade is under way.",
@@ -324,7 +328,7 @@ reasons! {
         "Leaves the option as it is.",
         "Set `DELAYED_DURABILITY = DISABLED`, unless you accept that.";
     VolumeNearlyFull: Warning,
-        "A volume of the primary has less than a tenth free.",
+        "A volume has less than a tenth free.",
         "Checks it each minute.",
         "Raise its size in `spec.storage`, and see that logs are backed up.";
     VolumePending: Warning,
@@ -359,6 +363,10 @@ reasons! {
         "The log of a database was not backed up for a day.",
         "Nothing: the group has no `spec.backup`.",
         "Set `spec.backup`, or back the log up yourself; without it the log grows for ever.";
+    ScriptUserLeft: Warning,
+        "The database user of an upgrade's script still owns what it has created, such as a certificate. It has no login.",
+        "Nothing: a change of the owner would drop the permissions on those objects.",
+        "Give them to `dbo` with `ALTER AUTHORIZATION`, grant their permissions again, and `DROP USER`.";
     UnlistedLogin: Warning,
         "A login was taken out of `spec.logins` and still exists, with all its rights.",
         "Nothing: it may own objects, or somebody may still use it.",
@@ -427,6 +435,10 @@ reasons! {
         "A replica does not get back to the primary, whose endpoint is restarted for it.",
         "Both endpoints stop for three seconds; other secondaries lose their connection for some more.",
         "Nothing.";
+    PasswordChanged: Note,
+        "The Secret of a login has changed, and every replica has its password.",
+        "Shows the Secret's resourceVersion in `status.passwordVersions`.",
+        "Have clients use the new password.";
     RoleTaken: Note,
         "A user has a fixed database role that the spec does not list.",
         "Takes the role from the user.",

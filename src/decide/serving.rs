@@ -69,6 +69,7 @@ pub fn maintain(view: &View<'_>) -> Plan {
     steps.extend(store_settled(view, &record));
     if has_spec {
         steps.extend(setup::rotate(view));
+        steps.extend(setup::disable_sa(view.observation));
         steps.extend(databases::steps(view));
         steps.extend(logins::steps(view));
     }

@@ -143,6 +143,25 @@ pub fn passwords(observation: &Observation) -> Vec<Step> {
     others.map(|(name, _)| Step::SetPasswords { replica: name.clone(), version: version.clone() }).collect()
 }
 
+/// The logins that have the password of their Secret on every replica, each with the version of that Secret.
+pub fn passwords_in_force(observation: &Observation) -> Vec<(String, String)> {
+    let has = |replica: &Replica, login: &str| {
+        let Some(facts) = replica.facts() else { return false };
+        let exists = login == "sa" || facts.logins.keys().any(|name| name.as_str() == login);
+        facts.stored.passwords.as_ref() == Some(&observation.passwords) && (exists || !replica.mode.holds_data())
+    };
+    let versions = observation.password_versions.clone().into_iter();
+    versions.filter(|(login, _)| observation.wanted().all(|(_, replica)| has(replica, login))).collect()
+}
+
+/// Disables `sa` on members, if the spec asks for it.
+pub fn disable_sa(observation: &Observation) -> Vec<Step> {
+    let is_due =
+        |facts: &Facts| observation.group.disable_sa && facts.server.is_sa_enabled && !facts.setup.lacks_logins;
+    let members = observation.members().filter(|(_, facts, _)| is_due(facts));
+    members.map(|(name, ..)| Step::DisableSa { replica: name.clone() }).collect()
+}
+
 /// A message about instances that refuse every administrator the operator knows.
 pub fn refused(observation: &Observation) -> Option<(Reason, String)> {
     let answering = observation.replicas.iter().filter(|(_, replica)| !matches!(replica.probe, Probe::Silent { .. }));

@@ -137,6 +137,8 @@ pub enum Step {
     JoinOldCopy { replica: ReplicaName, database: DatabaseName, id: String },
     /// `DROP DATABASE` for such a copy, under the same conditions.
     DropOldCopy { replica: ReplicaName, proof: Proof, id: String },
+    /// `ALTER LOGIN [sa] DISABLE`, if the operator has logged in as its own administrator.
+    DisableSa { replica: ReplicaName },
     /// Turns the server option `contained database authentication` on.
     AllowContained { replica: ReplicaName },
     /// `CHECKPOINT` in a database, on the primary.
@@ -294,6 +296,7 @@ impl Step {
             | Self::JoinOldCopy { replica, .. }
             | Self::DropOldCopy { replica, .. }
             | Self::AllowContained { replica }
+            | Self::DisableSa { replica }
             | Self::Checkpoint { replica, .. }
             | Self::Resume { replica, .. }
             | Self::EnsureLogin { replica, .. }

@@ -6,6 +6,7 @@ use super::{
     logins, migration,
     observation::Failing,
     removed, routing,
+    upgrade::sql_step::RUNNER,
 };
 use crate::model::LoginName;
 use std::{
@@ -55,6 +56,7 @@ pub fn warnings(view: &View<'_>) -> Vec<(Reason, String)> {
     warnings.extend(view.observation.pending_volume.clone().map(|message| (Reason::VolumePending, message)));
     warnings.extend(overdue(view).map(|message| (Reason::LogBackupOverdue, message)));
     warnings.extend(unlisted(&view.observation.unlisted_logins).map(|message| (Reason::UnlistedLogin, message)));
+    warnings.extend(script_users(view).map(|message| (Reason::ScriptUserLeft, message)));
     warnings.extend(odd_passwords(view).map(|message| (Reason::PasswordHasLineEnd, message)));
     warnings.extend(failing(&view.observation.failing).map(|message| (Reason::StepFails, message)));
     warnings.extend(logins::differing_logins(view).map(|message| (Reason::LoginsDiffer, message)));
@@ -130,6 +132,19 @@ fn unlisted(logins: &BTreeSet<LoginName>) -> Option<String> {
         "spec.logins no longer has {}, which can still connect with all rights; to end that: DROP LOGIN {} on every replica",
         list(logins)?,
         logins.first()?.quoted(),
+    ))
+}
+
+fn script_users(view: &View<'_>) -> Option<String> {
+    let primary = view.observation.primary().filter(|_| view.observation.upgrade.is_none())?;
+    let left = primary.databases.iter().flat_map(|(database, facts)| {
+        let users = facts.users.iter().flat_map(BTreeMap::keys).filter(|user| user.starts_with(RUNNER));
+        users.map(move |user| format!("{user} in {database}"))
+    });
+    Some(format!(
+        "the script of an upgrade has left user {}, without a login; to end that: give what it owns to dbo with ALTER \
+         AUTHORIZATION, grant the permissions on that again, and DROP USER",
+        list(left)?
     ))
 }
 

@@ -34,6 +34,8 @@ pub struct Group {
     pub databases: Vec<Database>,
     /// The logins of applications, in the order of the spec, and the one that takes backups.
     pub logins: Vec<Login>,
+    #[serde(default)]
+    pub disable_sa: bool,
     /// Which clients may connect to secondaries.
     pub secondary_connections: SecondaryConnections,
     /// When the operator promotes a replica without being asked.

@@ -107,6 +107,7 @@ fn read_server(rows: &[Row]) -> Result<Server, String> {
         edition: short("edition")?,
         collation: short("collation")?,
         allows_contained: row.number("allows_contained")? == Some(1),
+        is_sa_enabled: row.number("sa_enabled")? == Some(1),
         hadr_enabled: row.number("hadr_enabled")? == Some(1),
         uptime,
         started: row.millisecond("utc_now")?.ok_or("GETUTCDATE() is NULL")? - uptime,

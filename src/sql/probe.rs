@@ -143,6 +143,7 @@ SELECT CAST(SERVERPROPERTY('ServerName') AS nvarchar(128)) AS server_name,
        CAST(SERVERPROPERTY('Collation') AS nvarchar(128)) AS collation,
        CAST(SERVERPROPERTY('IsHadrEnabled') AS int) AS hadr_enabled,
        (SELECT CAST(c.value_in_use AS int) FROM sys.configurations AS c WHERE c.configuration_id = 16393) AS allows_contained,
+       (SELECT COUNT(*) FROM sys.server_principals AS p WHERE p.name = N'sa' AND p.is_disabled = 0) AS sa_enabled,
        i.ms_ticks - i.sqlserver_start_time_ms_ticks AS uptime, GETUTCDATE() AS utc_now,
        (SELECT MAX(DATEDIFF(second, q.start_time, GETDATE())) FROM sys.dm_exec_requests AS q
         WHERE q.command = N'BACKUP DATABASE') AS backup_for
@@ -313,7 +314,7 @@ pub fn read_reports(answer: &[Vec<Row>]) -> BTreeMap<DatabaseName, Reported> {
     answer.last().into_iter().flatten().map(Cells).filter_map(read).collect()
 }
 
-/// Reads the volume of the system databases: database 1 is `master`. It runs apart from the probe, before updates only.
+/// Reads the volume of the system databases: database 1 is `master`. It runs apart from the probe.
 pub const VOLUME: &str = "SELECT v.total_bytes, v.available_bytes FROM sys.dm_os_volume_stats(1, 1) AS v;";
 
 /// The same for the fullest volume that has a file of a database.

@@ -123,7 +123,7 @@ impl Metrics {
         self.parts.get_or_create(&[("part", self.label(part.into(), &deprecated::PARTS))]).observe(took.as_secs_f64());
     }
 
-    /// Counts a change of the primary: Planned, Unplanned or Forced.
+    /// Counts a change of the primary: Planned, Unplanned, Forced or Restart.
     pub fn failover(&self, kind: &str) {
         self.failovers.get_or_create(&[("kind", kind.into())]).inc();
     }

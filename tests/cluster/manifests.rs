@@ -195,6 +195,26 @@ fn settings_are_taken_as_people_write_them_unless_they_are_quorates() {
 
 #[test]
 #[ignore = "needs the lab"]
+fn words_are_taken_without_quotes_and_checked_all_the_same() {
+    let _namespace = with_policies();
+    ask(&with("certificateRotation", json!(2))).unwrap();
+    refused(&with("certificateRotation", json!("next year")), "spec.certificateRotation");
+    refused(&with("secondaryConnections", json!(true)), "ReadIntentOnly");
+    for no in [json!(false), json!("No")] {
+        let mut unreadable = with("secondaryConnections", no);
+        let mut with_twin = unreadable.clone();
+        with_twin["spec"]["twin"] = json!({ "card": "west", "firstLeader": "orders" });
+        refused(&with_twin, "spec.twin needs spec.secondaryConnections All");
+        unreadable["spec"]["edition"] = "Standard".into();
+        unreadable["spec"]["synchronous"]["replicas"] = 2.into();
+        ask(&unreadable).unwrap();
+        unreadable["spec"]["secondaryConnections"] = "All".into();
+        refused(&unreadable, "spec.secondaryConnections must be No");
+    }
+}
+
+#[test]
+#[ignore = "needs the lab"]
 fn a_secret_is_named_by_those_who_may_read_it() {
     let _namespace = with_policies();
     let logins = json!([{ "name": "shop", "passwordSecret": { "name": "of-others", "key": "password" } }]);
@@ -206,6 +226,9 @@ fn a_secret_is_named_by_those_who_may_read_it() {
     let mut wider = named.clone();
     wider["spec"]["databases"] = json!([{ "name": "orders" }, { "name": "more" }]);
     ask(&wider).unwrap();
+    let mut without_sa = wider.clone();
+    without_sa["spec"]["disableSa"] = true.into();
+    is_refused(&without_sa, "spec.disableSa");
     let changes: [fn(&mut Value); 4] = [
         |spec| spec["logins"][0]["name"] = json!("dba"),
         |spec| spec["logins"][0]["passwordSecret"]["key"] = json!("other"),

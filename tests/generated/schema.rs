@@ -133,7 +133,6 @@ fn names_editions_and_licence_are_checked() {
         refused(&standard(&[("/spec/asynchronous", json!({"replicas": 1}))]), "spec.edition Standard allows 2");
         let two = json!([{"name": "a"}, {"name": "b"}]);
         refused(&standard(&[("/spec/databases", two)]), "spec.databases must hold one database");
-        refused(&standard(&[("/spec/secondaryConnections", json!("All"))]), "spec.secondaryConnections must be No");
         accepted(&standard(&[
             ("/spec/configurationOnly", json!({"replicas": 1})),
             ("/spec/databases", json!([{"name": "a"}])),
@@ -384,7 +383,6 @@ fn a_backup_object_cannot_be_changed() {
 fn a_twin_needs_readable_copies_and_keeps_its_first_leader() {
     let twin = |first: &str| ("/spec/twin", json!({"card": "west-card", "firstLeader": first}));
     accepted(&[twin("orders")]);
-    refused(&[twin("orders"), ("/spec/secondaryConnections", json!("No"))], "spec.twin needs");
     let standard = [twin("orders"), ("/spec/edition", json!("Standard")), ("/spec/synchronous/replicas", json!(2))];
     refused(&standard, "spec.twin needs");
     let [old, new] = ["orders", "west"].map(|first| set(group(), &[twin(first)]));

@@ -19,6 +19,7 @@ mod clones;
 mod commands;
 mod connections;
 mod crashes;
+mod everyday;
 mod failover;
 mod fence;
 #[path = "../decide/fewer_facts.rs"]

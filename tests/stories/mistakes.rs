@@ -53,7 +53,7 @@ fn fields() -> Vec<(&'static str, Value, &'static str)> {
 }
 
 /// Each value of these fields means something.
-const NEVER_WRONG: [&str; 3] = ["paused", "secondaryConnections", "upgradesFrom"];
+const NEVER_WRONG: [&str; 4] = ["disableSa", "paused", "secondaryConnections", "upgradesFrom"];
 
 const OBJECTS: [(&str, &[&str]); 5] = [
     (

@@ -14,7 +14,7 @@ async fn warns(stage: &Stage, reason: &str, words: &str) {
     assert!(stage.group()["status"]["warnings"].to_string().contains(reason));
 }
 
-fn login(stage: &Stage, name: &str, password: &str) -> Value {
+pub fn login(stage: &Stage, name: &str, password: &str) -> Value {
     stage.with(("v1", "Secret"), ("shop", name), ("stringData", json!({ "password": password })));
     json!({ "name": name, "passwordSecret": { "name": name, "key": "password" } })
 }
@@ -136,6 +136,14 @@ async fn a_full_volume_is_in_the_status_and_causes_no_failover() {
     stage.writes_rows(1).await;
     stage.until("no warning", seconds(130), |stage| !stage.group().to_string().contains("VolumeNearlyFull")).await;
     assert!(stage.group()["status"]["lastFailover"].is_null());
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_volume_of_a_secondary_is_watched_too() {
+    let stage = Stage::ready(Setup::new(5_435).switch(|it| it.free_bytes = 2_049 << 20)).await;
+    let table = "CREATE DATABASE a; USE a; CREATE TABLE t (x varchar(8000)); INSERT t VALUES (REPLICATE('x', 8000));";
+    dba(&stage, "orders-2", &format!("{table}{}", "INSERT t SELECT x FROM t;".repeat(11))).await;
+    warns(&stage, "VolumeNearlyFull", "orders-2 has less than 10 %").await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -80,7 +80,7 @@ fn readers_are_led_to_synchronized_secondaries_and_never_to_a_primary() {
 
 #[tokio::test(start_paused = true)]
 async fn readers_are_led_nowhere_where_nobody_may_read_a_secondary() {
-    let stage = Stage::ready(Setup::new(122).spec(|spec| spec["secondaryConnections"] = "No".into())).await;
+    let stage = Stage::ready(Setup::new(122).spec(|spec| spec["secondaryConnections"] = false.into())).await;
     stage.pass(seconds(5)).await;
     let service = stage.plane.api.find("services", "shop", "orders-ro").unwrap();
     let led_to = crate::world::cluster::resolve::endpoints(&stage.plane.api, "shop", &service);

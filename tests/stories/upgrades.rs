@@ -467,6 +467,15 @@ async fn a_script_that_creates_a_certificate_leaves_no_login_and_holds_nothing_u
     assert_eq!(stage.is_over_within(seconds(30)).await, "Succeeded", "{}", told(&stage));
     let left = "SELECT name FROM sys.server_principals WHERE name LIKE N'quorate[_]script%'";
     assert!(stage.connection("person", "orders-v2-rw.shop.svc").run(left).await.unwrap().iter().all(Vec::is_empty));
+    let mut login = crate::ordinary::login(&stage, "reports", "Some-word-1");
+    login["databases"] = json!([{ "name": "orders" }]);
+    stage.plane.api.change("user", "availabilitygroups", "shop", "orders-v2", |group| {
+        group["spec"]["databases"] = json!([{ "name": "orders" }]);
+        group["spec"]["logins"] = json!([login]);
+    });
+    stage
+        .until("the warning", seconds(60), |stage| stage.events("ScriptUserLeft").concat().contains("in orders"))
+        .await;
 }
 
 fn upgrade_with_tool(stage: &Stage, node_selector: serde_json::Value) {

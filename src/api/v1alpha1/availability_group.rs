@@ -50,7 +50,6 @@ use std::collections::BTreeMap;
 #[x_kube(validation = Rule::new("self.synchronous.replicas + (has(self.asynchronous) ? self.asynchronous.replicas : 0) <= 9").message("spec.synchronous.replicas and spec.asynchronous.replicas together must be at most 9: SQL Server allows no more; remove replicas").field_path(".synchronous.replicas"))]
 #[x_kube(validation = Rule::new("!has(self.edition) || !self.edition.matches('(?i)standard') || self.synchronous.replicas + (has(self.asynchronous) ? self.asynchronous.replicas : 0) <= 2").message("spec.edition Standard allows 2 data replicas, and a configuration-only one beside them: its groups are basic ones; remove replicas or set spec.edition to Enterprise").field_path(".edition"))]
 #[x_kube(validation = Rule::new("!has(self.edition) || !self.edition.matches('(?i)standard') || !has(self.databases) || size(self.databases) <= 1").message("spec.databases must hold one database with edition Standard, whose groups are basic ones; make a group for each database, or set spec.edition to Enterprise").field_path(".databases"))]
-#[x_kube(validation = Rule::new("!has(self.edition) || !self.edition.matches('(?i)standard') || !has(self.secondaryConnections) || self.secondaryConnections == 'No'").message("spec.secondaryConnections must be No with edition Standard, whose secondaries cannot be read; leave it out, or set spec.edition to Enterprise").field_path(".secondaryConnections"))]
 #[x_kube(validation = Rule::new("!has(self.configurationOnly) || self.configurationOnly.replicas <= 1").message("spec.configurationOnly.replicas must be 0 or 1: SQL Server allows one; set it to 1").field_path(".configurationOnly.replicas"))]
 #[x_kube(validation = Rule::new("!has(self.requiredSynchronizedSecondariesToCommit) || (self.requiredSynchronizedSecondariesToCommit >= 0 && self.requiredSynchronizedSecondariesToCommit <= self.synchronous.replicas - 1)").message("spec.requiredSynchronizedSecondariesToCommit must be from 0 to spec.synchronous.replicas - 1; lower it, or leave it out to have it computed").field_path(".requiredSynchronizedSecondariesToCommit"))]
 #[x_kube(validation = Rule::new("(has(self.collation) ? self.collation : 'SQL_Latin1_General_CP1_CI_AS') == (has(oldSelf.collation) ? oldSelf.collation : 'SQL_Latin1_General_CP1_CI_AS')").message("spec.collation is immutable: SQL Server takes it when its system databases are made; make another group and move the databases"))]
@@ -67,7 +66,6 @@ use std::collections::BTreeMap;
 #[x_kube(validation = Rule::new("has(self.backup) || !has(self.databases) || self.databases.all(database, !has(database.restoreFrom))").message("restoreFrom of a database reads the backups of this group; set spec.backup, or remove it"))]
 #[x_kube(validation = Rule::new("!has(self.backup) || !has(self.backup.drill) || !has(self.backup.drill.verify) || (has(self.databases) && self.backup.drill.verify.all(check, self.databases.exists(database, database.name == check.database)))").message("spec.backup.drill.verify names a database that is not in spec.databases; add it there, or correct the name"))]
 #[x_kube(validation = Rule::new("!has(self.twin) || !has(self.edition) || !self.edition.matches('(?i)standard')").message("spec.twin needs distributed availability groups, which edition Standard lacks; set spec.edition to Enterprise"))]
-#[x_kube(validation = Rule::new("!has(self.twin) || !has(self.secondaryConnections) || self.secondaryConnections == 'All'").message("spec.twin needs spec.secondaryConnections All, because the operator reads the copies; leave that out"))]
 #[serde(rename_all = "camelCase")]
 pub struct AvailabilityGroupSpec {
     /// Must be true: you accept the licence terms of SQL Server.
@@ -109,8 +107,10 @@ pub struct AvailabilityGroupSpec {
     #[schemars(length(max = 100))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     pub logins: Vec<Login>,
-    /// Which clients may connect to secondaries: All, ReadIntentOnly (those with `ApplicationIntent=ReadOnly`) or "No" in quotes.
+    /// Which clients may connect to secondaries: All, ReadIntentOnly (those with `ApplicationIntent=ReadOnly`) or No.
     /// Default: All, or No with edition Standard.
+    #[serde(default, deserialize_with = "super::scalar::word_or_no")]
+    #[schemars(with = "Option<Scalar>", extend("enum" = ["All", "ReadIntentOnly", "No", false]))]
     pub secondary_connections: Option<SecondaryConnections>,
     /// When the operator promotes a secondary without being asked.
     pub failover: Option<FailoverPolicy>,
@@ -126,13 +126,14 @@ pub struct AvailabilityGroupSpec {
     pub twin: Option<Box<Twin>>,
     /// Secret with the password of `sa`. Default: the operator generates a password and stores it in the Secret `<name>-admin`.
     pub admin_secret: Option<SecretKey>,
+    /// If true, `sa` is disabled on every instance once it is set up. Quorate never enables it again. Default: false.
+    pub disable_sa: Option<bool>,
     /// Server certificate for clients. Default: the operator creates a CA for the group, which signs one.
     pub tls: Option<Tls>,
     /// A text of your choice, such as `"2026-12-02"`. When it changes, every instance creates a new certificate for its
     /// mirroring endpoint, one instance after another.
-    #[schemars(length(max = 40))]
-    #[x_kube(validation = Rule::new("self.matches('^[A-Za-z0-9.-]+$')").message("spec.certificateRotation must consist of letters, digits, '.' and '-'; write a date, such as 2026-11-29"))]
-    pub certificate_rotation: Option<String>,
+    #[schemars(extend("maxLength" = 40, "pattern" = "^[A-Za-z0-9.-]+$"))]
+    pub certificate_rotation: Option<Scalar>,
     /// Volumes of the replicas.
     pub storage: Storage,
     /// Resources of the SQL Server container. `limits.memory` is required.

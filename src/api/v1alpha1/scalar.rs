@@ -40,3 +40,9 @@ pub fn edition<'de, D: Deserializer<'de>, T: FromStr>(deserializer: D) -> Result
     };
     Option::<String>::deserialize(deserializer)?.map(read).transpose()
 }
+
+/// Reads one of some words. kubectl sends `No` without quotes as `false`.
+pub fn word_or_no<'de, D: Deserializer<'de>, T: Deserialize<'de>>(deserializer: D) -> Result<T, D::Error> {
+    let value = Value::deserialize(deserializer)?;
+    T::deserialize(if value == false { "No".into() } else { value }).map_err(D::Error::custom)
+}

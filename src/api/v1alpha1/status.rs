@@ -52,6 +52,9 @@ pub struct AvailabilityGroupStatus {
     /// Names of the logins in the spec, and of those that were taken out of it and still exist.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub logins: Vec<String>,
+    /// For `sa` and each login of the spec, the resourceVersion of its Secret whose password has reached every replica.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub password_versions: BTreeMap<String, String>,
     /// The settings in force, as JSON. While a part of the spec is invalid, that part is taken from here.
     pub last_valid_spec: Option<String>,
     /// The session timeout that the operator has set, and that it takes back when the spec has none.
@@ -153,7 +156,7 @@ pub struct LastFailover {
     pub from: Option<String>,
     /// The primary after the change.
     pub to: String,
-    /// Planned, Unplanned or Forced.
+    /// Planned, Unplanned, Forced, or Restart if the same replica became primary again.
     pub kind: String,
     /// Sequence numbers that were observed, and the replicas that did not answer.
     pub evidence: Option<String>,
@@ -240,6 +243,8 @@ pub struct Update {
     pub since: Option<Time>,
     /// The version of SQL Server that the primary had then, for example `16.0.4225.2`.
     pub from: Option<String>,
+    /// Identifies the settings that the primary's pod had then, if the update is to change them.
+    pub from_revision: Option<String>,
     /// The version of SQL Server in the image of the spec, once a node has told it.
     pub to: Option<String>,
     /// How many pods have the settings of the spec: `1/3`.

@@ -56,6 +56,8 @@ pub struct Server {
     /// The option `contained database authentication`.
     #[serde(default)]
     pub allows_contained: bool,
+    #[serde(default)]
+    pub is_sa_enabled: bool,
     /// How long the process of SQL Server has been running, in milliseconds.
     pub uptime: i64,
     /// When the process started, by the clock of the instance: milliseconds since 1970.

@@ -38,6 +38,7 @@ impl Step {
             Self::JoinOldCopy { database, .. } => &format!("joining the old copy of {database}"),
             Self::DropOldCopy { proof, .. } => &format!("dropping the old copy of {}", proof.copy.database),
             Self::AddDatabase { database, .. } => &format!("adding database {database} to the availability group"),
+            Self::DisableSa { .. } => "disabling sa",
             Self::AllowContained { .. } => "allowing contained databases",
             Self::Checkpoint { database, .. } => &format!("CHECKPOINT in database {database}"),
             Self::Resume { database, .. } => &format!("resuming database {database}"),

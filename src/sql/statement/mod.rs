@@ -103,6 +103,7 @@ pub fn batches(step: &Step, context: &Context<'_>) -> Result<Vec<Batch>, Unbuild
         Step::JoinOldCopy { database, id, .. } => one(old_copy::join(&context.group.name, database, id)),
         Step::DropOldCopy { proof, id, .. } => one(old_copy::drop(&proof.copy.database, id)),
         Step::AddDatabase { database, .. } => Ok(database::add(database, context)),
+        Step::DisableSa { .. } => one(setup::disable_sa()),
         Step::AllowContained { .. } => one(Batch::new(Login::Admin, ALLOW_CONTAINED.to_string())),
         Step::Checkpoint { database, .. } => one(database::checkpoint(database)),
         Step::Resume { database, epoch, left_behind, .. } => {

@@ -153,6 +153,14 @@ pub(super) fn passwords(version: &str, context: &Context<'_>) -> Result<Batch, U
     Ok(Batch::new(Login::Admin, lines.join("\n")))
 }
 
+/// The operator falls back on `sa` while its own administrator is refused, and must not lock itself out then.
+pub(super) fn disable_sa() -> Batch {
+    let is_needed = format!("SUSER_SNAME() <> {}", literal(name::ADMIN));
+    let message = format!("{} cannot log in; to go on: disable it, and Quorate sets it up again", name::ADMIN);
+    let guard = refuse_if(&is_needed, guard::TAKEN, &message);
+    Batch::new(Login::Admin, format!("{guard}\nALTER LOGIN {} DISABLE;", bracket(name::SA)))
+}
+
 /// Creates the endpoint. Express only accepts the role WITNESS (engine edition 4).
 fn endpoint(certificate: &str) -> String {
     let create = |role: &str| {

@@ -51,6 +51,7 @@ pub(in crate::sql) fn group() -> Group {
             health_check: Default::default(),
         },
         update: crate::model::update::Update::default(),
+        disable_sa: false,
         paused: false,
         failover_only: false,
         pods: Pods { collation: DEFAULT_COLLATION.into(), ..Pods::default() },
@@ -218,6 +219,11 @@ fn a_replica_is_added_and_removed_on_the_primary() {
 fn a_replica_with_data_is_added_without_seeding() {
     let (primary, replica) = (replica("orders-0"), replica("orders-1"));
     insta::assert_snapshot!(text(&Step::AddReplica { primary, replica, mode: Mode::Synchronous }));
+}
+
+#[test]
+fn sa_is_disabled_only_by_the_operators_own_administrator() {
+    insta::assert_snapshot!(text(&Step::DisableSa { replica: replica("orders-0") }));
 }
 
 #[test]

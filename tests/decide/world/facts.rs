@@ -30,6 +30,7 @@ impl World {
                 collation: String::new(),
                 hadr_enabled: true,
                 allows_contained: false,
+                is_sa_enabled: true,
                 uptime: (self.clock - instance.started).as_millis() as i64,
                 started: instance.started.as_millis() as i64,
                 backup_for: None,

@@ -214,6 +214,7 @@ pub fn group(synchronous: u32, configuration_only: bool) -> Group {
         protection: Default::default(),
         certificate_rotation: None,
         update: Update::default(),
+        disable_sa: false,
         paused: false,
         failover_only: false,
         pods: model::group::Pods::default(),

@@ -52,6 +52,7 @@ impl World {
         let mut observation = Observation {
             odd_passwords: vec![],
             fullest_volume: None,
+            password_versions: Default::default(),
             pending_volume: None,
             at: self.clock.as_millis() as i64,
             group: self.group.clone(),

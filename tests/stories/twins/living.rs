@@ -98,7 +98,7 @@ async fn the_link_outlives_failovers_new_replicas_certificates_and_operators_on_
         regions.takes_writes(&regions.east).await;
         regions.cut_reading(stage);
         regions.until("it cannot read its twin", 30, || has(stage, "TwinFollows", "True", "TwinUnread")).await;
-        stage.change(|spec| spec["certificateRotation"] = "2".into());
+        stage.change(|spec| spec["certificateRotation"] = 2.into());
         stage.pass(seconds(10)).await;
         let all = format!("(spec.certificateRotation: 2): {}; waiting for", stage.replicas().join(", "));
         regions.check(stage.message("Ready").contains(&all), "a certificate was replaced that the twin may not import");
