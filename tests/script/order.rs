@@ -66,6 +66,52 @@ GO
 }
 
 #[tokio::test(start_paused = true)]
+async fn scripts_in_the_forms_of_sqlpackage_and_ef_core_run_as_they_are() {
+    let stage = Stage::promoted().await;
+    let of_sqlpackage = r#"GO
+SET ANSI_NULLS, ANSI_PADDING, ANSI_WARNINGS, ARITHABORT, CONCAT_NULL_YIELDS_NULL, QUOTED_IDENTIFIER ON;
+SET NUMERIC_ROUNDABORT OFF;
+GO
+:setvar DatabaseName "shop"
+:setvar DefaultDataPath "C:\Data\"
+GO
+:on error exit
+GO
+:setvar __IsSqlCmdEnabled "True"
+GO
+IF N'$(__IsSqlCmdEnabled)' NOT LIKE N'True'
+    BEGIN
+        SET NOEXEC ON;
+    END
+GO
+USE [$(DatabaseName)];
+GO
+EXECUTE sp_dropextendedproperty @name = N'quorate_stage';
+GO
+INSERT INTO [dbo].[log] ([word]) VALUES (N'published');
+GO
+"#;
+    let of_ef_core = "IF OBJECT_ID(N'[__EFMigrationsHistory]') IS NULL
+BEGIN
+    CREATE TABLE [__EFMigrationsHistory] ([MigrationId] nvarchar(150) NOT NULL, CONSTRAINT [PK_History] PRIMARY KEY ([MigrationId]));
+END;
+GO
+BEGIN TRANSACTION;
+GO
+IF NOT EXISTS (SELECT * FROM [__EFMigrationsHistory] WHERE [MigrationId] = N'1_First')
+BEGIN
+    EXEC(N'INSERT INTO [log] ([word]) VALUES (N''migrated'')');
+    INSERT INTO [__EFMigrationsHistory] ([MigrationId]) VALUES (N'1_First');
+END;
+GO
+COMMIT;
+GO
+";
+    stage.run(&[("1.sql", of_sqlpackage), ("2.sql", of_ef_core), ("3.sql", of_ef_core)]).await.fine();
+    assert_eq!(stage.words().await, ["published", "migrated"]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_file_starts_in_the_database_and_with_the_options_of_the_run() {
     let stage = Stage::promoted().await;
     let first = format!("{}GO\nUSE master\nGO\nSET XACT_ABORT ON\nSET QUOTED_IDENTIFIER OFF\n", word("one"));

@@ -20,10 +20,14 @@ const OTHER_CALLBACKS: [&str; 10] = [
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Phase {
+    AfterConnect,
+    BeforeValidate,
+    AfterValidate,
     BeforeMigrate,
     Versioned,
     BeforeRepeatables,
     Repeatable,
+    AfterApplied,
     AfterMigrate,
 }
 
@@ -36,12 +40,14 @@ type Piece = (char, Vec<Number>);
 /// The names in the order in which they run, without those that do not. Errors: a sentence for each ambiguous name.
 pub fn sequence<'a>(names: impl Iterator<Item = &'a str>) -> Result<Vec<&'a str>, Vec<String>> {
     let named: Vec<_> = names.map(|name| (stem(name), name)).collect();
-    let stems: BTreeSet<_> = named.iter().map(|(stem, _)| stem.as_str()).collect();
-    let is_flyway = stems.iter().any(|stem| flyway_version(stem, 'v').is_some() || stem.starts_with("r__"));
+    let all: BTreeSet<_> = named.iter().map(|(stem, _)| words(stem)).collect();
+    let is_flyway = named.iter().any(|(stem, _)| flyway_version(stem, 'v').is_some() || stem.starts_with("r__"));
+    // `v1.sql` beside `views.sql` need not be meant for Flyway.
+    let is_sure = named.iter().any(|(stem, _)| stem.contains("__"));
     let mut faults = Vec::new();
     let mut running = Vec::new();
-    for (stem, name) in named.iter().filter(|(stem, _)| !undoes(stem, &stems)) {
-        match if is_flyway { flyway_phase(stem) } else { Ok(Some(Phase::Versioned)) } {
+    for (stem, name) in named.iter().filter(|(stem, _)| !undoes(stem, &all)) {
+        match if is_flyway { flyway_phase(stem, is_sure) } else { Ok(Some(phase(stem))) } {
             Ok(phase) => running.extend(phase.map(|phase| ((phase, pieces(stem)), *name))),
             Err(why) => faults.push(format!("{name}: {why}")),
         }
@@ -59,29 +65,63 @@ fn stem(name: &str) -> String {
     name.rsplit_once('.').map_or(name, |(stem, _)| stem).to_ascii_lowercase()
 }
 
-/// Whether a file takes another one back. `scale_down` does so only beside a `scale_up`.
-fn undoes(stem: &str, stems: &BTreeSet<&str>) -> bool {
-    let is_down = |start: &str| {
-        start.ends_with('.') || start.ends_with(['_', '-']) && stems.contains(format!("{start}up").as_str())
+fn words(stem: &str) -> Vec<&str> {
+    stem.split(['.', '_', '-']).filter(|word| !word.is_empty()).collect()
+}
+
+/// Whether a file takes another one back. `2_scale_down` and `3_revert_prices` are migrations of their own, unless there
+/// is such a file.
+fn undoes(stem: &str, all: &BTreeSet<Vec<&str>>) -> bool {
+    if stem.ends_with(".down") || stem.contains("__") && flyway_version(stem, 'u').is_some() {
+        return true;
+    }
+    let own = words(stem);
+    let Some(at) = own.iter().rposition(|word| ["down", "undo", "rollback", "revert"].contains(word)) else {
+        return false;
     };
-    stem.strip_suffix("down").is_some_and(is_down) || stem.contains("__") && flyway_version(stem, 'u').is_some()
+    let with = |word: Option<&'static str>| {
+        let mut other = own.clone();
+        other.splice(at..=at, word);
+        other
+    };
+    let rest = with(None);
+    let has_sibling =
+        all.contains(&rest) || ["up", "do", "deploy", "upgrade"].iter().any(|word| all.contains(&with(Some(word))));
+    // `2_rollback` stands beside `2_prices`, and `rollback` beside anything.
+    let mut of_its_version = all.range(rest.clone()..).take_while(|other| other.starts_with(&rest));
+    has_sibling || rest.iter().all(|word| number(word).is_some()) && of_its_version.any(|other| *other != own)
+}
+
+/// Visual Studio has `Script.PreDeployment` and `Script.PostDeployment`.
+fn phase(stem: &str) -> Phase {
+    match words(stem).concat().trim_start_matches("script") {
+        name if name.starts_with("predeploy") => Phase::BeforeMigrate,
+        name if name.starts_with("postdeploy") => Phase::AfterMigrate,
+        _ => Phase::Versioned,
+    }
 }
 
 /// `None`: Flyway would not run it on a database that exists.
-fn flyway_phase(stem: &str) -> Result<Option<Phase>, &'static str> {
+fn flyway_phase(stem: &str, is_sure: bool) -> Result<Option<Phase>, &'static str> {
     let event = stem.split("__").next().unwrap_or_default();
     let command = event.strip_prefix("before").or_else(|| event.strip_prefix("after")).unwrap_or_default();
     Ok(Some(match event {
-        "afterconnect" | "beforevalidate" | "aftervalidate" | "beforemigrate" => Phase::BeforeMigrate,
+        "afterconnect" => Phase::AfterConnect,
+        "beforevalidate" => Phase::BeforeValidate,
+        "aftervalidate" => Phase::AfterValidate,
+        "beforemigrate" => Phase::BeforeMigrate,
         "afterversioned" | "beforerepeatables" => Phase::BeforeRepeatables,
         "r" => Phase::Repeatable,
-        "aftermigrate" | "aftermigrateapplied" => Phase::AfterMigrate,
+        "aftermigrateapplied" => Phase::AfterApplied,
+        "aftermigrate" => Phase::AfterMigrate,
         _ if OTHER_CALLBACKS.iter().any(|other| command.starts_with(other)) => return Ok(None),
         _ if command.starts_with("eachmigrate") => {
             return Err("Quorate runs each file once: put this callback into the migrations, or into afterMigrate.sql");
         }
         _ if ['b', 'u'].iter().any(|prefix| flyway_version(stem, *prefix).is_some()) => return Ok(None),
-        _ => Phase::Versioned,
+        _ if flyway_version(stem, 'v').is_some() || stem.starts_with(|c: char| c.is_ascii_digit()) => Phase::Versioned,
+        _ if !is_sure => phase(stem),
+        _ => return Err("Flyway would ignore it: give it a name such as V2__name.sql, or leave it out"),
     }))
 }
 
@@ -111,9 +151,11 @@ fn pieces(stem: &str) -> Vec<Piece> {
     let mut rest = stem;
     while let Some(first) = rest.chars().next() {
         if first.is_ascii_digit() {
-            let end = rest.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(rest.len());
-            let (version, after) = rest.split_at(end);
-            pieces.push(('0', version.split('.').filter_map(number_or_time).collect()));
+            let end = rest.find(|c: char| !c.is_ascii_digit() && !"._-".contains(c)).unwrap_or(rest.len());
+            let (version, after) = rest.split_at(rest.split_at(end).0.trim_end_matches(['_', '-']).len());
+            let version =
+                if version.get(..10).is_some_and(is_date) { version.replacen('-', "", 2) } else { version.into() };
+            pieces.push(('0', words(&version).into_iter().filter_map(number_or_time).collect()));
             rest = after;
         } else {
             pieces.push((first, vec![]));
@@ -125,9 +167,11 @@ fn pieces(stem: &str) -> Vec<Piece> {
 
 /// `20240102` is later than `202401011200`, so a date is filled up to milliseconds.
 fn number_or_time(digits: &str) -> Option<Number> {
-    let is_date =
-        digits.starts_with("20") && digits.get(..8).is_some_and(|day| day.parse::<jiff::civil::Date>().is_ok());
-    if is_date { number(&format!("{digits:0<17}")) } else { number(digits) }
+    if digits.get(..8).is_some_and(is_date) { number(&format!("{digits:0<17}")) } else { number(digits) }
+}
+
+fn is_date(text: &str) -> bool {
+    text.starts_with("20") && text.parse::<jiff::civil::Date>().is_ok()
 }
 
 #[cfg(test)]
@@ -154,6 +198,14 @@ mod tests {
             ("202401011200_a 20240102_b 20240102000001_c", ""),
             ("2020-05-22_00_z 2020-05-22_01_a 2020-10-01_00_a", ""),
             ("afterMigrate b1 u1", ""),
+            ("001_a 002_b 003_revert_a", "001_a_rollback 001_a_down 002_b.undo rollback-002_b 002_rollback"),
+            ("001.do.a", "001.undo.a"),
+            ("deploy", "rollback"),
+            ("V1__a V2__undo_a V3__rollback", ""),
+            ("V1_init V1_1_fix V1-2-fix V2_a", ""),
+            ("20231201_a 2024-01-15_b 20240115_2_fix 20240116_c", ""),
+            ("Script.PreDeployment 1_a 2_post_deploy 3_b Shop.publish post-deploy", ""),
+            ("afterConnect beforeValidate afterValidate beforeMigrate V1__a afterMigrateApplied afterMigrate", ""),
         ] {
             assert_eq!(order(&format!("{running} {skipped}")).unwrap(), running);
         }
@@ -165,5 +217,8 @@ mod tests {
             assert!(order(stems).unwrap_err()[0].contains("has the same version"), "{stems}");
         }
         assert!(order("V1__a afterEachMigrate").unwrap_err()[0].contains("runs each file once"));
+        for stems in ["V1__a seed_data", "V1__a U1_a", "V1__a V2_b"] {
+            assert!(order(stems).unwrap_err()[0].contains("Flyway would ignore it"), "{stems}");
+        }
     }
 }

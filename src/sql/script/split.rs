@@ -30,7 +30,8 @@ pub struct Batch {
 /// Cuts a file into batches. Those that only contain blanks and comments are left out. Errors: why the file cannot be run
 /// and how to correct it, in sentences that begin with `file:line`.
 pub fn batches(file: &str, bytes: &[u8], variables: &mut Variables) -> Result<Vec<Batch>, Vec<String>> {
-    let decoded = unicode(bytes);
+    // It is a single byte, also behind UTF-16.
+    let decoded = unicode(bytes).or_else(|| unicode(bytes.strip_suffix(&[END_OF_FILE as u8])?));
     let mut cut = Cut { number: 1, has_code_page: decoded.is_none(), ..Cut::default() };
     let text = decoded.unwrap_or_else(|| encoding_rs::WINDOWS_1252.decode_without_bom_handling(bytes).0);
     if text.contains('\0') {
@@ -205,7 +206,9 @@ impl Cut {
                 severity 16, as in RAISERROR('..', 16, 127)";
             self.fault(self.first, what.into());
         }
-        if !code.is_empty() {
+        // sqlpackage drops every property that its project lacks, each in a batch of its own. The run needs Quorate's.
+        let drops_mark = code == "EXECUTESP_DROPEXTENDEDPROPERTY@NAME=N';" && text.contains("N'quorate_");
+        if !code.is_empty() && !drops_mark {
             self.batches.push(Batch { text, first: self.first, last: self.last, times });
         }
     }

@@ -61,7 +61,8 @@ impl Variables {
         let Some(value) = self.given.get(&key).map(escaped).or_else(set) else {
             // Names such as `Shop$Item$1` and hashes such as `$argon2id$v=19` are text.
             let after = rest.get(written.len()..)?.chars().next();
-            let is_within_word = [before, after].into_iter().flatten().any(|c| c.is_alphanumeric() || c == '$');
+            let is_word = |next: Option<char>| next.is_some_and(|c| c.is_alphanumeric() || c == '$');
+            let is_within_word = is_word(after) && (is_word(before) || quote.is_some());
             let fault = format!(
                 "{written} has no value: add {name} to spec.script.configMap.variables, with the value {written:?} if the text itself is meant"
             );

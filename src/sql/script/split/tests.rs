@@ -151,6 +151,9 @@ fn files_are_read_as_editors_and_shells_save_them() {
         (b"A -- caf\xe9\n/* \x80 */", "A -- café\n/* € */"),
         (b"\xef\xbb\xbfA\nGO\xef\xbb\xbfB -- x\xef\xbb\xbfC\r\n\x1a", "A|B -- x\nC"),
         (b"-- first\rA '\r\x1a\xef\xbb\xbf'\r", "-- first\nA '\r\u{1a}\u{feff}'"),
+        (b"\xff\xfeA\0\x1a", "A"),
+        (b"A\n-- //@UNDO\nB", "A"),
+        (b"-- !Ups\nA\n-- !Downs\nB", "-- !Ups\nA"),
         (b"-- +goose Up\nA\n-- +goose Down\nB\nGO\nC", "-- +goose Up\nA"),
     ];
     for (bytes, expected) in table {
@@ -182,6 +185,8 @@ fn what_is_ambiguous_is_named_with_its_line() {
         (b":setvar a caf\xe9", "a.sql:1: a character here is in a code page"),
         (b"SELECT\0", "it is no text"),
         (b"'$(a)'\n'${b.c}'", "a.sql:2: ${b.c} has no value: add b.c to spec.script.configMap.variables"),
+        (b"CREATE TABLE $prefix$Orders", "$prefix$ has no value"),
+        (b"'db$stage$'", "$stage$ has no value"),
         (b"'$stage$'", "$stage$ has no value"),
         (b":setvar a 1\n:setvar a\n$(a)", "a.sql:3: $(a) has no value"),
         (b":setvar a b c", ":setvar takes a name and one value"),
