@@ -62,15 +62,12 @@ fn quoted(text: &str) -> String {
     text.chars().take(QUOTED).collect()
 }
 
-async fn verified(
-    pod: &Pod,
-    at: &Instance,
-    Verification { database, query, expect }: &Verification,
-) -> Result<(), Trouble> {
+async fn verified(pod: &Pod, at: &Instance, verification: &Verification) -> Result<(), Trouble> {
+    let Verification { database, query, expect } = verification;
     let target = Target { database: Some(database.to_string()), kept: false, ..pod.target(at, "verify")? };
     let value =
         restore::read_value(&pod.send(&target, &restore::verify(query), QUERY).await?).map_err(Trouble::unreadable)?;
-    if value == *expect {
+    if verification.accepts(&value) {
         return Ok(());
     }
     let remedy = "to go on: restore that moment and look at it, or correct spec.backup.drill.verify";

@@ -10,7 +10,7 @@ use crate::{
     k8s::{Data, Error, Kube, text},
     model::{Group, ReplicaName, backup::LOGIN, name::hash},
     resources,
-    sql::{Secret, password_on},
+    sql::{Secret, password_on, statement::name::in_version},
 };
 use jiff::Timestamp;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -187,7 +187,7 @@ pub async fn read(kube: &Kube, group: &Group, known: Option<&Access>, wall: Time
         let needed_by = (login.name.as_str() != LOGIN).then(|| format!("login {}", login.name));
         if let Ok((secret, at)) = read.secret(kube, group, name, &[key], needed_by.as_deref()).await {
             logins.extend(password(&secret, key).map(|password| (login.name.clone(), password)));
-            version.push_str(&format!("; {} {at}", login.name));
+            version.push_str(&format!("; {} {at}", in_version(login.name.as_str())));
             password_versions.extend(needed_by.and(resource_version(login.name.as_str(), &at)));
         }
     }

@@ -373,7 +373,7 @@ pub struct Verification {
 }
 
 impl Verification {
-    /// Whether an upgrade expects this answer. `5.0` is the deprecated way to expect the whole number 5.
+    /// Whether this is the expected answer. `5.0` is the deprecated way to expect the whole number 5.
     pub fn accepts(&self, value: &str) -> bool {
         let is_bit = matches!((self.expect.as_str(), value), ("true", "1") | ("false", "0"));
         // YAML drops the zeros at the end of `12.50`.

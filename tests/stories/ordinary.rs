@@ -55,6 +55,18 @@ async fn a_database_whose_trigger_would_run_as_the_administrator_gets_its_owner_
     stage.becomes_ready().await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_restore_changes_no_owner_where_a_trigger_would_run_as_the_administrator() {
+    let (stage, _bucket) = recovery::protected(recovery::setup(5_436)).await;
+    let trigger = "USE orders; EXEC (N'CREATE TRIGGER t ON DATABASE FOR CREATE_USER AS PRINT 1');";
+    dba(&stage, "orders-0", &format!("ALTER AUTHORIZATION ON DATABASE::orders TO sa; {trigger}")).await;
+    stage.pass(seconds(45)).await;
+    let copy = json!({ "name": "copy", "restoreFrom": { "database": "orders" } });
+    stage.change(|spec| spec["databases"].as_array_mut().unwrap().push(copy));
+    stage.until("a copy", seconds(90), |stage| stage.events("DatabaseAdded").concat().contains("copy")).await;
+    holds(&stage, "orders-0", "copy.sys.database_principals WHERE principal_id = 1 AND sid = 0x01").await;
+}
+
 const CONTAIN: &str = "EXEC sp_configure 'contained database authentication', 1; RECONFIGURE; ALTER DATABASE orders SET CONTAINMENT = PARTIAL;";
 
 async fn holds(stage: &Stage, pod: &str, rows: &str) {
@@ -190,14 +202,18 @@ async fn the_longest_word_rotates_certificates() {
 async fn the_spec_takes_over_no_administrator_but_keeps_a_login_that_became_one() {
     let stage = Stage::ready(Setup::new(5_406)).await;
     let app = login(&stage, "app", "App-word-1");
-    stage.change(|spec| spec["logins"] = json!([app]));
+    let alike = json!({ "name": "dba reports", "passwordSecret": app["passwordSecret"] });
+    stage.change(|spec| spec["logins"] = json!([app, alike]));
     stage.pass(seconds(5)).await;
-    let made = "CREATE LOGIN dba WITH PASSWORD = N'Dba-word-1'; ALTER SERVER ROLE sysadmin ADD MEMBER dba; ALTER SERVER ROLE sysadmin ADD MEMBER app;";
-    dba(&stage, "orders-0", made).await;
-    let logins = ["dba", "app"].map(|name| login(&stage, name, "New-word-1"));
-    stage.change(|spec| spec["logins"] = json!(logins));
-    warns(&stage, "StepFails", "[dba]").await;
-    for (name, password) in [("dba", "Dba-word-1"), ("app", "New-word-1")] {
+    let others = ["dba", "operator", "security"];
+    let made = others.map(|name| format!("CREATE LOGIN [{name}] WITH PASSWORD = N'Own-word-1';")).concat();
+    let raised =
+        ["dba", "operator", "app"].map(|name| format!("ALTER SERVER ROLE sysadmin ADD MEMBER [{name}];")).concat();
+    dba(&stage, "orders-0", &format!("{made}{raised} GRANT ALTER ANY LOGIN TO [security];")).await;
+    let logins: Value = others.into_iter().chain(["app"]).map(|name| login(&stage, name, "New-word-1")).collect();
+    stage.change(|spec| spec["logins"] = logins);
+    warns(&stage, "StepFails", "does not take it over").await;
+    for (name, password) in others.map(|name| (name, "Own-word-1")).into_iter().chain([("app", "New-word-1")]) {
         let has = format!(
             "SELECT 1 FROM sys.sql_logins WHERE name = N'{name}' AND PWDCOMPARE(N'{password}', password_hash) = 1"
         );
@@ -206,7 +222,8 @@ async fn the_spec_takes_over_no_administrator_but_keeps_a_login_that_became_one(
 }
 
 fn with_drill(seed: u64) -> Setup {
-    recovery::setup(seed).spec(|spec| spec["backup"]["drill"] = json!({ "schedule": "0 4 * * 0" }))
+    let verify = json!([{ "database": "orders", "query": "SELECT CAST(1 AS bit)", "expect": true }]);
+    recovery::setup(seed).spec(|spec| spec["backup"]["drill"] = json!({ "schedule": "0 4 * * 0", "verify": verify }))
 }
 
 #[tokio::test(start_paused = true)]

@@ -145,9 +145,14 @@ pub fn recover_as_original(database: &DatabaseName, had_broker: bool) -> String 
     format!("{}\nRESTORE DATABASE {} WITH RECOVERY, KEEP_CDC{broker};", guard(database), database.quoted())
 }
 
-/// Gives a recovered database its owner.
+/// Gives a recovered database its owner, unless a DDL trigger in it would then run with the rights of this login.
 pub fn own(database: &DatabaseName, owner: &str) -> String {
-    format!("ALTER AUTHORIZATION ON DATABASE::{} TO {};", database.quoted(), bracket(owner))
+    let quoted = database.quoted();
+    format!(
+        "IF NOT EXISTS (SELECT 1 FROM {quoted}.sys.triggers AS t WHERE t.parent_class = 0 AND t.is_disabled = 0)\n    \
+         ALTER AUTHORIZATION ON DATABASE::{quoted} TO {};",
+        bracket(owner)
+    )
 }
 
 /// Drops a half-restored copy. Its mark stays as long as it does. The answer has a row if there was one.

@@ -98,7 +98,7 @@ IF SUSER_ID({}) IS NULL
 ELSE IF NOT ({})
     ALTER LOGIN {quoted} WITH PASSWORD = {password};",
         name.literal(),
-        operator_logins::has_server_role(name.as_str())
+        operator_logins::has_server_rights(name.as_str())
     );
     Ok(Batch::new(Login::Admin, text))
 }

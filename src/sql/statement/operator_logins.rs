@@ -69,3 +69,13 @@ pub(super) fn has_server_role(login: &str) -> String {
          OR EXISTS (SELECT 1 FROM sys.server_permissions AS g WHERE g.grantee_principal_id = SUSER_ID({name}) AND g.permission_name = N'CONTROL SERVER')"
     )
 }
+
+/// The same, or it may do more on the server than to connect and to view its state, such as to impersonate a login.
+pub(super) fn has_server_rights(login: &str) -> String {
+    format!(
+        "{} OR EXISTS (SELECT 1 FROM sys.server_permissions AS g WHERE g.grantee_principal_id = SUSER_ID({}) AND g.state <> 'D' \
+         AND g.permission_name <> N'CONNECT SQL' AND g.permission_name NOT LIKE N'VIEW %')",
+        has_server_role(login),
+        literal(login)
+    )
+}

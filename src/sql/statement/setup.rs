@@ -3,7 +3,7 @@
 use super::{
     Batch, Context, Login, Unbuildable, migration,
     name::{self, ENDPOINT},
-    operator_logins::has_server_role,
+    operator_logins::has_server_rights,
     role::{drop_certificate, in_turn, refuse_if},
 };
 use crate::{
@@ -118,8 +118,8 @@ pub(super) fn passwords(version: &str, context: &Context<'_>) -> Result<Batch, U
     let is_foreign = |login: &str| {
         format!(
             "({}) AND NOT EXISTS (SELECT 1 FROM master.dbo.quorate AS q WHERE q.name = {group} AND CHARINDEX({}, q.passwords) > 0)",
-            has_server_role(login),
-            literal(&format!("; {login} "))
+            has_server_rights(login),
+            literal(&format!("; {} ", name::in_version(login)))
         )
     };
     let mut lines = vec!["SET XACT_ABORT ON;".to_string()];
@@ -135,7 +135,7 @@ pub(super) fn passwords(version: &str, context: &Context<'_>) -> Result<Batch, U
         let is_foreign = is_foreign(login.as_str());
         lines.push(format!("IF NOT ({is_foreign})\n{}", alter(login.as_str(), password)));
         let message = format!(
-            "login {} has a role on the server, so Quorate does not take it over; to go on: remove it from spec.logins, or give \
+            "login {} has rights on the server, so Quorate does not take it over; to go on: remove it from spec.logins, or give \
              it the password of its Secret yourself",
             login.quoted()
         );
