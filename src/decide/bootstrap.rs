@@ -7,7 +7,7 @@ use super::{
     diagnose::{View, list},
     election::{Election, Leadership},
     housekeeping,
-    observation::{FAR, Probe, Unasked},
+    observation::{FAR, Probe, Replica, Unasked},
     requirements, setup,
     timing::{FIRST_START, POLL, WATCH},
 };
@@ -29,8 +29,8 @@ pub fn without_record(observation: &Observation) -> Plan {
     let mut is_reported = false;
     let waiting = silent.map(|(name, replica)| match (replica.pod.trouble.as_str(), &replica.probe) {
         ("", Probe::Silent { unasked: Some(Unasked::Certificate), .. }) => {
-format!("{name} (runs with a certificate that Quorate rejects)")
-}
+            format!("{name} (runs with a certificate that Quorate rejects)")
+        }
         ("", Probe::Silent { why, .. }) if replica.pod.running && observation.silence(replica) >= FIRST_START => {
             format!("{name} (runs, and port 1433 does not answer: {why}; see its log, and whether a NetworkPolicy lets the operator in)")
         }
@@ -67,6 +67,13 @@ fn restored(observation: &Observation) -> Option<Plan> {
     let voices = settled.voters.iter().filter(has_epoch).count() as u32;
     let need = quorum::need(settled.voters.len() as u32, settled.commit_quorum);
     if voices < need {
+        // Pods do not start at the same time, and Argo CD would take a blocked failover for a failed sync.
+        let is_starting = |replica: &Replica| replica.facts().is_none() && observation.silence(replica) < FIRST_START;
+        let starting = observation.wanted().filter(|(_, replica)| is_starting(replica));
+        if let Some(starting) = list(starting.map(|(name, _)| name)) {
+            let message = format!("the volumes have the group already; waiting for {starting} to answer");
+            return Some(Plan::new(Reason::WaitingForPods, message).recheck(WATCH));
+        }
         let message = format!(
             "the object has no record of elections; {voices} of {need} instances that could give it back answer; to go on: start the missing replicas"
         );

@@ -64,7 +64,11 @@ async fn a_group_that_returns_on_its_volumes_had_no_failover_and_no_other_commit
     stage.pass(seconds(5)).await;
     let changes = stage.events("CommitQuorumChanged").len();
     stage.delete_group().await;
+    ["orders-1", "orders-2"].iter().for_each(|pod| stage.cut("operator", pod));
     stage.apply();
+    stage.pass(seconds(30)).await;
+    assert_eq!(stage.events("FailoverBlocked"), [""; 0], "pods do not start at the same time");
+    stage.heal_all();
     stage
         .until("Ready", seconds(180), |stage| {
             assert_ne!(stage.group()["status"]["quorum"], "0 -> 1");
