@@ -6,9 +6,10 @@ use crate::{backup, platforms::Quirk, shop::*, support::*, upgrade};
 pub(crate) const NODES: &str = "{ipBlock: {cidr: 10.231.0.0/24}}, {ipBlock: {cidr: 10.232.1.1/32}}, \
                                 {ipBlock: {cidr: 10.232.2.1/32}}, {ipBlock: {cidr: 10.232.3.1/32}}";
 
-pub(crate) fn of_the_guide() -> &'static str {
+/// With the port of the lab's DNS pods.
+pub(crate) fn of_the_guide() -> String {
     let mut blocks = include_str!("../../docs/clusters.md").split("```").filter_map(|block| block.strip_prefix("yaml"));
-    blocks.find(|block| block.contains("groups-out")).unwrap()
+    blocks.find(|block| block.contains("groups-out")).unwrap().replace("5353", "1053")
 }
 
 /// Closes the namespaces of the group and of the operator, but for the pods of the application.
@@ -33,7 +34,7 @@ fn the_policies_of_the_guide_allow_backups_drills_failovers_and_staged_upgrades(
     let _namespaces = ["store", NAMESPACE].map(Namespace::new);
     lab(&["store", NAMESPACE]);
     let _enforced = deny_by_default();
-    apply(of_the_guide());
+    apply(&of_the_guide());
     restart_the_operator();
     let clients = format!("  services: {{allowFrom: [{{podSelector: {{matchLabels: {{app: shop}}}}}}, {NODES}]}}\n");
     apply(&format!("{}{clients}  backup: {{store: {}, logIntervalSeconds: 30}}", manifest(), backup::store(None)));

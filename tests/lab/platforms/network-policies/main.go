@@ -20,7 +20,8 @@ func main() {
 	watches := informers.NewSharedInformerFactory(cluster, 0)
 	core := watches.Core().V1()
 	policies := watches.Networking().V1().NetworkPolicies()
-	settings := networkpolicy.Config{QueueID: 100, NodeName: flag.Arg(0), NRIdisabled: true}
+	// The nodes have no NRI. But with NRIdisabled, v0.8.0 panics at the first address that is not a pod's.
+	settings := networkpolicy.Config{QueueID: 100, NodeName: flag.Arg(0)}
 	controller, err := networkpolicy.NewController(cluster, policies, core.Namespaces(), core.Pods(), nil, nil, nil, nil, settings)
 	if err != nil {
 		log.Fatal(err)
