@@ -961,6 +961,7 @@ spec:
                             store.path must consist of names with letters, digits, '-', '_' and '.', with
                             '/' between them; remove other characters
                           rule: >-
+                            self == '' ||
                             self.matches('^[[:space:]]*/*[a-zA-Z0-9][-a-zA-Z0-9_.]*(/+[a-zA-Z0-9][-a-zA-Z0-9_.]*)*/*[[:space:]]*$')
                       region:
                         description: "Region of the bucket. Default: us-east-1."
@@ -1815,7 +1816,7 @@ spec:
                               for UTC, or '2026-03-01 03:10 +01:00'
                             rule: >-
                               self.matches('^(?i) *[0-9]{4}-[0-9]{2}-[0-9]{2}[t ]+[0-9:.,]+
-                              *(z|utc|gmt|[-+][0-9:]+( utc)?) *$')
+                              *(z|utc|gmt|(utc|gmt)? ?[-+][0-9:]+( [a-z]+)?) *$')
                         store:
                           description: "Where the backups are, if the twin has another store. Default: `spec.backup.store`."
                           properties:
@@ -1850,6 +1851,7 @@ spec:
                                   store.path must consist of names with letters, digits, '-', '_' and '.', with
                                   '/' between them; remove other characters
                                 rule: >-
+                                  self == '' ||
                                   self.matches('^[[:space:]]*/*[a-zA-Z0-9][-a-zA-Z0-9_.]*(/+[a-zA-Z0-9][-a-zA-Z0-9_.]*)*/*[[:space:]]*$')
                             region:
                               description: "Region of the bucket. Default: us-east-1."
@@ -2782,7 +2784,7 @@ spec:
                         for UTC, or '2026-03-01 03:10 +01:00'
                       rule: >-
                         self.matches('^(?i) *[0-9]{4}-[0-9]{2}-[0-9]{2}[t ]+[0-9:.,]+
-                        *(z|utc|gmt|[-+][0-9:]+( utc)?) *$')
+                        *(z|utc|gmt|(utc|gmt)? ?[-+][0-9:]+( [a-z]+)?) *$')
                   store:
                     description: "Where the backups are. Default: `spec.backup.store`."
                     properties:
@@ -2817,6 +2819,7 @@ spec:
                             store.path must consist of names with letters, digits, '-', '_' and '.', with
                             '/' between them; remove other characters
                           rule: >-
+                            self == '' ||
                             self.matches('^[[:space:]]*/*[a-zA-Z0-9][-a-zA-Z0-9_.]*(/+[a-zA-Z0-9][-a-zA-Z0-9_.]*)*/*[[:space:]]*$')
                       region:
                         description: "Region of the bucket. Default: us-east-1."

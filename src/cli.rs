@@ -38,7 +38,7 @@ pub use session::Session;
 
 use clap::{Args as _, CommandFactory, FromArgMatches, Parser, Subcommand};
 use exit::print_answer;
-use std::ffi::OsString;
+use std::{convert::Infallible, ffi::OsString};
 
 /// An operator for SQL Server Always On availability groups.
 #[derive(Debug, Parser)]
@@ -92,7 +92,10 @@ impl Cli {
         let is_plugin = program.file_name().is_some_and(|name| name.to_string_lossy().starts_with("kubectl"));
         let command = Self::command().mut_subcommands(|it| {
             let is_hidden = it.is_hide_set() || is_plugin && !plugin::Command::has_subcommand(it.get_name());
-            it.hide(is_hidden)
+            it.hide(is_hidden).mut_args(|argument| match argument.get_id().as_str() {
+                "group" | "upgrade" if argument.is_positional() => argument.value_parser(without_kind),
+                _ => argument,
+            })
         });
         let matches = command.args_override_self(true).get_matches_from(verb_first(std::env::args_os().collect()));
         Self::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
@@ -125,6 +128,15 @@ impl Cli {
             Command::Pod { verb } => pod::run(verb),
         }
     }
+}
+
+/// Takes `ag/orders`, and what `kubectl get -o name` prints.
+fn without_kind(argument: &str) -> Result<String, Infallible> {
+    let is_kind = |kind: &str| {
+        ["ag", "availabilitygroup", "rup", "rollingupgrade"]
+            .contains(&kind.trim_end_matches(".quorate.dev").trim_end_matches('s'))
+    };
+    Ok(argument.split_once('/').filter(|(kind, _)| is_kind(kind)).map_or(argument, |(_, name)| name).into())
 }
 
 /// Options may stand before the verb, as with kubectl: `-n shop status` becomes `status -n shop`.

@@ -187,7 +187,7 @@ mod tests {
         }
         let path = |name: &str| root.join(name).display().to_string();
         let line = format!(
-            "script --folder {} --sha256 {sha256} --host 127.0.0.1 --port 1 --authorities {} --login runner --password-file {} \
+            "script --folder {} --sha256 {sha256} --host 127.0.0.1 --authorities {} --login runner --password-file {} \
              --database shop --barrier b --attempt uid/1 --completion c --timeout 1 --termination-log {}",
             path("script"),
             path("ca.crt"),
@@ -229,7 +229,7 @@ mod tests {
     fn an_instance_that_is_not_there_is_a_failure_of_the_run() {
         let root = mounted(&[("a.sql", "SELECT 1")]);
         let sha256 = script::sha256([("a.sql", "SELECT 1")]);
-        assert_eq!(run(&arguments(root.path(), &sha256)), Exit::Failed);
+        assert_eq!(run(&Arguments { port: 1, ..arguments(root.path(), &sha256) }), Exit::Failed);
         let words = fs::read_to_string(root.path().join("last-words")).unwrap();
         assert!(words.starts_with("127.0.0.1, database shop: no connection: "), "{words}");
         assert!(words.ends_with("leaves out what is done."), "{words}");

@@ -4,15 +4,26 @@ use jiff::Timestamp;
 
 /// Errors: it is no time, or has no zone. Guessing the zone could restore a moment that is hours off.
 pub fn parse(text: &str) -> Result<Timestamp, String> {
-    let upper = text.to_ascii_uppercase();
-    let mut words = upper.split_whitespace();
-    let first = words.next().unwrap_or_default();
-    let separator = if first.contains(':') { "" } else { "T" };
-    let joined = format!("{first}{separator}{}", words.collect::<String>());
-    let named = joined.strip_suffix("UTC").or_else(|| joined.strip_suffix("GMT"));
-    // Go writes `+0000 UTC`.
-    let zoned = named.map(|time| format!("{}Z", time.trim_end_matches("+0000")));
-    zoned.unwrap_or(joined).parse().map_err(|_| {
+    in_iso_form(&text.trim().to_ascii_uppercase()).and_then(|text| text.parse().ok()).ok_or_else(|| {
         format!("{text:?} is no date and time with a zone, such as 2026-03-01T02:10:00Z or \"2026-03-01 03:10 +01:00\"")
     })
+}
+
+fn in_iso_form(text: &str) -> Option<String> {
+    let (date, rest) = text.split_once(['T', ' '])?;
+    let (time, zone) = rest.split_at(rest.find(['Z', 'U', 'G', '+', '-'])?);
+    let offset = match zone.trim_start_matches("UTC").trim_start_matches("GMT").trim() {
+        "" | "Z" => "Z".into(),
+        // Go writes the zone's name behind its offset.
+        offset => {
+            let (sign, hours) = offset.trim_end_matches(char::is_alphabetic).split_at_checked(1)?;
+            format!("{sign}{}", with_two_digits(hours.trim()))
+        }
+    };
+    Some(format!("{date}T{}{offset}", with_two_digits(time.trim())))
+}
+
+/// `3:10` becomes `03:10`.
+fn with_two_digits(time: &str) -> String {
+    if time.find(':').unwrap_or(time.len()) == 1 { format!("0{time}") } else { time.into() }
 }

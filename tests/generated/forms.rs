@@ -29,6 +29,10 @@ fn each_form_means_what_the_first_one_means() {
         "2026-03-01 03:10:00.0000000 +01:00",
         "2026-03-01 02:10 UTC",
         "2026-03-01 02:10:00 +0000 UTC",
+        "2026-03-01 02:10:00 +00:00 UTC",
+        "2026-03-01 03:10:00 +0100 CET",
+        "2026-03-01 3:10 UTC+1",
+        "2026-03-01 07:40 GMT+5:30",
         "2026-02-28T21:10-05:00",
     ];
     let settings = json!([
@@ -41,6 +45,7 @@ fn each_form_means_what_the_first_one_means() {
             json!(["s3.a:9000", "https://s3.a:9000/", "s3://s3.a:9000", " HTTPS://S3.A:9000\n"]),
         ),
         ("/spec/backup/store/bucket", json!(["shop", "s3://shop", "shop/", "/shop "])),
+        ("/spec/backup/store/path", json!(["shop", ""])),
         ("/spec/backup/store/path", json!(["a/B", "/a/B", "a/B/", "a//B"])),
         (
             "/spec/backup/store",

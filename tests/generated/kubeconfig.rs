@@ -41,6 +41,7 @@ fn the_plugin_chooses_cluster_user_and_namespace_as_kubectl_does() {
         ("--context west status", "context west: west got GET /apis/quorate.dev/v1alpha1/namespaces/in-west/"),
         ("-n status --request-timeout 1m why orders", "/namespaces/status/availabilitygroups/orders"),
         ("-n first status -n last", "/namespaces/last/"),
+        ("why availabilitygroup.quorate.dev/orders", "/availabilitygroups/orders "),
         ("-A status", "/v1alpha1/availabilitygroups"),
         ("status --kubeconfig=west", "west got"),
         ("status --cluster west", "west got GET /apis/quorate.dev/v1alpha1/namespaces/in-east/"),

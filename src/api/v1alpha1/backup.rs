@@ -48,7 +48,7 @@ pub struct Store {
     pub region: Option<String>,
     /// Folder in the bucket, such as `prod/shop`. Each group has a folder of its own in it. Default: the namespace.
     #[schemars(length(max = 120))]
-    #[x_kube(validation = Rule::new("self.matches('^[[:space:]]*/*[a-zA-Z0-9][-a-zA-Z0-9_.]*(/+[a-zA-Z0-9][-a-zA-Z0-9_.]*)*/*[[:space:]]*$')").message("store.path must consist of names with letters, digits, '-', '_' and '.', with '/' between them; remove other characters"))]
+    #[x_kube(validation = Rule::new("self == '' || self.matches('^[[:space:]]*/*[a-zA-Z0-9][-a-zA-Z0-9_.]*(/+[a-zA-Z0-9][-a-zA-Z0-9_.]*)*/*[[:space:]]*$')").message("store.path must consist of names with letters, digits, '-', '_' and '.', with '/' between them; remove other characters"))]
     pub path: Option<String>,
     /// Secret with the keys `accessKeyId`, `secretAccessKey` and, for a private CA, `ca.crt`. SQL Server reads a CA only
     /// when it starts, so a new one restarts the pods, one after another.
@@ -84,7 +84,7 @@ pub struct RestoreFrom {
     pub group: Option<String>,
     /// The moment to go back to, such as `2026-03-01T02:10:00Z`. Default: each database gets all that the store has of it.
     #[schemars(length(max = 64))]
-    #[x_kube(validation = Rule::new("self.matches('^(?i) *[0-9]{4}-[0-9]{2}-[0-9]{2}[t ]+[0-9:.,]+ *(z|utc|gmt|[-+][0-9:]+( utc)?) *$')").message("pointInTime must be a date and a time with a zone; write 2026-03-01T02:10:00Z for UTC, or '2026-03-01 03:10 +01:00'"))]
+    #[x_kube(validation = Rule::new("self.matches('^(?i) *[0-9]{4}-[0-9]{2}-[0-9]{2}[t ]+[0-9:.,]+ *(z|utc|gmt|(utc|gmt)? ?[-+][0-9:]+( [a-z]+)?) *$')").message("pointInTime must be a date and a time with a zone; write 2026-03-01T02:10:00Z for UTC, or '2026-03-01 03:10 +01:00'"))]
     pub point_in_time: Option<String>,
     /// The line of backups to read, in quotes, as `kubectl quorate lines` lists it. It may be set later. Default: that of
     /// this namespace, or the only one.
@@ -105,7 +105,7 @@ pub struct DatabaseRestore {
     pub database: String,
     /// The moment to go back to, such as `2026-03-01T02:10:00Z`. Default: the last one that the backups reach.
     #[schemars(length(max = 64))]
-    #[x_kube(validation = Rule::new("self.matches('^(?i) *[0-9]{4}-[0-9]{2}-[0-9]{2}[t ]+[0-9:.,]+ *(z|utc|gmt|[-+][0-9:]+( utc)?) *$')").message("pointInTime must be a date and a time with a zone; write 2026-03-01T02:10:00Z for UTC, or '2026-03-01 03:10 +01:00'"))]
+    #[x_kube(validation = Rule::new("self.matches('^(?i) *[0-9]{4}-[0-9]{2}-[0-9]{2}[t ]+[0-9:.,]+ *(z|utc|gmt|(utc|gmt)? ?[-+][0-9:]+( [a-z]+)?) *$')").message("pointInTime must be a date and a time with a zone; write 2026-03-01T02:10:00Z for UTC, or '2026-03-01 03:10 +01:00'"))]
     pub point_in_time: Option<String>,
     /// For a group with a twin: only the backups of this era are read, those of the group that led in it. They have the
     /// commits that a forced change of the leader has lost. Default: all backups of this group.
