@@ -37,7 +37,8 @@ fn the_policies_of_the_guide_allow_backups_drills_failovers_and_staged_upgrades(
     apply(&of_the_guide());
     restart_the_operator();
     let clients = format!("  services: {{allowFrom: [{{podSelector: {{matchLabels: {{app: shop}}}}}}, {NODES}]}}\n");
-    apply(&format!("{}{clients}  backup: {{store: {}, logIntervalSeconds: 30}}", manifest(), backup::store(None)));
+    let fields = format!("{clients}  backup: {{store: {}, logIntervalSeconds: 30}}\n", backup::store(None));
+    apply(&format!("{}{fields}", manifest()));
     wait_for_condition(180, &GROUP, "Ready", "True");
     wait_for(240, "the store is not at the guide's address", &GROUP, |group| {
         (reason(group, "Recoverable") == "StoreUnreachable").then_some(())
@@ -52,6 +53,6 @@ fn the_policies_of_the_guide_allow_backups_drills_failovers_and_staged_upgrades(
     wait_for_condition(180, &GROUP, "Ready", "True");
 
     apply(&upgrade::application("v1", (NAMESPACE, "orders")));
-    apply(&upgrade::staged(&upgrade::upgrade().replace("  storage:", &format!("{clients}  storage:"))));
+    apply(&upgrade::staged(&upgrade::upgrade().replace("  storage:", &format!("{fields}  storage:"))));
     upgrade::ends_in("Succeeded");
 }

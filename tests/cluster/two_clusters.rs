@@ -228,7 +228,8 @@ fn the_policies_of_the_guide_allow_a_twin() {
     network_policies::restart_the_operator();
     let example = with_the_stand_in(include_str!("../../deploy/examples/twins.yaml"));
     let (east, west) = example.split_once("---\n").unwrap();
-    EAST.apply(&east.replace("services: {", &format!("services: {{allowFrom: [{}], ", network_policies::NODES)));
+    let from_the_west = format!("{{ipBlock: {{cidr: 10.244.0.1/32}}}}, {}", network_policies::NODES);
+    EAST.apply(&east.replace("services: {", &format!("services: {{allowFrom: [{from_the_west}], ")));
     WEST.apply(west);
     exchange_cards(EAST, WEST);
     WEST.follows(EAST, 1);
