@@ -36,6 +36,17 @@ const PROGRAMS: [&str; 2] = ["--bins", "--example=lab"];
 /// Cargo has no way to leave out one program of tests. These patterns together match every name.
 const STORIES: &str = "--test=st*";
 const NOT_STORIES: [&str; 2] = ["--test=[!s]*", "--test=s[!t]*"];
+/// Stories that only `--long` runs. They wait out long timers, or repeat another story with other seeds or moments.
+const SLOW_STORIES: [&str; 8] = [
+    "a_copy_that_the_new_link_refuses_is_restored_again_after_ten_minutes",
+    "a_switchover_survives_a_crash_before_each_answer",
+    "an_operator_that_dies_in_an_update_before_an_answer",
+    "an_operator_that_was_away_for_hours",
+    "bring_up_survives_a_crash_before_each_answer",
+    "histories::part_3",
+    "histories::part_4",
+    "histories::part_5",
+];
 /// Tests on a cluster mostly wait, so two clusters share them. Each part takes about ten minutes. Only the east's may cut
 /// paths, take the power from a node or load an image, because these commands touch the nodes of both.
 const EAST: [&str; 3] = ["backup::", "group::", "upgrade::"];
@@ -99,8 +110,8 @@ pub(crate) fn run(layout: &Layout, long: bool, cluster_only: bool, progress: Pro
         // The stories have a simulated clock, so they can do with the processor time that the others leave.
         match cgroups::idle() {
             _ if cluster_only => in_real_time(run),
-            Some(idle) => run.both(in_real_time, |run| run.stories(Some(&idle))),
-            None => run.stories(None).and_then(|()| in_real_time(run)),
+            Some(idle) => run.both(in_real_time, |run| run.stories(long, Some(&idle))),
+            None => run.stories(long, None).and_then(|()| in_real_time(run)),
         }?;
         if long {
             run.try_platforms(&images)?;
@@ -218,11 +229,14 @@ impl Run<'_> {
     }
 
     /// Runs the stories, in a control group if its list of processes is given.
-    fn stories(&mut self, group: Option<&Path>) -> Result<()> {
+    fn stories(&mut self, long: bool, group: Option<&Path>) -> Result<()> {
         let mut command = self.cargo(&[TESTS.as_slice(), &[STORIES]].concat());
         if let Some(group) = group {
             let runner = format!(r#"['sh', '-c', 'echo 0 > "$0" && exec "$@"', '{}']"#, group.display());
             command.arg(format!("--config=target.{TARGET}.runner={runner}"));
+        }
+        if !long {
+            command.arg("--").args(SLOW_STORIES.map(|name| format!("--skip={name}")));
         }
         self.step("stories", |run| run.tests(command, "stories", None))
     }
