@@ -178,7 +178,7 @@ pub async fn read(kube: &Kube, group: &Group, known: Option<&Access>, wall: Time
         }
     };
     let trust = read.trust(kube, group, earlier, wall).await;
-    let mut version = format!("sa {sa_at}; operator {ours_at}");
+    let mut version = format!("sa {}; operator {ours_at}", with_key(&sa_at, sa_key));
     let mut logins = BTreeMap::new();
     let resource_version = |login: &str, at: &str| Some((login.to_owned(), at.split_once('/')?.1.to_owned()));
     let mut password_versions = BTreeMap::from_iter(resource_version("sa", &sa_at));
@@ -187,7 +187,7 @@ pub async fn read(kube: &Kube, group: &Group, known: Option<&Access>, wall: Time
         let needed_by = (login.name.as_str() != LOGIN).then(|| format!("login {}", login.name));
         if let Ok((secret, at)) = read.secret(kube, group, name, &[key], needed_by.as_deref()).await {
             logins.extend(password(&secret, key).map(|password| (login.name.clone(), password)));
-            version.push_str(&format!("; {} {at}", in_version(login.name.as_str())));
+            version.push_str(&format!("; {} {}", in_version(login.name.as_str()), with_key(&at, key)));
             password_versions.extend(needed_by.and(resource_version(login.name.as_str(), &at)));
         }
     }
@@ -198,6 +198,11 @@ pub async fn read(kube: &Kube, group: &Group, known: Option<&Access>, wall: Time
         read.access = Some(Access { authorities, trust, look, act, admin, sa, logins, version, password_versions });
     }
     read
+}
+
+/// Another key of the same Secret is another password. The usual key is left out, as in format 2.
+fn with_key(version: &str, key: &str) -> String {
+    if key == "password" { version.into() } else { format!("{version}/{key}") }
 }
 
 /// The earlier certificates of the servers, as another operator has stored them.

@@ -30,6 +30,37 @@ async fn a_rotation_can_wait_until_every_replica_has_the_password() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn another_key_of_the_same_secret_is_another_password() {
+    let stage = Stage::ready(Setup::new(5_445)).await;
+    stage.with(
+        ("v1", "Secret"),
+        ("shop", "app"),
+        ("stringData", json!({ "blue": "Word-blue-1", "green": "Word-green-1" })),
+    );
+    for key in ["blue", "green"] {
+        stage.change(|spec| {
+            spec["logins"] = json!([{ "name": "app", "passwordSecret": { "name": "app", "key": key } }])
+        });
+        stage.pass(seconds(10)).await;
+        let password = format!("Word-{key}-1");
+        stage.connection_as("person", &direct("orders-1"), "app", &password).in_master().run("SELECT 1").await.unwrap();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_group_whose_pods_do_not_return_is_blocked_after_two_minutes() {
+    let stage = Stage::ready(Setup::new(5_446)).await;
+    stage.pass(seconds(5)).await;
+    let nodes = ["orders-1", "orders-2"].map(|pod| stage.node_of(pod).unwrap());
+    stage.delete_group().await;
+    nodes.iter().for_each(|node| stage.node_off(node));
+    stage.apply();
+    stage
+        .until("blocked", seconds(150), |stage| stage.message("FailoverBlocked").contains("no record of elections"))
+        .await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn sa_is_disabled_on_a_new_volume_too_and_stays_so_without_the_field() {
     let stage = Stage::ready(Setup::new(5_441)).await;
     let admits_sa =
