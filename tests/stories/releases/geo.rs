@@ -75,6 +75,12 @@ async fn an_upgrade_that_went_back_begins_again_and_keeps_the_link_of_a_dba() {
     geo::apply(&stage, "shop-v2", |_| {});
     geo::ends_in(&stage, "RolledBack").await;
     stage.update_to(None).await;
+    // The release has left the stage open, so clients may have written there.
+    stage.pass(crate::stage::seconds(5)).await;
+    stage
+        .plane
+        .api
+        .change("user", "rollingupgrades", "shop", "shop-v2", |it| it["spec"]["discardStageWrites"] = true.into());
     geo::succeeds_when_corrected(&stage, user).await;
     geo::has_only_the_link_by_hand(&stage).await;
 }

@@ -109,6 +109,9 @@ fn what_a_release_saves_is_explained() {
             let plan = explain(&json, true).unwrap_or_else(|error| panic!("{reason} of {release:?} {error}\n{json}"));
             let plan: Value = serde_json::from_str(&plan).unwrap();
             let now = plan["reason"].as_str().unwrap();
+            // The releases also call a replica down that the primary still shows as connected.
+            let is_connected = plan["message"].as_str().unwrap().contains("but is connected to the primary");
+            let reason = if reason == "ReplicaDown" && is_connected { "CannotConnect".into() } else { reason };
             assert!(
                 now == reason || deprecated::REASONS.of(now) == Some(reason.as_str()),
                 "{reason} of {release:?}: {plan}"
