@@ -212,7 +212,7 @@ async fn the_spec_takes_over_no_administrator_but_keeps_a_login_that_became_one(
     dba(&stage, "orders-0", &format!("{made}{raised} GRANT ALTER ANY LOGIN TO [security];")).await;
     let logins: Value = others.into_iter().chain(["app"]).map(|name| login(&stage, name, "New-word-1")).collect();
     stage.change(|spec| spec["logins"] = logins);
-    warns(&stage, "StepFails", "does not take it over").await;
+    warns(&stage, "StepFails", "[dba]").await;
     for (name, password) in others.map(|name| (name, "Own-word-1")).into_iter().chain([("app", "New-word-1")]) {
         let has = format!(
             "SELECT 1 FROM sys.sql_logins WHERE name = N'{name}' AND PWDCOMPARE(N'{password}', password_hash) = 1"
