@@ -95,7 +95,7 @@ spec:
         namespace
       reason: Forbidden
     - expression: >-
-        oldObject == null || (has(object.spec.disableSa) && object.spec.disableSa) == (has(oldObject.spec.disableSa) && oldObject.spec.disableSa)
+        (has(object.spec.disableSa) && object.spec.disableSa) == (oldObject != null && has(oldObject.spec.disableSa) && oldObject.spec.disableSa)
         || authorizer.group('').resource('secrets').namespace(request.namespace)
         .check('get').allowed()
       message: >-

@@ -218,6 +218,8 @@ fn words_are_taken_without_quotes_and_checked_all_the_same() {
 fn a_secret_is_named_by_those_who_may_read_it() {
     let _namespace = with_policies();
     let logins = json!([{ "name": "shop", "passwordSecret": { "name": "of-others", "key": "password" } }]);
+    // A new group may get the volumes of a deleted one.
+    is_refused(&with("disableSa", json!(true)), "spec.disableSa");
     let named = with("logins", logins);
     is_refused(&named, "the right to get secrets");
     is_refused(&with("image", json!("of-the-editor:1")), "the right to get secrets");
