@@ -68,7 +68,7 @@ impl<'a> Folder<'a> {
         database: &BackupHistory,
         kind: BackupKind,
     ) -> Result<(Receipt, Header), BackupError> {
-        supported(primary.major)?;
+        supported(&self.pod.order.store, primary.major)?;
         let pod = self.pod;
         let what = format!("{kind} backup of {}", self.name);
         pod.set_credential(at, &self.credential).await?;

@@ -6,10 +6,7 @@ use crate::{
     decide::backup::due::{BackupHistory, Primary},
     model::{
         DatabaseName,
-        backup::{
-            ACCESS_KEY_ID, BackupFault, PodOrder, SECRET_ACCESS_KEY, STORE_AUTHORITIES,
-            STORE_FOLDER, SqlAddress,
-        },
+        backup::{BackupFault, PodOrder, STORE_FOLDER, SqlAddress, Store},
     },
     sql::{
         Answer, Dial, Secret, Servers, Target,
@@ -74,26 +71,12 @@ impl BackupPod {
         (self.world.say)(line.as_ref());
     }
 
-    fn access(&self) -> Result<StoreCredentials, BackupError> {
+    pub fn access(&self) -> Result<StoreCredentials, BackupError> {
         let file =
             |key: &str| (self.world.read)(&format!("{STORE_FOLDER}/{key}")).unwrap_or_default();
-        let word = |key: &str| {
-            let word = crate::text::unicode(&file(key)).unwrap_or_default().trim().to_string();
-            // SQL Server gets both words with a colon between them.
-            if word.is_empty() || !word.chars().all(|c| c.is_ascii_graphic() && c != ':') {
-                let secret = &self.order.store.secret;
-                let message = format!(
-                    "Secret {secret} has no valid {key}. To fix: set one without spaces or colons"
-                );
-                return Err(BackupError::new(BackupFault::StoreRefused, message));
-            }
-            Ok(Secret::new(word))
-        };
-        let authorities = crate::text::certificates(&file(STORE_AUTHORITIES)).into_bytes();
-        Ok(StoreCredentials {
-            id: word(ACCESS_KEY_ID)?,
-            key: word(SECRET_ACCESS_KEY)?,
-            authorities,
+        let Store { provider, secret, .. } = &self.order.store;
+        StoreCredentials::read(*provider, file).map_err(|why| {
+            BackupError::new(BackupFault::StoreRefused, format!("Secret {secret} {why}"))
         })
     }
 
@@ -186,9 +169,16 @@ impl BackupPod {
 
     /// Gives an instance the key of the store.
     pub async fn set_credential(&self, at: &SqlAddress, name: &str) -> Result<(), BackupError> {
-        let StoreCredentials { id, key, .. } = self.access()?;
-        let secret = Secret::new(format!("{}:{}", id.reveal(), key.reveal()));
-        self.execute(at, &url::set_credential(name, &secret)).await.map(drop)
+        let batch =
+            url::set_credential(self.order.store.provider, name, &self.access()?.for_sql_server());
+        self.execute(at, &batch).await.map(drop)
+    }
+
+    /// Takes the key away again after a restore, unless the group's backups use that credential.
+    pub async fn drop_reading_credential(&self, at: &SqlAddress, name: &str) {
+        if !self.order.keeps_credential {
+            self.mention(at, &url::drop_credential(name)).await;
+        }
     }
 
     /// Asks every instance, because one that is cut off may still call itself primary. The newest
@@ -282,8 +272,13 @@ impl BackupPod {
     }
 }
 
-/// Refuses versions that cannot reach S3.
-pub(super) fn supported(major: u32) -> Result<(), BackupError> {
-    let message = "S3 needs SQL Server 2022 or later. To fix: use a newer image";
-    if major < 16 { Err(BackupError::new(BackupFault::Unsupported, message)) } else { Ok(()) }
+/// Refuses versions that cannot reach the store.
+pub(super) fn supported(store: &Store, major: u32) -> Result<(), BackupError> {
+    let message =
+        "S3 needs SQL Server 2022 or later. To fix: use a newer image, or Azure Blob Storage";
+    if store.provider.is_s3() && major < 16 {
+        Err(BackupError::new(BackupFault::Unsupported, message))
+    } else {
+        Ok(())
+    }
 }

@@ -91,9 +91,10 @@ async fn round(
     }
     let work = RestoreWork::new(pod, order, &backups).await?;
     let ended = pod.patiently(|| work.on_the_primary()).await;
-    // The key of another group's store has no more business here.
-    let forget = url::drop_credential(&work.credential);
-    join_all(pod.order.instances.iter().map(|at| pod.mention(at, &forget))).await;
+    join_all(
+        pod.order.instances.iter().map(|at| pod.drop_reading_credential(at, &work.credential)),
+    )
+    .await;
     ended.map(|()| JobOutcome::Done(work.done(began)))
 }
 
@@ -306,7 +307,7 @@ impl<'a> RestoreWork<'a> {
         site: &Site,
         open: &[(&Replay<'a>, usize)],
     ) -> Result<(), BackupError> {
-        supported(site.major)?;
+        supported(&self.pod.order.store, site.major)?;
         self.pod.set_credential(at, &self.credential).await?;
         let mut needed = 0;
         for (replay, _) in open {

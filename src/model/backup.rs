@@ -22,9 +22,10 @@ pub const LOGIN: &str = "quorate_backup";
 pub const ORDER: &str = "QUORATE_ORDER";
 /// The folder in which a pod finds the Secret of the store.
 pub const STORE_FOLDER: &str = "/store";
-/// Keys of that Secret. The last one is optional.
+/// Keys of that Secret: see [`Provider::keys`]. The last one is optional.
 pub const ACCESS_KEY_ID: &str = "accessKeyId";
 pub const SECRET_ACCESS_KEY: &str = "secretAccessKey";
+pub const SAS_TOKEN: &str = "sasToken";
 pub const STORE_AUTHORITIES: &str = "ca.crt";
 /// It has a folder for each Secret with a certificate.
 pub const KEY_FOLDER: &str = "/keys";
@@ -33,9 +34,33 @@ pub const METRICS_PORT: u16 = 8080;
 /// The longest time between two writes of a [`BackupReport`], also during long statements.
 pub const HEARTBEAT: Duration = Duration::from_secs(15);
 
-/// A folder in an S3 bucket.
+/// The protocol of an object store.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum Provider {
+    #[default]
+    S3,
+    AzureBlob,
+}
+
+impl Provider {
+    pub fn is_s3(&self) -> bool {
+        *self == Self::S3
+    }
+
+    /// The keys that the Secret of a store must have.
+    pub fn keys(self) -> &'static [&'static str] {
+        match self {
+            Self::S3 => &[ACCESS_KEY_ID, SECRET_ACCESS_KEY],
+            Self::AzureBlob => &[SAS_TOKEN],
+        }
+    }
+}
+
+/// A folder in an S3 bucket or in a container of Azure Blob Storage.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Store {
+    #[serde(default, skip_serializing_if = "Provider::is_s3")]
+    pub provider: Provider,
     /// `host` or `host:port`. It speaks HTTPS.
     pub endpoint: String,
     pub bucket: String,
@@ -47,9 +72,20 @@ pub struct Store {
 }
 
 impl Store {
-    /// `s3://endpoint/bucket/path`
+    /// `s3://endpoint/bucket` or `https://endpoint/container`, as SQL Server names it.
+    pub fn bucket_url(&self) -> String {
+        let scheme = if self.provider.is_s3() { "s3" } else { "https" };
+        format!("{scheme}://{}/{}", self.endpoint, self.bucket)
+    }
+
+    /// The same with the path.
     pub fn place(&self) -> String {
-        format!("s3://{}/{}/{}", self.endpoint, self.bucket, self.path)
+        format!("{}/{}", self.bucket_url(), self.path)
+    }
+
+    /// SQL Server has one credential for a whole container in Azure.
+    pub fn shares_credential_with(&self, other: &Self) -> bool {
+        self.provider == Provider::AzureBlob && self.bucket_url() == other.bucket_url()
     }
 }
 
@@ -82,6 +118,9 @@ pub struct PodOrder {
     /// The one whose certificate encrypts backups.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub encrypts_with: Option<String>,
+    /// Whether the group's backups need the credential for `store`, so that it has to stay.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_credential: bool,
 }
 
 /// How a pod reaches an instance.

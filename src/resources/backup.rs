@@ -164,6 +164,11 @@ fn order(group: &Group, store: &Store, task: &PodTask) -> (PodOrder, Value) {
         task: task.clone(),
         certificates: group.managed.certificates.clone(),
         encrypts_with: group.managed.backup_certificate.clone(),
+        keeps_credential: group
+            .backups
+            .backup
+            .as_ref()
+            .is_some_and(|backup| backup.store.shares_credential_with(store)),
     };
     (order, secret_volume("passwords", &secret, &keys))
 }

@@ -1,5 +1,6 @@
 //! Why the store did not do something, in words that stay the same from one request to the next.
 
+use super::sas::without_signatures;
 use crate::model::{backup::BackupFault, format::TooNew};
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -16,6 +17,8 @@ pub enum Error {
     Gone,
     #[error("holds a backup folder that {0}")]
     TooNew(#[from] TooNew),
+    #[error("has a lease on a file that is to be deleted")]
+    Leased,
 }
 
 impl Error {
@@ -23,7 +26,7 @@ impl Error {
         match self {
             Self::Unreachable(_) => BackupFault::StoreUnreachable,
             Self::NotTrusted(_) => BackupFault::StoreNotTrusted,
-            Self::Refused(_) => BackupFault::StoreRefused,
+            Self::Refused(_) | Self::Leased => BackupFault::StoreRefused,
             Self::Full(_) => BackupFault::StoreFull,
             Self::TooNew(_) => BackupFault::Unsupported,
             Self::Gone => BackupFault::BackupMissing,
@@ -40,7 +43,8 @@ impl Error {
             _ if status == 507 || code.contains("Quota") || code.contains("StorageFull") => {
                 Self::Full(words)
             }
-            404 if code == "NoSuchKey" => Self::Gone,
+            404 if code == "NoSuchKey" || code == "BlobNotFound" => Self::Gone,
+            409 | 412 if code == "LeaseIdMissing" => Self::Leased,
             408 | 429 | 500.. => Self::Unreachable(words),
             _ => Self::Refused(words),
         }
@@ -61,6 +65,8 @@ impl From<object_store::Error> for Error {
                 error.source()
             });
         let own = causes.find_map(|cause| cause.downcast_ref::<Self>()).cloned();
-        own.unwrap_or_else(|| Self::Refused(error.to_string().chars().take(200).collect()))
+        own.unwrap_or_else(|| {
+            Self::Refused(without_signatures(&error.to_string()).chars().take(200).collect())
+        })
     }
 }

@@ -1,8 +1,8 @@
-//! HTTPS for the S3 client, over a [`Dial`]. Each request has a connection of its own, which ends
+//! HTTPS for object_store, over a [`Dial`]. Each request has a connection of its own, which ends
 //! with the request's future. There are a few requests a minute: the backups themselves go from SQL
 //! Server to the store.
 
-use super::Error;
+use super::{Error, names::NameElement};
 use crate::sql::Dial;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use http::{HeaderValue, Method, header};
@@ -77,6 +77,7 @@ impl Https {
 
     async fn send(&self, mut request: HttpRequest) -> Result<HttpResponse, Error> {
         let uri = request.uri().clone();
+        let names = request.extensions().get::<NameElement>().copied();
         let (authority, path) =
             uri.authority().zip(uri.path_and_query()).ok_or_else(|| away("invalid address"))?;
         let host = authority.host().trim_matches(['[', ']']);
@@ -97,7 +98,7 @@ impl Https {
             .or_insert(HeaderValue::from_str(authority.as_str()).map_err(away)?);
         // A bucket with a default retention refuses an upload without it (S3 API reference,
         // PutObject).
-        if request.method() == Method::PUT {
+        if request.method() == Method::PUT && !request.headers().contains_key("x-ms-lease-action") {
             let content = request.body().clone().collect().await.map_err(away)?.to_bytes();
             let sum = HeaderValue::from_str(&BASE64_STANDARD.encode(Md5::digest(content)))
                 .map_err(away)?;
@@ -114,6 +115,10 @@ impl Https {
                     &String::from_utf8_lossy(&body),
                 ));
             }
+            let body = match names {
+                Some(names) => names.wrap_all(&String::from_utf8_lossy(&body)).into(),
+                None => body,
+            };
             Ok(HttpResponse::from_parts(head, body.into()))
         });
         tokio::select! {
@@ -123,24 +128,29 @@ impl Https {
         }
         exchange.await
     }
-}
 
-#[async_trait::async_trait]
-impl HttpService for Https {
-    async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        let is_later_page =
-            request.uri().query().is_some_and(|query| query.contains("continuation-token="));
+    /// Sends a request again while the store cannot be reached.
+    pub(super) async fn persistently(&self, request: HttpRequest) -> Result<HttpResponse, Error> {
+        let query = request.uri().query().unwrap_or_default();
+        let is_later_page = query.contains("continuation-token=") || query.contains("&marker=");
         let mut pauses =
             PAUSES.into_iter().chain(MORE_FOR_PAGES.into_iter().filter(move |_| is_later_page));
         loop {
             let answer = timeout(ANSWERED, self.send(request.clone())).await;
             match (answer.unwrap_or_else(|_| Err(away("timed out"))), pauses.next()) {
                 (Err(Error::Unreachable(_)), Some(pause)) => sleep(pause).await,
-                (answer, _) => {
-                    return answer.map_err(|error| HttpError::new(HttpErrorKind::Unknown, error));
-                }
+                (answer, _) => return answer,
             }
         }
+    }
+}
+
+#[async_trait::async_trait]
+impl HttpService for Https {
+    async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        self.persistently(request)
+            .await
+            .map_err(|error| HttpError::new(HttpErrorKind::Unknown, error))
     }
 }
 

@@ -1,37 +1,42 @@
-//! The only module that talks to the S3 store. It lists, and it reads, writes and deletes small
+//! The only module that talks to object stores. It lists, and it reads, writes and deletes small
 //! objects.
 
+mod azure;
+mod credentials;
 mod error;
 mod http;
+mod names;
+mod sas;
 
+pub use credentials::StoreCredentials;
 pub use error::Error;
+pub use sas::without_signatures;
 
 use crate::{
     decide::backup::receipt::{StoredObject, format_in},
     model::{backup::Store, format::Format},
-    sql::{Dial, Secret},
+    sql::Dial,
 };
-use futures::TryStreamExt;
+use azure::BlobContainer;
+use credentials::StoreKey;
 use jiff::Timestamp;
+use names::NameElement;
 use object_store::{
     ObjectStore, ObjectStoreExt, RetryConfig,
     aws::{AmazonS3, AmazonS3Builder},
+    list::{PaginatedListOptions, PaginatedListStore},
     path::Path,
 };
 use std::sync::Arc;
 
-/// What the Secret of a store holds.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct StoreCredentials {
-    pub id: Secret,
-    pub key: Secret,
-    /// PEM. May be empty.
-    pub authorities: Vec<u8>,
+enum StoreClient {
+    S3(AmazonS3),
+    Azure(BlobContainer),
 }
 
 /// A client for a store. All folders lie in the store's path.
 pub struct Bucket {
-    client: AmazonS3,
+    client: StoreClient,
     path: String,
 }
 
@@ -41,23 +46,45 @@ impl Bucket {
         access: &StoreCredentials,
         dialer: Arc<dyn Dial>,
     ) -> Result<Self, Error> {
-        let builder = AmazonS3Builder::new()
-            .with_endpoint(format!("https://{}", store.endpoint))
-            .with_bucket_name(&store.bucket)
-            .with_region(&store.region)
-            .with_access_key_id(access.id.reveal())
-            .with_secret_access_key(access.key.reveal())
-            // Not every store has it, and the order of deletions matters.
-            .with_disable_bulk_delete(true)
-            // The connector repeats requests itself, on the clock of the runtime.
-            .with_retry(RetryConfig { max_retries: 0, ..RetryConfig::default() })
-            .with_http_connector(http::Https::new(dialer, &access.authorities)?);
-        Ok(Self { client: builder.build()?, path: store.path.clone() })
+        let https = http::Https::new(dialer, &access.authorities)?;
+        // The connector repeats requests itself, on the clock of the runtime.
+        let retry = RetryConfig { max_retries: 0, ..RetryConfig::default() };
+        let client = match &access.key {
+            StoreKey::Azure(sas) => {
+                StoreClient::Azure(BlobContainer::new(store, sas, https, retry)?)
+            }
+            StoreKey::S3 { id, key } => {
+                let builder = AmazonS3Builder::new()
+                    .with_endpoint(format!("https://{}", store.endpoint))
+                    .with_bucket_name(&store.bucket)
+                    .with_region(&store.region)
+                    .with_access_key_id(id.reveal())
+                    .with_secret_access_key(key.reveal())
+                    // Not every store has it, and the order of deletions matters.
+                    .with_disable_bulk_delete(true)
+                    .with_retry(retry)
+                    .with_http_connector(https);
+                StoreClient::S3(builder.build()?)
+            }
+        };
+        Ok(Self { client, path: store.path.clone() })
+    }
+
+    fn objects(&self) -> &dyn ObjectStore {
+        match &self.client {
+            StoreClient::S3(client) => client,
+            StoreClient::Azure(container) => &container.client,
+        }
+    }
+
+    /// What the names in a folder begin with.
+    fn prefix(&self, folder: &str) -> String {
+        let parts = [&self.path, folder.trim_end_matches('/')];
+        parts.into_iter().filter(|part| !part.is_empty()).flat_map(|part| [part, "/"]).collect()
     }
 
     fn key(&self, folder: &str, name: &str) -> Result<Path, Error> {
-        Path::parse(format!("{}/{folder}/{name}", self.path))
-            .map_err(|error| Error::Refused(error.to_string()))
+        Path::parse(self.prefix(folder) + name).map_err(|error| Error::Refused(error.to_string()))
     }
 
     /// The objects in a folder and below it that are `wanted`. Fails if one of these folders is too
@@ -67,41 +94,101 @@ impl Bucket {
         folder: &str,
         mut wanted: impl FnMut(&StoredObject) -> bool + Send,
     ) -> Result<Vec<StoredObject>, Error> {
-        let folder = self.key(folder, "")?;
-        let objects = self.client.list(Some(&folder)).map_ok(|found| StoredObject {
-            name: found
-                .location
-                .as_ref()
-                .get(folder.as_ref().len() + 1..)
-                .unwrap_or_default()
-                .into(),
-            bytes: found.size,
-            stored: Timestamp::from_millisecond(found.last_modified.timestamp_millis())
-                .unwrap_or_default(),
-        });
-        let mut objects = std::pin::pin!(objects);
-        let mut found = Vec::new();
-        while let Some(object) = objects.try_next().await? {
+        self.pages(folder, None, usize::MAX, &mut |object| {
             format_in(&object.name).map_or(Ok(()), Format::check)?;
-            found.extend(wanted(&object).then_some(object));
+            // Quorate writes no name that it could not read or delete.
+            Ok(Path::parse(&object.name).is_ok_and(|path| path.as_ref() == object.name)
+                && wanted(object))
+        })
+        .await
+    }
+
+    /// The first `most` files in and below a folder of somebody else's, whose names are greater
+    /// than `after`. Names are relative to the folder, and exactly as the store has them.
+    pub async fn list_foreign(
+        &self,
+        folder: &str,
+        after: Option<&str>,
+        most: usize,
+    ) -> Result<Vec<StoredObject>, Error> {
+        // Some servers ignore the offset, and Azure includes it.
+        self.pages(folder, after, most, &mut |object| Ok(Some(object.name.as_str()) > after)).await
+    }
+
+    async fn pages(
+        &self,
+        folder: &str,
+        after: Option<&str>,
+        most: usize,
+        wanted: &mut (dyn FnMut(&StoredObject) -> Result<bool, Error> + Send),
+    ) -> Result<Vec<StoredObject>, Error> {
+        let (client, element): (&dyn PaginatedListStore, _) = match &self.client {
+            StoreClient::S3(client) => (client, "<Key>"),
+            StoreClient::Azure(container) => (&container.client, "<Name>"),
+        };
+        let prefix = self.prefix(folder);
+        let mut options = PaginatedListOptions {
+            offset: after.map(|after| format!("{prefix}{after}")),
+            // As many as S3 sends. Azure would send 5,000.
+            max_keys: Some(1_000),
+            ..PaginatedListOptions::default()
+        };
+        options.extensions.insert(NameElement(element));
+        let mut found = Vec::new();
+        loop {
+            let within = Some(prefix.as_str()).filter(|prefix| !prefix.is_empty());
+            let page = client.list_paginated(within, options.clone()).await?;
+            for listed in page.result.objects {
+                let key = names::unwrapped(listed.location.as_ref());
+                // Consoles make an empty object for each folder.
+                let Some(name) = key.strip_prefix(&prefix).filter(|_| !key.ends_with('/')) else {
+                    continue;
+                };
+                let stored = Timestamp::from_millisecond(listed.last_modified.timestamp_millis());
+                let object = StoredObject {
+                    name: name.into(),
+                    bytes: listed.size,
+                    stored: stored.unwrap_or_default(),
+                };
+                if found.len() < most && wanted(&object)? {
+                    found.push(object);
+                }
+            }
+            options.offset = None;
+            options.page_token = page.page_token.filter(|token| !token.is_empty());
+            if options.page_token.is_none() || found.len() == most {
+                return Ok(found);
+            }
         }
-        Ok(found)
     }
 
     pub async fn get(&self, folder: &str, name: &str) -> Result<Vec<u8>, Error> {
-        Ok(self.client.get(&self.key(folder, name)?).await?.bytes().await?.into())
+        Ok(self.objects().get(&self.key(folder, name)?).await?.bytes().await?.into())
     }
 
     pub async fn put(&self, folder: &str, name: &str, content: Vec<u8>) -> Result<(), Error> {
-        self.client.put(&self.key(folder, name)?, content.into()).await?;
+        self.objects().put(&self.key(folder, name)?, content.into()).await?;
         Ok(())
     }
 
     /// It is no error if the object is not there.
     pub async fn delete(&self, folder: &str, name: &str) -> Result<(), Error> {
-        match self.client.delete(&self.key(folder, name)?).await.map_err(Error::from) {
-            Err(Error::Gone) => Ok(()),
-            other => other,
+        let key = self.key(folder, name)?;
+        let answer = match &self.client {
+            StoreClient::S3(client) => client.delete(&key).await.map_err(Error::from),
+            StoreClient::Azure(container) => container.delete(&key).await,
+        };
+        if answer == Err(Error::Gone) { Ok(()) } else { answer }
+    }
+
+    /// Deletes what a failed backup has left, which in Azure may still have SQL Server's lease.
+    pub async fn delete_leftover(&self, folder: &str, name: &str) -> Result<(), Error> {
+        match (self.delete(folder, name).await, &self.client) {
+            (Err(Error::Leased), StoreClient::Azure(container)) => {
+                container.break_lease(&self.key(folder, name)?).await?;
+                self.delete(folder, name).await
+            }
+            (answer, _) => answer,
         }
     }
 }

@@ -5,7 +5,7 @@ use crate::{
     api::{AvailabilityGroup, v1alpha1::backup as spec},
     model::{
         DatabaseName, GroupName,
-        backup::{Policy, Source, Store},
+        backup::{Policy, Provider, Source, Store},
         backup_spec::{Backup, BackupSettings, Drill, RestoreFrom},
         moment,
         schedule::Schedule,
@@ -149,11 +149,29 @@ fn store(validator: &mut Validator, field: &str, spec: &spec::Store, namespace: 
         "correct it",
     );
     names::object(validator, &format!("{field}.secretName"), &spec.secret_name);
+    let provider = spec.provider.unwrap_or_default();
+    let endpoint = match provider {
+        Provider::S3 => endpoint,
+        Provider::AzureBlob => azure_host(validator, field, endpoint),
+    };
     Store {
+        provider,
         endpoint: endpoint.into(),
         bucket: bucket.into(),
         region: spec.region.clone().unwrap_or_else(|| "us-east-1".into()),
         path,
         secret: spec.secret_name.clone(),
     }
+}
+
+fn azure_host<'a>(validator: &mut Validator, field: &str, endpoint: &'a str) -> &'a str {
+    let host = endpoint.trim_end_matches(":443");
+    validator.require(
+        host.chars().all(|c| c.is_ascii_alphanumeric() || "-.".contains(c))
+            && host.chars().any(|c| c.is_ascii_alphabetic()),
+        &format!("{field}.endpoint"),
+        "must be a DNS name without a port for AzureBlob",
+        "set the storage account's host, such as shop.blob.core.windows.net",
+    );
+    host
 }

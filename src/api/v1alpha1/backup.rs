@@ -3,14 +3,14 @@
 use super::rolling_upgrade::Verification;
 use crate::{
     api::condition::{find, holds},
-    model::condition::ConditionType,
+    model::{backup::Provider, condition::ConditionType},
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 
-/// Backups of every database of the group, to an S3 bucket.
+/// Backups of every database of the group, to S3 or Azure Blob Storage.
 #[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
@@ -46,7 +46,7 @@ pub struct BackupPolicy {
     pub encryption_certificate: Option<String>,
 }
 
-/// A folder in an S3 bucket.
+/// A folder in an S3 bucket, or in a container of Azure Blob Storage.
 #[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
@@ -55,17 +55,24 @@ pub struct BackupPolicy {
                0) <= 120")
     .message("store.endpoint, bucket and path must have at most 120 characters together: SQL \
               Server limits URLs to 259; shorten the path"))]
+#[x_kube(validation =
+    Rule::new("!has(self.provider) || self.provider != 'AzureBlob' || \
+               self.endpoint.matches('^(?i)[[:space:]]*(https://)?[-a-z0-9.]*[a-z][-a-z0-9.]*(:443)?/*[[:space:]]*$')")
+    .message("store.endpoint must be a DNS name without a port for AzureBlob, such as \
+              shop.blob.core.windows.net; SQL Server accepts no IP address and only port 443"))]
 pub struct Store {
-    /// S3 host, which must support HTTPS: `s3.eu-central-1.amazonaws.com`, or with a port
-    /// `s3.example:9000`.
+    /// `S3` needs SQL Server 2022 or later; `AzureBlob` also works with 2019. Default: S3.
+    pub provider: Option<Provider>,
+    /// Host, which must support HTTPS: `s3.eu-central-1.amazonaws.com`, `s3.example:9000`, or for
+    /// AzureBlob `shop.blob.core.windows.net`.
     #[schemars(length(max = 120))]
     #[x_kube(validation =
         Rule::new("self.matches('^(?i)[[:space:]]*((https|s3)://)?[a-z0-9]([-a-z0-9.]*[a-z0-9])?(:[0-9]{1,5})?/*[[:space:]]*$')")
         .message("store.endpoint must be an HTTPS host, such as https://s3.example:9000; SQL \
                   Server does not use HTTP, and the bucket belongs in store.bucket"))]
     pub endpoint: String,
-    /// An existing bucket, such as `shop-backups`. A folder, as in `s3://shop-backups/prod`, is
-    /// prepended to `path`.
+    /// An existing bucket or Azure container, such as `shop-backups`. A folder, as in
+    /// `s3://shop-backups/prod`, is prepended to `path`.
     #[schemars(length(max = 120))]
     #[x_kube(validation =
         Rule::new("self.matches('^[[:space:]]*(s3://|/)?[a-z0-9][-a-z0-9.]{1,61}[a-z0-9](/+[a-zA-Z0-9][-a-zA-Z0-9_.]*)*/*[[:space:]]*$') \
@@ -73,7 +80,7 @@ pub struct Store {
         .message("store.bucket must have 3 to 63 lower-case letters, digits, '-' and '.', such \
                   as shop-backups or s3://shop-backups/folder"))]
     pub bucket: String,
-    /// Region of the bucket. Default: us-east-1.
+    /// Region of an S3 bucket. AzureBlob ignores it. Default: us-east-1.
     #[schemars(length(max = 40), regex(pattern = "^[-a-zA-Z0-9_]+$"))]
     pub region: Option<String>,
     /// Folder in the bucket, such as `prod/shop`. Each group gets a subfolder. Default: the
@@ -85,8 +92,9 @@ pub struct Store {
         .message("store.path must consist of names with letters, digits, '-', '_' and '.', \
                   separated by '/'"))]
     pub path: Option<String>,
-    /// Secret with the keys `accessKeyId`, `secretAccessKey` and, for a private CA, `ca.crt`. SQL
-    /// Server reads CAs only at startup, so a new CA causes a rolling restart.
+    /// Secret with the keys `accessKeyId` and `secretAccessKey` (S3) or `sasToken` (AzureBlob) and,
+    /// for a private CA, `ca.crt`. SQL Server reads CAs only at startup, so a new CA causes a
+    /// rolling restart.
     #[schemars(length(min = 1, max = 253), regex(pattern = "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"))]
     pub secret_name: String,
 }

@@ -7,11 +7,7 @@ use crate::{
         tls::BEGIN,
     },
     k8s::Kube,
-    model::{
-        Group,
-        backup::{ACCESS_KEY_ID, SECRET_ACCESS_KEY, STORE_AUTHORITIES},
-        group::Pods,
-    },
+    model::{Group, backup::STORE_AUTHORITIES, group::Pods},
     text,
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -42,14 +38,19 @@ impl Secrets {
         self.read = Some((Instant::now(), group.generation));
         let names: BTreeSet<_> = group.backups.stores().map(|store| &store.secret).collect();
         self.authorities.retain(|name, _| names.contains(name));
+        // One Secret may hold the keys of both providers.
         for name in names {
+            let stores = group.backups.stores().filter(|store| store.secret == *name);
+            let keys: BTreeSet<_> =
+                stores.flat_map(|store| store.provider.keys()).copied().collect();
+            let keys = Vec::from_iter(keys);
             // An API server that does not answer is reported for the other Secrets of the group.
-            let Ok(found) = named(kube, group, name, &[ACCESS_KEY_ID, SECRET_ACCESS_KEY]).await
-            else {
+            let Ok(found) = named(kube, group, name, &keys).await else {
                 continue;
             };
             let remedy = |why| {
-                format!("{why}. To fix: give it the keys {ACCESS_KEY_ID} and {SECRET_ACCESS_KEY}")
+                let noun = if keys.len() == 1 { "key" } else { "keys" };
+                format!("{why}. To fix: give it the {noun} {}", keys.join(" and "))
             };
             let bundle = found.map(|(secret, _)| {
                 secret

@@ -87,11 +87,7 @@ pub struct DatabaseFile {
 }
 
 pub fn files(media: &Media) -> String {
-    format!(
-        "RESTORE FILELISTONLY FROM {} WITH RESTORE_OPTIONS = {};",
-        media.devices(),
-        media.options()
-    )
+    format!("RESTORE FILELISTONLY FROM {}{};", media.devices(), media.with(Vec::new()))
 }
 
 /// Every file gets a new name that begins with `stem`, because the database that was backed up may
@@ -139,21 +135,20 @@ pub fn apply(
     files: &[DatabaseFile],
     stop: Option<Timestamp>,
 ) -> String {
-    let moved = |file: &DatabaseFile| {
-        format!("MOVE {} TO {}, ", literal(&file.logical), literal(&file.path))
-    };
-    let mut options: String = files.iter().map(moved).collect();
-    options.extend((kind == BackupKind::Full).then_some("REPLACE, "));
-    options.extend(
-        stop.map(|stop| format!("STOPAT = N'{}', ", stop.strftime("%Y-%m-%dT%H:%M:%S%.3f"))),
-    );
+    let moved =
+        |file: &DatabaseFile| format!("MOVE {} TO {}", literal(&file.logical), literal(&file.path));
+    let mut options: Vec<_> = files.iter().map(moved).collect();
+    options.extend((kind == BackupKind::Full).then(|| "REPLACE".into()));
+    options
+        .extend(stop.map(|stop| format!("STOPAT = N'{}'", stop.strftime("%Y-%m-%dT%H:%M:%S%.3f"))));
+    options.extend(["CHECKSUM", "NORECOVERY"].map(String::from));
     format!(
-        "{}\nRESTORE {} {} FROM {}\n    WITH {options}CHECKSUM, NORECOVERY, RESTORE_OPTIONS = {};",
+        "{}\nRESTORE {} {} FROM {}\n   {};",
         guard(database),
         if kind == BackupKind::Log { "LOG" } else { "DATABASE" },
         database.quoted(),
         media.devices(),
-        media.options()
+        media.with(options)
     )
 }
 

@@ -16,9 +16,6 @@ use crate::{
 };
 use jiff::{SignedDuration, Timestamp};
 
-/// From this size on, parts have 20 MB instead of 10: a file has at most 10,000 of them.
-const LARGE: u64 = 75_000_000_000;
-
 /// Takes a backup of about `bytes`, if the instance still is the primary of this epoch. The
 /// forwarder of a link calls itself primary, too, but cannot write: a log backup there would break
 /// the chain of the group that it follows.
@@ -42,9 +39,6 @@ pub fn backup(
         BackupKind::Differential => ("DATABASE", "DIFFERENTIAL, "),
         BackupKind::Log => ("LOG", ""),
     };
-    // Eight buffers take 160 MB, less than a tenth of the least memory with which SQL Server
-    // starts.
-    let large = format!("MAXTRANSFERSIZE = 20971520, BUFFERCOUNT = {}, ", media.urls.len().max(8));
     format!(
         "\
 IF ISNULL(sys.fn_hadr_is_primary_replica({name}), 0) = 0 OR DATABASEPROPERTYEX({name}, N'Updateability') <> N'READ_WRITE'
@@ -57,7 +51,7 @@ BEGIN
 END;
 DECLARE @began datetime = GETUTCDATE();
 BACKUP {what} {quoted} TO {devices}
-    WITH {how}CHECKSUM, COMPRESSION, {encryption}{large}BACKUP_OPTIONS = {options};
+    WITH {how}CHECKSUM, COMPRESSION, {encryption}{options};
 SELECT TOP (1) s.backup_set_uuid AS BackupSetGUID, s.differential_base_guid AS DifferentialBaseGUID, s.last_recovery_fork_guid AS RecoveryForkID,
        s.first_lsn AS FirstLSN, s.last_lsn AS LastLSN, s.compressed_backup_size AS CompressedBackupSize,
        s.software_major_version AS SoftwareVersionMajor, @began AS began, GETUTCDATE() AS ended, {AHEAD}
@@ -69,8 +63,7 @@ ORDER BY s.backup_set_id DESC;",
         quoted = database.quoted(),
         group = group.literal(),
         devices = media.devices(),
-        large = if bytes >= LARGE { large.as_str() } else { "" },
-        options = media.options(),
+        options = media.backup_options(bytes),
         first = literal(media.urls.first().map_or("", String::as_str)),
     )
 }
@@ -82,9 +75,9 @@ pub fn read_backup(answer: &Answer) -> Result<Header, String> {
 
 pub fn header(media: &Media) -> String {
     format!(
-        "RESTORE HEADERONLY FROM {} WITH RESTORE_OPTIONS = {};\nSELECT {AHEAD};",
+        "RESTORE HEADERONLY FROM {}{};\nSELECT {AHEAD};",
         media.devices(),
-        media.options()
+        media.with(Vec::new())
     )
 }
 

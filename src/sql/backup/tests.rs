@@ -2,7 +2,7 @@ use super::{restore::DatabaseFile, url::Media, *};
 use crate::{
     model::{
         DatabaseName, GroupName, Lsn,
-        backup::{BackupKind, BackupReport, Store},
+        backup::{BackupKind, BackupReport, Provider, Store},
     },
     sql::Secret,
 };
@@ -11,7 +11,7 @@ use tiberius::{ColumnData, numeric::Numeric};
 fn store(path: &str) -> Store {
     let [endpoint, bucket, region, path, secret] =
         ["s3.example:9000", "shop", "eu-1", path, "key"].map(String::from);
-    Store { endpoint, bucket, region, path, secret }
+    Store { provider: Provider::S3, endpoint, bucket, region, path, secret }
 }
 
 fn names() -> (GroupName, DatabaseName) {
@@ -58,7 +58,10 @@ fn a_pod_probes_and_reports() {
 fn a_backup_is_taken_only_where_the_database_is_written() {
     let ((group, database), one) = (names(), media(&["a"]));
     let all = titled(&[
-        ("credential", &url::set_credential("s3://s3.example/shop", &Secret::new("id:k'ey"))),
+        (
+            "credential",
+            &url::set_credential(Provider::S3, "s3://s3.example/shop", &Secret::new("id:k'ey")),
+        ),
         ("log", &take::backup(&group, 7, &database, BackupKind::Log, &one, 0, None)),
         (
             "differential",

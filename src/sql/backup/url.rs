@@ -1,11 +1,12 @@
 //! How a statement specifies where a backup lies, and with which key it gets there (SQL Server
-//! docs, "Back up to URL for S3-compatible object storage").
+//! docs, "Back up to URL for S3-compatible object storage" and "SQL Server backup to URL for Azure
+//! Blob Storage").
 
 use crate::{
     decide::backup::receipt::LIFE,
     model::{
         GroupName,
-        backup::Store,
+        backup::{Provider, Store},
         name::{bracket, literal},
     },
     sql::Secret,
@@ -14,66 +15,111 @@ use crate::{
 /// The most characters of a URL, and of the name of a credential.
 pub const LONGEST_URL: usize = 259;
 const LONGEST_CREDENTIAL: usize = 128;
+/// From this size on, parts in S3 have 20 MB instead of 10: a file has at most 10,000 of them.
+const LARGE: u64 = 75_000_000_000;
 
 /// The files of one backup.
 #[derive(Clone, Debug)]
 pub struct Media {
     pub urls: Vec<String>,
+    provider: Provider,
     region: String,
 }
 
 impl Media {
-    /// `folder` lies in the store's path.
+    /// `folder` lies in the store's path, and may be empty.
     pub fn new(store: &Store, folder: &str, files: &[String]) -> Self {
-        let urls = files.iter().map(|file| url(store, &format!("{folder}/{file}"))).collect();
-        Self { urls, region: store.region.clone() }
+        let folder = url(store, folder);
+        let urls = files.iter().map(|file| format!("{folder}/{file}")).collect();
+        Self { urls, provider: store.provider, region: store.region.clone() }
     }
 
     pub(super) fn devices(&self) -> String {
         self.urls.iter().map(|url| format!("URL = {}", literal(url))).collect::<Vec<_>>().join(", ")
     }
 
-    pub(super) fn options(&self) -> String {
+    /// The end of a RESTORE: " WITH a, b", with what the provider needs, or nothing.
+    pub fn with(&self, mut options: Vec<String>) -> String {
+        if self.provider.is_s3() {
+            options.push(format!("RESTORE_OPTIONS = {}", self.s3_options()));
+        }
+        if options.is_empty() { String::new() } else { format!(" WITH {}", options.join(", ")) }
+    }
+
+    /// What the provider needs in a BACKUP of about `bytes`.
+    pub(super) fn backup_options(&self, bytes: u64) -> String {
+        match self.provider {
+            // A blob has at most 50,000 blocks, which is 200 GB only at this size.
+            Provider::AzureBlob => "MAXTRANSFERSIZE = 4194304, BLOCKSIZE = 65536".into(),
+            // Eight buffers take 160 MB, less than a tenth of the least memory with which SQL
+            // Server starts.
+            Provider::S3 if bytes >= LARGE => format!(
+                "MAXTRANSFERSIZE = 20971520, BUFFERCOUNT = {}, BACKUP_OPTIONS = {}",
+                self.urls.len().max(8),
+                self.s3_options()
+            ),
+            Provider::S3 => format!("BACKUP_OPTIONS = {}", self.s3_options()),
+        }
+    }
+
+    fn s3_options(&self) -> String {
         literal(&serde_json::json!({"s3": {"region": self.region}}).to_string())
     }
 }
 
 /// The URL of something in the store's path.
 pub fn url(store: &Store, key: &str) -> String {
-    let parts = [&store.endpoint, &store.bucket, &store.path, key];
-    format!(
-        "s3://{}",
-        parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("/")
-    )
+    let parts = [&store.bucket_url(), &store.path, key];
+    parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("/")
 }
 
 fn parent(url: &str) -> &str {
     url.rsplit_once('/').map_or("", |(parent, _)| parent)
 }
 
-/// The name of the credential for backups: the folder of this line of the group, or the nearest one
-/// above it that fits.
-pub fn writing_credential(store: &Store, group: &GroupName, line: &str) -> String {
-    let mut name = url(store, &format!("{group}/{line}"));
+/// The name of a credential that covers a folder. In S3 it is that folder, or the nearest one above
+/// it that fits. In Azure it can only be the container.
+pub fn credential(store: &Store, folder: &str) -> String {
+    if store.provider == Provider::AzureBlob {
+        return store.bucket_url();
+    }
+    let mut name = url(store, folder);
     while name.chars().count() > LONGEST_CREDENTIAL {
         name = parent(&name).into();
     }
     name
 }
 
+/// The name of the credential for the backups of one line of a group.
+pub fn writing_credential(store: &Store, group: &GroupName, line: &str) -> String {
+    credential(store, &format!("{group}/{line}"))
+}
+
+/// The name of the credential for everything below the store's path.
+pub fn import_credential(store: &Store) -> String {
+    credential(store, "")
+}
+
 /// The name of the credential for restores. SQL Server takes the longest name that a URL begins
 /// with. This one is shorter than that for backups, so that a key which may only read never gets in
 /// their way.
 pub fn reading_credential(store: &Store, own: &GroupName, read: &GroupName) -> String {
+    if store.provider == Provider::AzureBlob {
+        return store.bucket_url();
+    }
     let [own, read] = [own, read].map(|group| writing_credential(store, group, &"0".repeat(LIFE)));
     let name = parent(&read);
     if name == own { parent(name) } else { name }.into()
 }
 
 /// Creates a credential, or gives it the key of today. The text contains the key.
-pub fn set_credential(name: &str, key: &Secret) -> String {
+pub fn set_credential(provider: Provider, name: &str, key: &Secret) -> String {
+    let identity = match provider {
+        Provider::S3 => "S3 Access Key",
+        Provider::AzureBlob => "SHARED ACCESS SIGNATURE",
+    };
     let rest = format!(
-        "CREDENTIAL {} WITH IDENTITY = N'S3 Access Key', SECRET = {};",
+        "CREDENTIAL {} WITH IDENTITY = N'{identity}', SECRET = {};",
         bracket(name),
         literal(key.reveal())
     );

@@ -7,7 +7,12 @@ use jiff::{SignedDuration, Timestamp};
 use quorate::{
     backup::{self, BackupMetrics, World},
     decide::backup::receipt::{Catalogue, Receipt, StoredObject, is_folder_of},
-    model::{GroupName, backup::*, line::Owner, schedule::Schedule},
+    model::{
+        GroupName,
+        backup::{Provider, *},
+        line::Owner,
+        schedule::Schedule,
+    },
     sql::backup::reports,
 };
 use std::{
@@ -156,9 +161,10 @@ impl Shop {
         PodOrder {
             certificates: vec![],
             encrypts_with: None,
+            keeps_credential: false,
             group: GroupName::new("orders").unwrap(),
             owner: Some(Owner { namespace: "shop".into(), uid: "1".into() }),
-            store: Store { endpoint, bucket, region, path, secret },
+            store: Store { provider: Provider::S3, endpoint, bucket, region, path, secret },
             instances: hosts.iter().map(instance).collect(),
             login: login.into(),
             authorities_file: "/ca.crt".into(),
