@@ -119,7 +119,7 @@ fn engine(name: &str) -> Result<FailoverEngine, String> {
 }
 
 /// The switches that are on or off, by their variable.
-fn on_or_off(switches: &mut Switches) -> [(&'static str, &mut bool); 60] {
+fn on_or_off(switches: &mut Switches) -> [(&'static str, &mut bool); 69] {
     [
         ("STANDIN_ROLES_NEED_CONTROL", &mut switches.roles_need_control),
         ("STANDIN_FOLLOWS_LOWER_NUMBERS", &mut switches.follows_lower_numbers),
@@ -183,6 +183,15 @@ fn on_or_off(switches: &mut Switches) -> [(&'static str, &mut bool); 60] {
         ("STANDIN_SEEDS_ENCRYPTED", &mut switches.seeds_encrypted),
         ("STANDIN_ANY_DEFINITION_ENCRYPTS_BACKUPS", &mut switches.any_definition_encrypts_backups),
         ("STANDIN_HEADER_NEEDS_CERTIFICATE", &mut switches.header_needs_certificate),
+        ("STANDIN_RESTORED_COPIES_JOIN", &mut switches.restored_copies_join),
+        ("STANDIN_COPIES_JOIN_WITHOUT_LOG", &mut switches.copies_join_without_log),
+        ("STANDIN_ADDS_RESTORED_DATABASES", &mut switches.adds_restored_databases),
+        ("STANDIN_SHOWS_RESTORED_LOG_CHAIN", &mut switches.shows_restored_log_chain),
+        ("STANDIN_REPEATS_WITHOUT_RESTART", &mut switches.repeats_without_restart),
+        ("STANDIN_S3_READS_LATER_SETS", &mut switches.s3_reads_later_sets),
+        ("STANDIN_S3_URLS_ARE_LITERAL", &mut switches.s3_urls_are_literal),
+        ("STANDIN_FILEMARKS_ARE_UNALIGNED", &mut switches.filemarks_are_unaligned),
+        ("STANDIN_PAGES_ARE_DAMAGED", &mut switches.pages_are_damaged),
         ("STANDIN_SECONDARIES_TAKE_KEY_PASSWORDS", &mut switches.secondaries_take_key_passwords),
         ("STANDIN_OLDER_VERSIONS_TAKE_NEW_HASHES", &mut switches.older_versions_take_new_hashes),
         ("STANDIN_ROUTES_ON_ANY_ADDRESS", &mut switches.routes_on_any_address),

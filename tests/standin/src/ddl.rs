@@ -159,6 +159,8 @@ pub enum BackupStatement {
     RestoreLog(Given),
     /// RESTORE HEADERONLY
     Headers,
+    /// RESTORE LABELONLY
+    Label,
     /// RESTORE FILELISTONLY
     Files,
     /// RESTORE VERIFYONLY

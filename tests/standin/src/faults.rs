@@ -336,6 +336,34 @@ pub struct Switches {
     /// RESTORE HEADERONLY of an encrypted backup fails with 33111 without its certificate.
     /// Otherwise it shows the thumbprint. Which is right is not verified.
     pub header_needs_certificate: bool,
+    /// A copy that was restored from backups joins a group of type EXTERNAL whose database was
+    /// recovered from the same backups. Seen (W): rubrikinc/rubrik-scripts-for-powershell. Otherwise
+    /// that fails with 1478. Nobody is known to have tried it on Linux.
+    pub restored_copies_join: bool,
+    /// A restored copy joins although no log backup was applied to it. Otherwise that fails with
+    /// 1408: the documentation asks for one ("Prepare a secondary database").
+    pub copies_join_without_log: bool,
+    /// ADD DATABASE accepts a database that was just restored, as the same scripts of Rubrik need.
+    /// Otherwise it fails with 1475 until a full backup has begun a new log chain.
+    pub adds_restored_databases: bool,
+    /// A database that was just restored has a `last_log_backup_lsn`. Otherwise that is NULL until
+    /// its next backup. The documentation does not say which is right.
+    pub shows_restored_log_chain: bool,
+    /// An interrupted restore of a log can simply be repeated, as the text of 4319 says. Otherwise
+    /// it needs WITH RESTART, which trimble-oss/sql-log-shipping-service sends after that error.
+    pub repeats_without_restart: bool,
+    /// WITH FILE reaches every backup set of an S3 object. Otherwise all but the first fail with
+    /// 3287. Nobody is known to have tried it.
+    pub s3_reads_later_sets: bool,
+    /// An S3 URL names its key as it is. Otherwise `$` is refused, and `%24` and `%20` stand for it
+    /// and for a space. Nobody is known to have tried it.
+    pub s3_urls_are_literal: bool,
+    /// A restore of a compressed backup from a URL fails with 3284 without `BLOCKSIZE = 65536`. That
+    /// happens now and then (SQL Server docs, "Backup to URL best practices and troubleshooting").
+    pub filemarks_are_unaligned: bool,
+    /// A backup WITH CHECKSUM finds a damaged page (3043). With CONTINUE_AFTER_ERROR it is written,
+    /// and marked as damaged (SQL Server docs, "Possible media errors during backup and restore").
+    pub pages_are_damaged: bool,
     /// `sp_control_dbmasterkey_password` works on a secondary. Otherwise it fails as a write does
     /// (3906). Nobody is known to have tried it on Linux.
     pub secondaries_take_key_passwords: bool,
@@ -451,6 +479,15 @@ const DEFAULTS: Switches = Switches {
     seeds_encrypted: false,
     any_definition_encrypts_backups: false,
     header_needs_certificate: true,
+    restored_copies_join: false,
+    copies_join_without_log: false,
+    adds_restored_databases: false,
+    shows_restored_log_chain: false,
+    repeats_without_restart: false,
+    s3_reads_later_sets: false,
+    s3_urls_are_literal: false,
+    filemarks_are_unaligned: false,
+    pages_are_damaged: false,
     secondaries_take_key_passwords: false,
     older_versions_take_new_hashes: false,
     routes_on_any_address: false,

@@ -99,6 +99,25 @@ pub struct Chain {
     pub key: Option<Key>,
     #[serde(default)]
     pub settings: Settings,
+    /// The logical name of the first log file, if CREATE DATABASE gave one.
+    #[serde(default)]
+    pub log_name: Option<String>,
+    /// The files after the first two.
+    #[serde(default)]
+    pub more_files: Vec<DatabaseFile>,
+    /// It was recovered from backups, and has not been backed up since.
+    #[serde(default)]
+    pub is_just_restored: bool,
+}
+
+/// A file of a database. It is only shown: all data counts towards the first one.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DatabaseFile {
+    pub name: String,
+    pub path: String,
+    pub is_log: bool,
+    /// Where the log has its ADD FILE.
+    pub added: Option<Lsn>,
 }
 
 /// Settings that go with a database into its backups and to its copies.
@@ -119,7 +138,15 @@ pub struct Settings {
     /// It was in BULK_LOGGED recovery since its last log backup, so it cannot be added to a group
     /// (the text of 1475).
     pub has_bulk_changes: bool,
+    pub is_read_only: bool,
+    /// An index into [`USER_ACCESS`].
+    pub user_access: u8,
+    /// No database is ever closed, but one with AUTO_CLOSE cannot be added to a group.
+    pub is_auto_close: bool,
 }
+
+/// SQL Server docs, "sys.databases".
+pub const USER_ACCESS: [&str; 3] = ["MULTI_USER", "SINGLE_USER", "RESTRICTED_USER"];
 
 /// SQL Server docs, "Control transaction durability".
 pub const DURABILITIES: [&str; 3] = ["DISABLED", "ALLOWED", "FORCED"];
@@ -134,9 +161,14 @@ impl Chain {
         }
     }
 
-    /// The logical names of the data file and of the log file.
-    pub fn logical_names(&self) -> [String; 2] {
-        [self.first_name.clone(), format!("{}_log", self.first_name)]
+    /// The files in the order of their ids. One without a path here lies where it was created.
+    pub fn files(&self, paths: &[String]) -> Vec<DatabaseFile> {
+        let log = self.log_name.clone().unwrap_or_else(|| format!("{}_log", self.first_name));
+        let first = [(self.first_name.clone(), false), (log, true)]
+            .map(|(name, is_log)| DatabaseFile { name, is_log, ..DatabaseFile::default() });
+        let mut files = [&first[..], &self.more_files].concat();
+        files.iter_mut().zip(paths).for_each(|(file, path)| file.path.clone_from(path));
+        files
     }
 
     /// The next LSN of a log that ends at this position.
@@ -169,6 +201,7 @@ impl Chain {
     /// Forgets what happened from an LSN on.
     pub fn cut(&mut self, at: Lsn) {
         self.forks.retain(|(begins, _)| *begins < at);
+        self.more_files.retain(|file| file.added < Some(at));
         self.base = self.base.filter(|base| base.lsn < at);
         self.backed_up = self.backed_up.map(|lsn| lsn.min(at));
         self.kept = self.kept.map(|kept| kept.min(at.position));

@@ -2,7 +2,7 @@
 //! and backup sets").
 
 use super::{
-    file::{Label, checksum},
+    file::{Header, Label, MediaSet, checksum},
     https::OsError,
     s3::{Moved, Object},
 };
@@ -11,11 +11,11 @@ use crate::{
     store::disk::Disk,
 };
 use bytes::Bytes;
-use std::io;
+use std::{io, ops::Range};
 
 /// Size of a part of an object, unless MAXTRANSFERSIZE says otherwise.
 pub const PART: usize = 10 << 20;
-/// So much of an object is read to find its label.
+/// So much of a file is read to find a label.
 const BEGINNING: usize = 256 << 10;
 
 pub enum Place {
@@ -36,6 +36,8 @@ pub struct Writer {
     pub device: Device,
     /// Number of the new set in the file, from 1 on.
     pub position: usize,
+    /// The media set that the file stays a part of.
+    pub media: Option<MediaSet>,
     /// What stays in the file.
     before: Bytes,
     upload: String,
@@ -46,7 +48,8 @@ pub struct Reader {
     pub device: Device,
     /// The stripes in the file, each with the offset of its content.
     pub stripes: Vec<(Label, usize)>,
-    /// A whole file, or the beginning of an object.
+    /// The size of the file, and its beginning.
+    size: usize,
     known: Bytes,
 }
 
@@ -72,9 +75,9 @@ impl Device {
         Ok(match &self.place {
             Place::Nowhere => None,
             Place::File(disk, file) => disk
-                .read(file)
+                .read_part(file, 0..BEGINNING)
                 .map_err(|error| of_disk(&error))?
-                .map(|bytes| (bytes.len(), bytes.into())),
+                .map(|(size, bytes)| (size, bytes.into())),
             Place::Url(object) => match object.size().await? {
                 None => None,
                 Some(0) => Some((0, Bytes::new())),
@@ -83,10 +86,29 @@ impl Device {
         })
     }
 
-    fn stripes(&self, known: &[u8], size: usize) -> SqlResult<Vec<(Label, usize)>> {
+    /// Reads a range of bytes. `known` is the beginning of the file.
+    async fn part(&self, known: &Bytes, range: Range<usize>) -> SqlResult<Bytes> {
+        let part = match &self.place {
+            _ if range.end <= known.len() => Ok(known.slice(range)),
+            Place::Nowhere => Ok(Bytes::new()),
+            Place::File(disk, file) => disk
+                .read_part(file, range)
+                .map(|part| part.unwrap_or_default().1.into())
+                .map_err(|error| of_disk(&error)),
+            Place::Url(object) => object.read(range).await,
+        };
+        part.map_err(|error| self.cannot_read(error))
+    }
+
+    fn cannot_read(&self, error: OsError) -> Message {
+        Message::new(3203, 16, format!("Read on \"{}\" failed: {error}", self.name))
+    }
+
+    async fn stripes(&self, known: &Bytes, size: usize) -> SqlResult<Vec<(Label, usize)>> {
         let (mut stripes, mut at) = (Vec::new(), 0);
         while at < size {
-            let Some((label, length)) = known.get(at..).and_then(Label::read) else {
+            let part = self.part(known, at..size.min(at + BEGINNING)).await?;
+            let Some((label, length)) = Label::read(&part) else {
                 let text = format!(
                     "The media family on device '{}' is incorrectly formed. SQL Server cannot \
                      process this media family.",
@@ -111,7 +133,7 @@ impl Device {
                 format!("The volume on device '{}' is empty.", self.name),
             ));
         }
-        Ok(Reader { stripes: self.stripes(&known, size)?, device: self, known })
+        Ok(Reader { stripes: self.stripes(&known, size).await?, device: self, size, known })
     }
 
     pub fn cannot_write(&self, error: OsError) -> Message {
@@ -123,6 +145,7 @@ impl Device {
     pub async fn writer(self, count: usize, init: bool, format: bool) -> SqlResult<Writer> {
         let name = &self.name;
         let failed = |error| cannot_open(name, error);
+        let mut media = None;
         let (mut position, mut before, mut upload) = (1, Bytes::new(), String::new());
         if let Place::Url(object) = &self.place {
             if object.size().await.map_err(failed)?.is_some() && !format {
@@ -134,15 +157,17 @@ impl Device {
             }
             upload = object.begin().await.map_err(failed)?;
         } else if !format && let Some((size, known)) = self.beginning().await.map_err(failed)? {
-            let stripes = self.stripes(&known, size)?;
+            let stripes = self.stripes(&known, size).await?;
             if let Some((label, _)) = stripes.first().filter(|(label, _)| label.stripes != count) {
                 return Err(other_count(name, label.stripes, count));
             }
+            media = stripes.first().map(|(label, _)| label.media.clone());
             if !init {
-                (position, before) = (stripes.len() + 1, known);
+                position = stripes.len() + 1;
+                before = self.part(&known, 0..size).await?;
             }
         }
-        Ok(Writer { device: self, position, before, upload })
+        Ok(Writer { device: self, position, media, before, upload })
     }
 }
 
@@ -187,35 +212,34 @@ impl Writer {
 impl Reader {
     /// The stripe of the set with this number, from 1 on.
     pub fn stripe(&self, set: usize) -> SqlResult<&(Label, usize)> {
-        self.stripes.get(set.wrapping_sub(1)).ok_or_else(|| {
-            let name = &self.device.name;
-            Message::new(
-                3287,
-                16,
-                format!(
-                    "The file ID {set} on device '{name}' is incorrectly formed and can not be \
-                     read."
-                ),
-            )
-        })
+        self.stripes.get(set.wrapping_sub(1)).ok_or_else(|| self.lacks(set))
+    }
+
+    pub fn lacks(&self, set: usize) -> Message {
+        let name = &self.device.name;
+        let text = format!(
+            "The file ID {set} on device '{name}' is incorrectly formed and can not be read."
+        );
+        Message::new(3287, 16, text)
+    }
+
+    /// The header of a set. `None`: the file ends within the set. For a compressed one the worse
+    /// case is assumed, in which only the restore notices that.
+    pub fn header(&self, set: usize) -> SqlResult<Option<&Header>> {
+        let (label, start) = self.stripe(set)?;
+        let is_whole = start + label.length <= self.size;
+        Ok((is_whole || label.header.order.compressed).then_some(&label.header))
     }
 
     /// Appends the content of a stripe to `out`. Returns whether its checksum is right.
     pub async fn read(&self, set: usize, out: &mut Vec<u8>, moved: Moved<'_>) -> SqlResult<bool> {
-        let failed = |error| {
-            Message::new(3203, 16, format!("Read on \"{}\" failed: {error}", self.device.name))
-        };
         let (label, start) = self.stripe(set)?;
         let (before, end) = (out.len(), start + label.length);
         for from in (*start..end).step_by(PART) {
             let range = from..end.min(from + PART);
-            let part = match &self.device.place {
-                _ if range.end <= self.known.len() => self.known.slice(range.clone()),
-                Place::Url(object) => object.read(range.clone()).await.map_err(failed)?,
-                _ => Bytes::new(),
-            };
+            let part = self.device.part(&self.known, range.clone()).await?;
             if part.len() < range.len() {
-                return Err(failed(OsError::END_OF_FILE));
+                return Err(self.device.cannot_read(OsError::END_OF_FILE));
             }
             out.extend_from_slice(&part);
             moved(part.len());

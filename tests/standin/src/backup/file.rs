@@ -37,6 +37,12 @@ pub struct Order {
     pub discarded: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub encryptor: Option<Encryptor>,
+    /// BACKUP LOG WITH NORECOVERY
+    #[serde(default)]
+    pub is_tail: bool,
+    /// It went on after a damaged page.
+    #[serde(default)]
+    pub is_damaged: bool,
 }
 
 /// WITH ENCRYPTION. Nothing is encrypted, but a restore asks for the certificate.
@@ -58,7 +64,7 @@ pub struct Header {
     pub full_recovery: bool,
     /// What the database remembered before this backup.
     pub chain: Chain,
-    pub paths: [String; 2],
+    pub paths: Vec<String>,
     /// Size of the data file in bytes.
     pub data_size: u64,
     pub first: Lsn,
@@ -98,10 +104,19 @@ impl Header {
     }
 }
 
+/// What all files of a backup share. Later sets keep it, also WITH INIT. Only FORMAT makes another.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct MediaSet {
+    pub id: Uuid,
+    pub name: Option<String>,
+}
+
 /// The beginning of a stripe.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Label {
     pub header: Header,
+    #[serde(default)]
+    pub media: MediaSet,
     /// Number of this stripe, from 0 on.
     pub stripe: usize,
     pub stripes: usize,

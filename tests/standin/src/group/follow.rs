@@ -240,6 +240,7 @@ impl<'a> Following<'a> {
                 state.primary_sickness = sickness;
                 Ok(vec![])
             }),
+            Frame::Verdict { database, verdict } => self.judged(database, verdict),
             Frame::Ping => Ok(vec![]),
             other => Err(io::Error::other(format!("unexpected {other:?}"))),
         }
@@ -357,7 +358,7 @@ impl<'a> Following<'a> {
     /// Reports the position of a database's copy. A copy that had left the group is adopted again
     /// if it belongs to the same database of the group: by itself where seeding is automatic, and
     /// otherwise when SET HADR requests it. A copy that SET HADR OFF removed stays out.
-    fn first_position(&mut self, database: String) -> io::Result<Frame> {
+    pub(super) fn first_position(&mut self, database: String) -> io::Result<Frame> {
         let there = self.shared.database(&database);
         let automatic = |state: &State| {
             state.copy.config.replicas.get(&self.group.me).is_some_and(|own| own.seeding_mode == 0)

@@ -20,7 +20,7 @@ pub async fn execute(
     super::statements::enabled(shared)?;
     let name = shared.database(database).map(|known| known.name().to_string());
     if let HadrStatement::Join(group) = statement {
-        return join(shared, database, name, &group);
+        return join(shared, database, name, &group).await;
     }
     let name = name.unwrap_or_else(|| database.to_string());
     if SYSTEM.contains(&name.as_str()) {
@@ -66,7 +66,7 @@ fn follows_a_forwarder(group: &Group) -> bool {
     group.state().copy.config.links.values().any(|link| !link.primary)
 }
 
-fn join(
+async fn join(
     shared: &Arc<Shared>,
     asked: &str,
     known: Option<String>,
@@ -89,22 +89,18 @@ fn join(
         );
         return Err(Message::new(35_259, 16, text));
     }
+    if group.state().following.is_none() {
+        return Err(not_connected());
+    }
+    let id = group.state().copy.config.databases.get(&database).map(|config| config.id);
+    let id = id.ok_or_else(|| not_a_member(&database, &group.name))?;
+    match shared.left(&database) {
+        _ if group.distributed => return join_link(shared, &group, &database),
+        Some(left) if left == id => {}
+        Some(_) => return Err(lacks_log(&database)),
+        None => return super::restored::join(shared, &group, &database).await.map(|()| vec![]),
+    }
     let mut state = group.state();
-    if state.following.is_none() {
-        return Err(Message::new(
-            35_250,
-            16,
-            "The connection to the primary replica is not active. The command cannot be processed.",
-        ));
-    }
-    let Some(id) = state.copy.config.databases.get(&database).map(|config| config.id) else {
-        return Err(not_a_member(&database, &group.name));
-    };
-    if group.distributed {
-        drop(state);
-        return join_link(shared, &group, &database);
-    }
-    takes_log(shared, &database, id)?;
     // A copy that left the group is adopted again when a new session begins.
     group.persist(&mut state, |copy| {
         copy.asked.insert(database, true);
@@ -132,17 +128,15 @@ fn join_link(shared: &Arc<Shared>, link: &Arc<Group>, name: &str) -> SqlResult<V
     Ok(vec![])
 }
 
-/// Checks whether a database can join. It has to be RESTORING (1464) and to contain the log of this
-/// database of the group (1478).
-fn takes_log(shared: &Shared, database: &str, id: uuid::Uuid) -> SqlResult<()> {
-    match shared.left(database) {
-        Some(left) if left == id => Ok(()),
-        Some(_) => Err(lacks_log(database)),
-        None => Err(not_restoring(database)),
-    }
+pub(super) fn not_connected() -> Message {
+    Message::new(
+        35_250,
+        16,
+        "The connection to the primary replica is not active. The command cannot be processed.",
+    )
 }
 
-fn lacks_log(database: &str) -> Message {
+pub(super) fn lacks_log(database: &str) -> Message {
     Message::new(
         1478,
         16,
@@ -155,7 +149,7 @@ fn lacks_log(database: &str) -> Message {
     )
 }
 
-fn not_restoring(database: &str) -> Message {
+pub(super) fn not_restoring(database: &str) -> Message {
     Message::new(
         1464,
         16,

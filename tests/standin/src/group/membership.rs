@@ -387,7 +387,10 @@ fn database_to_add(shared: &Shared, group: &Group, name: &str) -> SqlResult<Arc<
             ),
         ));
     }
-    if !shared.has_log_chain(name) || shared.chain(name).settings.has_bulk_changes {
+    super::restored::may_add(shared, name)?;
+    let chain = shared.chain(name);
+    let is_doubted = chain.is_just_restored && !shared.faults.get().adds_restored_databases;
+    if is_doubted || !shared.has_log_chain(name) || chain.settings.has_bulk_changes {
         return Err(Message::new(
             1475,
             16,

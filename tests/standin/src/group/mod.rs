@@ -24,6 +24,7 @@ pub mod lease;
 mod listener;
 pub mod membership;
 pub mod primary;
+pub mod restored;
 pub mod roles;
 pub mod routing;
 mod seeding;

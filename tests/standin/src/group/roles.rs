@@ -148,6 +148,8 @@ pub struct State {
     pub seeding: Vec<Seeding>,
     /// Backups on this secondary of which the primary has not heard yet.
     pub untold: Vec<Frame>,
+    /// What the primary has answered to restored copies that want to join.
+    pub verdicts: BTreeMap<String, Result<(), super::restored::Misfit>>,
     /// End of the external write lease.
     pub lease: Option<Instant>,
     /// The 41104 trap, for this replica and for its partners.
@@ -221,6 +223,7 @@ impl Group {
             told: false,
             seeding: vec![],
             untold: vec![],
+            verdicts: BTreeMap::new(),
             lease: None,
             stuck: Stuck::default(),
             sessions: 0,

@@ -318,6 +318,12 @@ impl Serving<'_> {
                     .map_err(io::Error::other)?;
                 super::backups::tell(&self.shared, &database);
             }
+            Frame::MayJoin(copy) => {
+                let verdict = super::restored::judge(&self.shared, &copy);
+                let answer = Frame::Verdict { database: copy.database, verdict };
+                let limit = self.limit();
+                send_within(&mut self.writer, &answer, limit).await?;
+            }
             Frame::Granted => {
                 self.with_state(|state| state.refused.remove(self.partner))?;
             }

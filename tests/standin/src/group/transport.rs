@@ -125,6 +125,10 @@ pub enum Frame {
     /// GRANT CREATE ANY DATABASE was run on the secondary. Databases that it refused are sent
     /// again.
     Granted,
+    /// A restored copy wants to join.
+    MayJoin(super::restored::Applicant),
+    /// The answer of the primary.
+    Verdict { database: String, verdict: Result<(), super::restored::Misfit> },
     /// The secondary refuses the image.
     SeedRefused {
         database: String,

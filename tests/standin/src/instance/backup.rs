@@ -1,6 +1,10 @@
 //! What BACKUP reads from a database, and what it changes there (SQL Server docs, "BACKUP").
 
-use super::{DatabaseEntry, Instance, Shared, being_restored, disk_error, lock, unknown};
+use super::{
+    DatabaseEntry, Instance, Shared, being_restored, disk_error, lock,
+    restore::{Redo, in_use},
+    unknown,
+};
 use crate::{
     backup::{
         chain::{Base, Chain, Lsn},
@@ -63,6 +67,15 @@ pub struct Backup {
     started: i64,
 }
 
+/// A tail-log backup has the database to itself (SQL Server docs, "Tail-log backups").
+impl Drop for Backup {
+    fn drop(&mut self) {
+        if self.order.is_tail {
+            self.database.refuse(None);
+        }
+    }
+}
+
 impl Instance {
     /// Begins a backup, if the state of the database allows it.
     pub fn begin_backup(&self, name: &str, order: Order) -> SqlResult<Backup> {
@@ -84,7 +97,16 @@ impl Instance {
                         completed.";
             Message::new(3023, 16, text).state(2)
         })?;
-        Ok(Backup { claim, database, group, order, started: self.0.clock.now() })
+        if order.is_tail {
+            self.not_in_group(name)?;
+            database.refuse(Some(being_restored(name)));
+        }
+        let backup = Backup { claim, database, group, order, started: self.0.clock.now() };
+        if backup.order.is_tail && backup.database.is_written() {
+            Err(in_use())
+        } else {
+            Ok(backup)
+        }
     }
 
     /// BACKUP DATABASE to NUL, without a session.
@@ -241,10 +263,21 @@ impl Backup {
         self.goes_on()?;
         let (shared, name, order) = (&self.claim.0, self.database.name(), &self.order);
         let writes = order.kind != Kind::Log || !shared.faults.get().idle_log_stands_still;
-        shared.change_entry(name, |DatabaseEntry { chain, full, .. }| {
+        let keeps_chain = shared.faults.get().adds_restored_databases;
+        shared.change_entry(name, |DatabaseEntry { chain, full, restoring, redo, .. }| {
+            if order.is_tail {
+                *restoring = true;
+                *redo = Some(Redo { lsn: header.last, has_log: true, ..Redo::default() });
+            }
             chain.unused = chain.unused.max(if writes { header.last.next() } else { header.last });
             if order.copy_only {
                 return;
+            }
+            if std::mem::take(&mut chain.is_just_restored)
+                && order.kind == Kind::Full
+                && !keeps_chain
+            {
+                chain.backed_up = None;
             }
             if order.kind == Kind::Log {
                 chain.backed_up = chain.backed_up.map(|before| before.max(header.last));

@@ -24,6 +24,16 @@ impl Instance {
         ))
     }
 
+    /// Returns error 3906 after SET READ_ONLY.
+    pub fn not_read_only(&self, name: &str) -> SqlResult<()> {
+        if self.0.entries().get(name).is_some_and(|entry| entry.chain.settings.is_read_only) {
+            let text =
+                format!("Failed to update database \"{name}\" because the database is read-only.");
+            return Err(Message::new(3906, 16, text));
+        }
+        Ok(())
+    }
+
     /// Returns error 5052 if the database is RESTORING, because ALTER DATABASE cannot change it
     /// then.
     pub fn not_restoring(&self, name: &str) -> SqlResult<()> {

@@ -3,6 +3,7 @@
 
 pub mod backup;
 mod checks;
+mod files;
 mod listen;
 mod own_commits;
 pub mod restore;
@@ -95,8 +96,8 @@ pub struct DatabaseEntry {
     /// The recovery model is FULL. Otherwise it is SIMPLE.
     pub full: bool,
     pub chain: Chain,
-    /// The paths that views show for the data file and the log file.
-    pub paths: [String; 2],
+    /// The paths that views show for its files.
+    pub paths: Vec<String>,
     /// How far RESTORE has come.
     pub redo: Option<restore::Redo>,
     /// The database is being restored, or has left a group on a secondary.
@@ -110,7 +111,7 @@ pub struct DatabaseEntry {
 
 impl DatabaseEntry {
     pub fn new(name: &str, id: i32, full: bool) -> Self {
-        let paths = [format!("{DATA}{name}.mdf"), format!("{DATA}{name}_log.ldf")];
+        let paths = vec![format!("{DATA}{name}.mdf"), format!("{DATA}{name}_log.ldf")];
         Self {
             id,
             full,
@@ -352,6 +353,7 @@ impl Instance {
             ));
         }
         self.not_restoring(name)?;
+        self.not_read_only(name)?;
         if !full {
             self.not_in_group(name)?;
         }

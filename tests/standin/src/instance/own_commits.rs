@@ -31,7 +31,10 @@ impl Shared {
 
     pub(super) fn commit_in(&self, name: &str) {
         let is_open = !SYSTEM.contains(&name)
-            && self.entries().get(name).is_some_and(|entry| !entry.restoring);
+            && self
+                .entries()
+                .get(name)
+                .is_some_and(|entry| !entry.restoring && !entry.chain.settings.is_read_only);
         if is_open
             && !self.network.is_frozen()
             && !self.process.borrow().hung

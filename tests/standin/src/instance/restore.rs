@@ -21,12 +21,17 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 /// How far a database is restored.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Redo {
     /// `redo_start_lsn`: the next log backup has to contain it.
     pub lsn: Lsn,
     /// No earlier STOPAT is possible. In microseconds since 1970.
     pub at: i64,
+    /// The last backup that was applied is a log backup.
+    pub has_log: bool,
+    /// The backup set whose restore has begun and not ended.
+    pub unfinished: Option<Uuid>,
 }
 
 /// A RESTORE statement that has a database, or its name, to itself.
@@ -141,11 +146,12 @@ impl Restore {
 
     /// Creates the files for a full backup. If the statement ends after this, the database stays
     /// RESTORING and is of no use.
-    pub fn make_room(&self, header: &Header, paths: [String; 2]) -> SqlResult<()> {
+    pub fn make_room(&self, header: &Header, paths: Vec<String>) -> SqlResult<()> {
         let has =
             self.shared.database(&self.name).map_or(0, |database| database.size() + FIRST_SIZE);
         let container = self.shared.faults.get().container_bytes.unsigned_abs();
-        let needs = (header.data_size + container + FIRST_SIZE).saturating_sub(has);
+        let others = (header.chain.more_files.len() as u64 + 1) * FIRST_SIZE;
+        let needs = (header.data_size + container + others).saturating_sub(has);
         let free = self.shared.free_bytes();
         if i128::from(needs) > i128::from(free) {
             let text = format!(
@@ -175,7 +181,7 @@ impl Restore {
     }
 
     /// Checks that a differential backup or a log backup continues what is restored.
-    pub fn continues(&self, header: &Header, stop: Option<i64>) -> SqlResult<()> {
+    pub fn continues(&self, header: &Header, stop: Option<i64>, restarts: bool) -> SqlResult<()> {
         let (database, entry) = self.existing()?;
         self.same_family(&entry, header)?;
         if !entry.restoring {
@@ -183,7 +189,11 @@ impl Restore {
                         ready to rollforward.";
             return Err(Message::new(3117, 16, text));
         }
-        let Some(redo) = entry.redo(&database) else {
+        let repeats = restarts
+            || header.order.kind != Kind::Log
+            || self.shared.faults.get().repeats_without_restart;
+        let goes_on = |redo: &Redo| redo.unfinished.is_none_or(|set| set == header.set && repeats);
+        let Some(redo) = entry.redo(&database).filter(goes_on) else {
             let text = format!(
                 "A previous restore operation was interrupted and did not complete processing on \
                  file '{}'. Either restore the backup set that was interrupted or restart the \
@@ -227,11 +237,27 @@ impl Restore {
         }
     }
 
+    /// The paths of the files that are restored so far.
+    pub fn paths(&self) -> SqlResult<Vec<String>> {
+        let (_, entry) = self.existing()?;
+        Ok(entry.chain.files(&entry.paths).into_iter().map(|file| file.path).collect())
+    }
+
+    /// Begins a differential backup or a log backup. Until it is applied, no other one is accepted.
+    pub fn go_on(&self, header: &Header, paths: Vec<String>) -> SqlResult<()> {
+        self.shared.change_entry(&self.name, |entry| {
+            entry.paths = paths;
+            entry.redo = entry.redo.map(|redo| Redo { unfinished: Some(header.set), ..redo });
+        })
+    }
+
     /// Applies a backup. A log backup is applied up to the first commit after `stop`. Returns
     /// whether it has such a commit.
     pub fn apply(&self, header: &Header, content: Vec<u8>, stop: Option<i64>) -> SqlResult<bool> {
         let (database, entry) = self.existing()?;
-        let (mut redo, mut stopped) = (Redo { lsn: header.last, at: end_of(header) }, false);
+        let has_log = header.order.kind == Kind::Log;
+        let mut redo = Redo { lsn: header.last, at: end_of(header), has_log, unfinished: None };
+        let mut stopped = false;
         if header.image {
             database.seed(header.from.0, header.from.1, content, &[]).map_err(disk_error)?;
         } else {
@@ -254,6 +280,7 @@ impl Restore {
         let (backed_up, kept) = (entry.full.then_some(redo.lsn), Some(redo.lsn.position));
         let mut chain =
             Chain { guid: entry.chain.guid, base, backed_up, kept, ..header.chain.clone() };
+        chain.is_just_restored = true;
         chain.cut(redo.lsn);
         self.shared
             .change_entry(&self.name, |entry| (entry.chain, entry.redo) = (chain, Some(redo)))?;
@@ -267,7 +294,7 @@ impl Restore {
         if !entry.restoring {
             return Err(Message::new(3153, 16, "The database is already fully recovered."));
         }
-        if entry.redo(&database).is_none() {
+        if entry.redo(&database).is_none_or(|redo| redo.unfinished.is_some()) {
             return Err(Message::new(
                 4333,
                 16,
@@ -278,6 +305,7 @@ impl Restore {
         database.redo(end)?;
         self.shared.change_entry(&self.name, |entry| {
             entry.chain.begin_fork(end);
+            entry.paths.truncate(entry.chain.more_files.len() + 2);
             (entry.restoring, entry.left, entry.redo) = (false, None, None);
         })
     }
@@ -300,7 +328,8 @@ impl DatabaseEntry {
     /// How far a database that is RESTORING has come. `None`: it is online, or its full backup was
     /// cut short.
     pub fn redo(&self, database: &Database) -> Option<Redo> {
-        self.redo
-            .or_else(|| self.left.map(|_| Redo { lsn: self.chain.next(database.end()), at: 0 }))
+        self.redo.or_else(|| {
+            self.left.map(|_| Redo { lsn: self.chain.next(database.end()), ..Redo::default() })
+        })
     }
 }

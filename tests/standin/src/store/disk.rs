@@ -5,8 +5,9 @@
 
 use std::{
     collections::BTreeMap,
-    fs, io,
-    io::Write,
+    fs,
+    io::{self, Read, Seek, Write},
+    ops::Range,
     path::{Path, PathBuf},
     sync::{
         Arc, Mutex, MutexGuard, PoisonError,
@@ -96,6 +97,32 @@ impl Disk {
             },
             Self::Memory(disk) => Ok(disk.lock().files.get(name).cloned()),
             Self::Leased(lease) => lease.disk.read(name),
+        }
+    }
+
+    /// The size of a file, and what it has of a range of bytes. `None`: it does not exist.
+    pub fn read_part(
+        &self,
+        name: &str,
+        range: Range<usize>,
+    ) -> io::Result<Option<(usize, Vec<u8>)>> {
+        match self {
+            Self::Folder(folder) => {
+                let mut file = match fs::File::open(Self::path(folder, name)) {
+                    Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+                    other => other?,
+                };
+                let size = file.metadata()?.len() as usize;
+                let mut bytes = Vec::new();
+                file.seek(io::SeekFrom::Start(range.start as u64))?;
+                file.take(range.len() as u64).read_to_end(&mut bytes)?;
+                Ok(Some((size, bytes)))
+            }
+            Self::Memory(disk) => Ok(disk.lock().files.get(name).map(|file| {
+                let part = file.get(range.start..range.end.min(file.len()));
+                (file.len(), part.unwrap_or_default().to_vec())
+            })),
+            Self::Leased(lease) => lease.disk.read_part(name, range),
         }
     }
 

@@ -124,7 +124,7 @@ impl Log {
     pub fn common(&self, theirs: &[(u64, u64)]) -> Option<u64> {
         let ours = self.forks();
         theirs.iter().rev().find_map(|(fork, last)| {
-            let own = ours.iter().find(|(own, _)| own == fork)?;
+            let own = ours.iter().rfind(|(own, _)| own == fork)?;
             let common = own.1.min(*last);
             (common >= self.truncated && self.fork_at(common) == Some(*fork)).then_some(common)
         })

@@ -6,6 +6,7 @@
 
 use super::emit::Written;
 use crate::{
+    backup::chain::DatabaseFile,
     ddl::{BackupStatement, Given, GroupStatement, HadrStatement, Media},
     value::SqlType,
 };
@@ -308,7 +309,13 @@ pub enum TriggerStatement {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DatabaseStatement {
     /// CREATE DATABASE
-    Create(String),
+    Create(String, Vec<DatabaseFile>),
+    /// ALTER DATABASE ADD FILE
+    AddFiles(String, Vec<DatabaseFile>),
+    /// ALTER DATABASE SET READ_ONLY, SINGLE_USER and their like: `ends_sessions` is WITH ROLLBACK.
+    Access { name: String, option: String, ends_sessions: bool },
+    /// ALTER DATABASE SET AUTO_CLOSE
+    AutoClose(String, bool),
     /// DROP DATABASE
     Drop { names: Vec<String>, if_exists: bool },
     /// CHECKPOINT of the session's database

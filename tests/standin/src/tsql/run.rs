@@ -328,7 +328,7 @@ impl Session {
             DatabaseStatement::Reconfigure(_) => return self.no_transaction("RECONFIGURE"),
             DatabaseStatement::Checkpoint | DatabaseStatement::Check { .. } => return Ok(()),
             _ if self.depth == 0 => return Ok(()),
-            DatabaseStatement::Create(_) => "CREATE DATABASE",
+            DatabaseStatement::Create(..) => "CREATE DATABASE",
             _ => "ALTER DATABASE",
         };
         let text = format!("{what} statement not allowed within multi-statement transaction.");

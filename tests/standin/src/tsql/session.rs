@@ -226,6 +226,7 @@ impl Session {
     /// Runs USE.
     pub(super) fn change_database(&mut self, name: &str) -> SqlResult<()> {
         let database = self.server.instance.open(name, self.read_only_intent)?;
+        self.has_access(database.name())?;
         self.admitted(&database)?;
         self.is_in(database.name().to_string());
         Ok(())

@@ -21,11 +21,12 @@ impl Session {
     ) -> SqlResult<()> {
         let instance = self.server.instance.clone();
         match statement {
-            DatabaseStatement::Create(name) => {
+            DatabaseStatement::Create(name, files) => {
                 self.need_server("CREATE ANY DATABASE", || {
                     Message::new(262, 14, "CREATE DATABASE permission denied in database 'master'.")
                 })?;
                 instance.create_database(name).await?;
+                instance.name_files(name, files)?;
                 self.set_owner(name, &self.login)
             }
             DatabaseStatement::Drop { names, if_exists } => {
@@ -44,6 +45,17 @@ impl Session {
                     self.show(message, out);
                 }
                 Ok(())
+            }
+            DatabaseStatement::AddFiles(name, files) => {
+                self.alters(name)?;
+                self.write_to_log(name).await?;
+                files.iter().try_for_each(|file| instance.add_file(name, file))
+            }
+            DatabaseStatement::Access { name, option, ends_sessions } => {
+                self.alters(name).and_then(|()| self.set_access(name, option, *ends_sessions))
+            }
+            DatabaseStatement::AutoClose(name, is_on) => {
+                self.alters(name).and_then(|()| self.set_auto_close(name, *is_on))
             }
             DatabaseStatement::Ignored(name) => {
                 self.alters(name)?;
@@ -83,11 +95,14 @@ impl Session {
                 if SYSTEM.contains(&database.as_str()) {
                     return Ok(());
                 }
-                // This statement writes to the log without changing anything.
-                self.write_all(&database, &[("DROP TABLE IF EXISTS main.`~none`".into(), vec![])])
-                    .await
+                self.write_to_log(&database).await
             }
         }
+    }
+
+    /// Writes to the log without changing anything.
+    async fn write_to_log(&mut self, database: &str) -> SqlResult<()> {
+        self.write_all(database, &[("DROP TABLE IF EXISTS main.`~none`".into(), vec![])]).await
     }
 
     /// Shows another command in `sys.dm_exec_requests`.

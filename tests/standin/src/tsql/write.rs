@@ -52,6 +52,7 @@ impl Session {
         let opened = self.server.instance.open(database, false)?;
         self.admitted(&opened)?;
         self.server.instance.shared().has_room(opened.name())?;
+        self.server.instance.not_read_only(opened.name())?;
         let begun = opened.begin();
         let inner = match self.lock_timeout {
             None => begun.await?,

@@ -2,8 +2,11 @@
 
 use super::{Rows, View, groups::STATE, int, lsn, maybe, text};
 use crate::{
-    backup::chain::DURABILITIES, instance::DatabaseMoment, store::whole::FIRST_SIZE,
-    tsql::state::State, value::Value,
+    backup::chain::{DURABILITIES, USER_ACCESS},
+    instance::DatabaseMoment,
+    store::whole::FIRST_SIZE,
+    tsql::state::State,
+    value::Value,
 };
 use std::sync::LazyLock;
 
@@ -154,7 +157,10 @@ fn value(state: &State, name: &str, database: &DatabaseMoment, column: &str) -> 
         "create_date" => Value::DateTime(state.data.created),
         "compatibility_level" => int(major * 10),
         "collation_name" => text(&state.server.instance.config().collation),
-        "user_access_desc" => text("MULTI_USER"),
+        "user_access" => int(settings.user_access),
+        "user_access_desc" => text(*USER_ACCESS.get(usize::from(settings.user_access))?),
+        "is_read_only" => Value::Bit(settings.is_read_only),
+        "is_auto_close_on" => Value::Bit(settings.is_auto_close),
         "state" => int(database.state),
         "state_desc" => text(STATES.get(usize::from(database.state)).copied().unwrap_or("ONLINE")),
         "snapshot_isolation_state_desc" => text("OFF"),
@@ -185,12 +191,13 @@ fn value(state: &State, name: &str, database: &DatabaseMoment, column: &str) -> 
             text(*DURABILITIES.get(usize::from(settings.delayed_durability))?)
         }
         "catalog_collation_type_desc" => text("DATABASE_DEFAULT"),
-        "user_access" | "snapshot_isolation_state" | "catalog_collation_type" => int(0),
+        "snapshot_isolation_state" | "catalog_collation_type" => int(0),
         _ => return None,
     })
 }
 
 fn recovery_status(state: &State, _: &str) -> Rows {
+    let shows_all = state.server.instance.faults().get().shows_restored_log_chain;
     let rows = state.snapshot().databases.values().map(|database| {
         let chain = &database.entry.chain;
         let point = chain.backed_up.and_then(|first| chain.fork_point(first));
@@ -198,7 +205,7 @@ fn recovery_status(state: &State, _: &str) -> Rows {
             int(database.entry.id),
             Value::Guid(chain.guid),
             Value::Guid(chain.family),
-            maybe(chain.backed_up, lsn),
+            maybe(chain.backed_up.filter(|_| shows_all || !chain.is_just_restored), lsn),
             Value::Guid(chain.fork()),
             maybe(point, |point| Value::Guid(chain.fork_before(point))),
             maybe(point, lsn),
@@ -212,22 +219,20 @@ fn files(state: &State, _: &str) -> Rows {
     let mut rows = Rows::new();
     for (name, DatabaseMoment { entry, .. }) in &state.snapshot().databases {
         let Some(database) = state.server.instance.shared().database(name) else { continue };
-        for ((logical, path), id) in
-            entry.chain.logical_names().into_iter().zip(&entry.paths).zip(1..)
-        {
-            let data = id == 1;
+        for (file, id) in entry.chain.files(&entry.paths).into_iter().zip(1..) {
+            let data = !file.is_log;
             let (base, redo) =
                 (entry.chain.base.filter(|_| data), entry.redo(&database).filter(|_| data));
             rows.push(vec![
                 int(entry.id),
                 int(id),
-                int(id - 1),
+                int(file.is_log),
                 text(if data { "ROWS" } else { "LOG" }),
-                text(logical),
-                text(path),
+                text(file.name),
+                text(file.path),
                 int(entry.restoring && data),
                 text(if entry.restoring && data { "RESTORING" } else { "ONLINE" }),
-                int(if data { database.size() } else { FIRST_SIZE } as i64 / 8_192),
+                int(if id == 1 { database.size() } else { FIRST_SIZE } as i64 / 8_192),
                 maybe(base, |base| lsn(base.lsn)),
                 maybe(base, |base| Value::Guid(base.set)),
                 maybe(base, |base| Value::DateTime(base.at)),
@@ -239,7 +244,7 @@ fn files(state: &State, _: &str) -> Rows {
             let mut row =
                 vec![int(entry.id), int(CONTAINER), int(2), text("FILESTREAM"), text("memory")];
             row.extend([
-                text(format!("{}.memory", entry.paths[0])),
+                maybe(entry.paths.first(), |path| text(format!("{path}.memory"))),
                 int(0),
                 text("ONLINE"),
                 int(0),

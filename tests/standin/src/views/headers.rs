@@ -6,7 +6,7 @@
 
 use super::{int, lsn, maybe, present, text};
 use crate::{
-    backup::file::{Header, Kind},
+    backup::file::{Header, Kind, Label},
     clock::SECOND,
     store::whole::FIRST_SIZE,
     value::{Column, Output, SqlType, Value},
@@ -44,6 +44,12 @@ const FILES: &str = "LogicalName nvarchar(128), PhysicalName nvarchar(260), Type
                      IsReadOnly bit, IsPresent bit, TDEThumbprint varbinary(20), SnapshotUrl \
                      nvarchar(336)";
 
+const LABEL: &str = "MediaName nvarchar(128), MediaSetId uniqueidentifier, FamilyCount int, \
+                     FamilySequenceNumber int, MediaFamilyId uniqueidentifier, \
+                     MediaSequenceNumber int, MediaLabelPresent tinyint, MediaDescription \
+                     nvarchar(255), SoftwareName nvarchar(128), SoftwareVendorId int, MediaDate \
+                     datetime, Mirror_Count int, IsCompressed bit";
+
 /// About what the labels of a backup add to its content, in bytes.
 const LABELS: u64 = 1_024;
 
@@ -58,14 +64,38 @@ pub(super) fn device_type(name: &str) -> Value {
     int(if name.starts_with("s3://") { 9 } else { 2 })
 }
 
-/// The answer to RESTORE HEADERONLY. Each set comes with its number.
-pub fn sets(sets: &[(usize, &Header)], device: &str, major: u32) -> Output {
+/// The answer to RESTORE LABELONLY (SQL Server docs, the page of that name).
+pub fn label(label: &Label, major: u32) -> Output {
+    let Label { header, media, stripe, .. } = label;
+    let id = if media.id.is_nil() { header.set } else { media.id };
+    let row = vec![
+        maybe(media.name.as_ref(), text),
+        Value::Guid(id),
+        int(label.stripes as i64),
+        int(*stripe as i64 + 1),
+        Value::Guid(Uuid::from_u128(id.as_u128() ^ (*stripe as u128 + 1))),
+        int(1),
+        int(0),
+        Value::Null,
+        text("Microsoft SQL Server"),
+        int(4_608),
+        value(header, "BackupStartDate", SqlType::DateTime),
+        int(1),
+        Value::Bit(header.order.compressed),
+    ];
+    Output::Rows { rows: vec![row], columns: columns(LABEL, major) }
+}
+
+/// The answer to RESTORE HEADERONLY. Each set comes with its number. A set that is cut off has a
+/// row without values, as administrators know it from SQL Server. That is not documented.
+pub fn sets(sets: &[(usize, Option<&Header>)], device: &str, major: u32) -> Output {
     let columns = columns(SETS, major);
-    let row = |(number, header): &(usize, &Header)| {
+    let row = |(number, header): &(usize, Option<&Header>)| {
         let cell = |column: &Column| match column.name.as_str() {
             "Position" => int(*number as i64),
             "DeviceType" => device_type(device),
-            name => value(header, name, column.kind),
+            "BackupName" if header.is_none() => text("*** INCOMPLETE ***"),
+            name => maybe(*header, |header| value(header, name, column.kind)),
         };
         columns.iter().map(cell).collect()
     };
@@ -140,6 +170,11 @@ pub(super) fn value(header: &Header, column: &str, kind: SqlType) -> Value {
         "Collation" | "collation_name" => text(&header.collation),
         "HasBackupChecksums" | "has_backup_checksums" => Value::Bit(order.checksum),
         "BeginsLogChain" | "begins_log_chain" => Value::Bit(log && chain.log_backup.is_none()),
+        "IsForceOffline" | "is_force_offline" => Value::Bit(order.is_tail),
+        "IsDamaged" | "is_damaged" => Value::Bit(order.is_damaged),
+        "IsReadOnly" | "is_readonly" => Value::Bit(chain.settings.is_read_only),
+        "IsSingleUser" | "is_single_user" => Value::Bit(chain.settings.user_access == 1),
+        "RecoveryModel" | "recovery_model" if chain.settings.is_bulk_logged => text("BULK-LOGGED"),
         "IsCopyOnly" | "is_copy_only" => Value::Bit(order.copy_only),
         "RecoveryModel" | "recovery_model" => {
             text(if header.full_recovery { "FULL" } else { "SIMPLE" })
@@ -156,35 +191,37 @@ pub(super) fn value(header: &Header, column: &str, kind: SqlType) -> Value {
 /// The answer to RESTORE FILELISTONLY.
 pub fn files(header: &Header, major: u32) -> Output {
     let (chain, none) = (&header.chain, || Value::Decimal(0));
-    let rows = chain.logical_names().into_iter().zip(&header.paths).zip(1_u8..).map(
-        |((name, path), id)| {
-            let data = id == 1;
-            let base = chain.base.filter(|_| data);
-            vec![
-                text(name),
-                text(path),
-                text(if data { "D" } else { "L" }),
-                maybe(data.then_some("PRIMARY"), text),
-                int(if data { header.data_size } else { FIRST_SIZE } as i64),
-                int(if data { 35_184_372_080_640_i64 } else { 2 << 40 }),
-                int(id),
-                none(),
-                none(),
-                Value::Guid(Uuid::from_u128(chain.family.as_u128() ^ u128::from(id))),
-                none(),
-                none(),
-                int(if data == (header.order.kind == Kind::Log) { 0 } else { header.size as i64 }),
-                int(4_096),
-                int(data),
-                Value::Null,
-                base.map_or_else(none, |base| lsn(base.lsn)),
-                Value::Guid(base.map(|base| base.set).unwrap_or_default()),
-                Value::Bit(false),
-                Value::Bit(true),
-                maybe(chain.key.clone(), |key| Value::Binary(key.thumbprint)),
-                Value::Null,
-            ]
-        },
-    );
+    let rows = chain.files(&header.paths).into_iter().zip(1_u8..).map(|(file, id)| {
+        let data = !file.is_log;
+        let base = chain.base.filter(|_| data);
+        vec![
+            text(file.name),
+            text(file.path),
+            text(if data { "D" } else { "L" }),
+            maybe(data.then_some("PRIMARY"), text),
+            int(if id == 1 { header.data_size } else { FIRST_SIZE } as i64),
+            int(if data { 35_184_372_080_640_i64 } else { 2 << 40 }),
+            int(id),
+            file.added.map_or_else(none, lsn),
+            none(),
+            Value::Guid(Uuid::from_u128(chain.family.as_u128() ^ u128::from(id))),
+            none(),
+            none(),
+            int(if id > 2 || data == (header.order.kind == Kind::Log) {
+                0
+            } else {
+                header.size as i64
+            }),
+            int(4_096),
+            int(data),
+            Value::Null,
+            base.map_or_else(none, |base| lsn(base.lsn)),
+            Value::Guid(base.map(|base| base.set).unwrap_or_default()),
+            Value::Bit(false),
+            Value::Bit(true),
+            maybe(chain.key.clone(), |key| Value::Binary(key.thumbprint)),
+            Value::Null,
+        ]
+    });
     Output::Rows { rows: rows.collect(), columns: columns(FILES, major) }
 }

@@ -113,7 +113,12 @@ impl Job<'_> {
             .filter(|_| switches.clock_ahead.abs() <= SKEW)
             .ok_or_else(|| cannot_open(url, OsError::DENIED))?;
         let https = Https::new(server.instance.shared().network.clone(), server.authorities());
-        Object::new(url, key, &self.region()?, https).map_err(|error| cannot_open(url, error))
+        let literal = match switches.s3_urls_are_literal {
+            true => url.into(),
+            false if url.contains('$') => return Err(cannot_open(url, OsError::DENIED)),
+            false => url.replace("%24", "$").replace("%20", " "),
+        };
+        Object::new(&literal, key, &self.region()?, https).map_err(|error| cannot_open(url, error))
     }
 
     fn region(&self) -> SqlResult<String> {

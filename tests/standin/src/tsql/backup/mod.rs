@@ -1,6 +1,7 @@
 //! BACKUP and RESTORE in a session: permissions, options and messages.
 
 mod devices;
+mod paths;
 mod progress;
 mod restore;
 mod take;
@@ -45,6 +46,7 @@ impl Session {
             BackupStatement::RestoreDatabase(_) => "RESTORE DATABASE",
             BackupStatement::RestoreLog(_) => "RESTORE LOG",
             BackupStatement::Headers => "RESTORE HEADERONLY",
+            BackupStatement::Label => "RESTORE LABELONLY",
             BackupStatement::Files => "RESTORE FILELIST",
             BackupStatement::Verify => "VERIFY DATABASE",
         };
@@ -105,6 +107,7 @@ impl Job<'_> {
         self.check_options()?;
         match statement {
             BackupStatement::Headers => self.headers().await,
+            BackupStatement::Label => self.label().await,
             BackupStatement::Files => self.files().await,
             BackupStatement::Verify => self.verify().await,
             _ if self.session.depth > 0 => Err(Message::new(

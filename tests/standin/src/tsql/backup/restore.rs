@@ -16,7 +16,6 @@ use crate::{
     version,
     views::headers,
 };
-use std::sync::PoisonError;
 
 /// A backup set with all its stripes, in order.
 struct Set {
@@ -39,7 +38,21 @@ impl Job<'_> {
             readers.push(device.reader().await?);
         }
         let mut readers = readers.into_iter();
-        Ok((readers.next().ok_or_else(|| invalid("FROM"))?, readers.collect()))
+        let first = readers.next().ok_or_else(|| invalid("FROM"))?;
+        if let Some(set @ 2..) = self.number("FILE")?
+            && first.device.name.starts_with("s3://")
+            && !self.session.server.instance.faults().get().s3_reads_later_sets
+        {
+            return Err(first.lacks(set));
+        }
+        Ok((first, readers.collect()))
+    }
+
+    pub(super) async fn label(&self) -> SqlResult<()> {
+        self.may_create()?;
+        let (reader, _) = self.readers().await?;
+        self.progress.send(headers::label(&reader.stripe(1)?.0, self.session.server.major()));
+        Ok(())
     }
 
     /// One stripe is enough for this, and its content is not read. A header therefore does not
@@ -49,10 +62,12 @@ impl Job<'_> {
         let (reader, _) = self.readers().await?;
         let numbers =
             self.number("FILE")?.map_or(1..=reader.stripes.len(), |number| number..=number);
-        let sets = numbers.map(|number| Ok((number, &reader.stripe(number)?.0.header)));
+        let sets = numbers.map(|number| Ok((number, reader.header(number)?)));
         let sets = sets.collect::<SqlResult<Vec<_>>>()?;
         if self.session.server.instance.faults().get().header_needs_certificate {
-            sets.iter().try_for_each(|(_, header)| self.decrypts(header))?;
+            sets.iter()
+                .filter_map(|(_, header)| *header)
+                .try_for_each(|header| self.decrypts(header))?;
         }
         self.progress.send(headers::sets(&sets, &reader.device.name, self.session.server.major()));
         Ok(())
@@ -101,6 +116,18 @@ impl Job<'_> {
             }
         }
         self.understands(&label.header)?;
+        if self.session.server.instance.faults().get().filemarks_are_unaligned
+            && label.header.order.compressed
+            && self.number("BLOCKSIZE")? != Some(65_536)
+            && let Some(url) = self.media.urls.first()
+        {
+            let text = format!(
+                "Filemark on device '{}' is not aligned. Re-issue the Restore statement with the \
+                 same blocksize used to create the backupset: '65536' looks like a possible value.",
+                self.session.given(url)
+            );
+            return Err(Message::new(3284, 16, text));
+        }
         Ok(Set { header: label.header, number, readers })
     }
 
@@ -152,7 +179,7 @@ impl Job<'_> {
                 return Ok(None);
             }
         }
-        Ok(Some(content))
+        Ok((!set.header.order.is_damaged).then_some(content))
     }
 
     /// A database that exists is restored by sysadmin, dbcreator or its owner, while no session
@@ -174,6 +201,11 @@ impl Job<'_> {
             return Err(not_supported("RESTORE of a system database"));
         }
         let restore = server.instance.begin_restore(name)?;
+        self.is_alone_in(name).map(|()| restore)
+    }
+
+    pub(super) fn is_alone_in(&self, name: &str) -> SqlResult<()> {
+        let session = self.session;
         if session.database.eq_ignore_ascii_case(name) {
             let text = format!(
                 "RESTORE cannot process database '{name}' because it is in use by this session. \
@@ -182,14 +214,11 @@ impl Job<'_> {
             );
             return Err(Message::new(3102, 16, text));
         }
-        let mut others = server.sessions().into_iter();
-        let used = others.any(|other| {
-            other.database.lock().unwrap_or_else(PoisonError::into_inner).eq_ignore_ascii_case(name)
-        });
-        if used && server.instance.not_restoring(name).is_ok() {
+        let used = !session.others_in(name).is_empty();
+        if used && session.server.instance.not_restoring(name).is_ok() {
             Err(in_use())
         } else {
-            Ok(restore)
+            Ok(())
         }
     }
 
@@ -256,12 +285,13 @@ impl Job<'_> {
         ends_before(header, stop)?;
         self.session.may_contain(header.chain.settings.is_contained, "restore")?;
         if header.order.kind != Kind::Full {
-            return restore.continues(header, stop);
+            restore.continues(header, stop, self.has("RESTART"))?;
+            return restore.go_on(header, self.paths(name, header, &restore.paths()?)?);
         }
         if !self.has("REPLACE") {
             restore.may_overwrite(header, stop.is_some())?;
         }
-        restore.make_room(header, self.paths(name, header)?)?;
+        restore.make_room(header, self.paths(name, header, &[])?)?;
         self.session.server.catalog.own_database(name, &self.session.login)
     }
 
@@ -284,52 +314,5 @@ impl Job<'_> {
             Ok(Value::DateTime(at)) if !too_fine => Ok(Some(header.utc(at))),
             _ => Err(invalid("STOPAT")),
         }
-    }
-
-    /// Where the files go: where they were, unless MOVE says otherwise.
-    fn paths(&self, name: &str, header: &Header) -> SqlResult<[String; 2]> {
-        let (mut paths, names) = (header.paths.clone(), header.chain.logical_names());
-        for (logical, to) in &self.media.moves {
-            let logical = self.session.given(logical);
-            let Some((_, path)) =
-                names.iter().zip(&mut paths).find(|(name, _)| name.eq_ignore_ascii_case(&logical))
-            else {
-                let text = format!(
-                    "Logical file '{logical}' is not part of database '{name}'. Use RESTORE \
-                     FILELISTONLY to list the logical file names."
-                );
-                return Err(Message::new(3234, 16, text).state(2));
-            };
-            *path = self.session.given(to);
-        }
-        let ([data, log], [data_path, log_path]) = (&names, &paths);
-        if data_path == log_path {
-            let text = format!(
-                "File '{data_path}' is claimed by '{log}'(2) and '{data}'(1). The WITH MOVE \
-                 clause can be used to relocate one or more files."
-            );
-            return Err(Message::new(3176, 16, text));
-        }
-        let entries = self.session.server.instance.shared().entries().clone();
-        for (logical, path) in names.iter().zip(&paths) {
-            let user = entries.iter().find(|(other, entry)| {
-                !other.eq_ignore_ascii_case(name) && entry.paths.contains(path)
-            });
-            if let Some((other, _)) = user {
-                let text = format!(
-                    "The file '{path}' cannot be overwritten.  It is being used by database \
-                     '{other}'."
-                );
-                self.progress.say(Message::new(1834, 16, text));
-            }
-            if user.is_some() || self.file(path).is_none() {
-                let text = format!(
-                    "File '{logical}' cannot be restored to '{path}'. Use WITH MOVE to identify a \
-                     valid location for the file."
-                );
-                return Err(Message::new(3156, 16, text));
-            }
-        }
-        Ok(paths)
     }
 }

@@ -4,7 +4,7 @@ use super::{Job, invalid};
 use crate::{
     backup::{
         device::{Device, Place, Writer},
-        file::{Encryptor, Header, Kind, Label, Order, checksum},
+        file::{Encryptor, Header, Kind, Label, MediaSet, Order, checksum},
         history::Taken,
         https::OsError,
     },
@@ -28,6 +28,9 @@ impl Job<'_> {
             ));
         }
         let devices = self.devices()?;
+        if log && self.has("NORECOVERY") {
+            self.is_alone_in(name)?;
+        }
         let backup = self.take_turn(name, self.order(log, &devices)?).await?;
         let taken = tokio::select! {
             biased;
@@ -83,9 +86,20 @@ impl Job<'_> {
         if !self.media.urls.is_empty() && self.has("MAXTRANSFERSIZE") && !self.has("COMPRESSION") {
             return Err(invalid("MAXTRANSFERSIZE"));
         }
+        if !log && self.has("NORECOVERY") {
+            return Err(invalid("NORECOVERY"));
+        }
+        let is_damaged =
+            self.has("CHECKSUM") && self.session.server.instance.faults().get().pages_are_damaged;
+        if is_damaged && !self.has("CONTINUE_AFTER_ERROR") {
+            return Err(Message::new(3043, 16, "BACKUP detected an error on page (1:9)."));
+        }
         Ok(Order {
             kind,
-            copy_only: self.has("COPY_ONLY") && kind != Kind::Differential,
+            is_tail: self.has("NORECOVERY"),
+            is_damaged,
+            copy_only: (self.has("COPY_ONLY") || self.has("NO_TRUNCATE"))
+                && kind != Kind::Differential,
             checksum: self.has("CHECKSUM"),
             compressed: self.has("COMPRESSION"),
             name: self.options.get("NAME").cloned(),
@@ -156,12 +170,21 @@ impl Job<'_> {
     ) -> SqlResult<()> {
         let (share, moved) =
             (content.len().div_ceil(writers.len()), self.progress.counter(header.size));
+        let new =
+            MediaSet { id: uuid::Uuid::new_v4(), name: self.options.get("MEDIANAME").cloned() };
+        let media = writers.first().and_then(|writer| writer.media.clone()).unwrap_or(new);
         for (stripe, writer) in writers.iter().enumerate() {
             self.fits(&writer.device, share)?;
             let own = content.split_to(share.min(content.len()));
             let (length, sum) = (own.len(), checksum(&own).await);
-            let label =
-                Label { header: header.clone(), stripe, stripes: writers.len(), length, sum };
+            let label = Label {
+                header: header.clone(),
+                media: media.clone(),
+                stripe,
+                stripes: writers.len(),
+                length,
+                sum,
+            };
             writer.write(&label, own, self.part()?, &moved).await?;
         }
         Ok(())

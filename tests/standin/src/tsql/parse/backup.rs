@@ -12,9 +12,10 @@ use sqlparser::tokenizer::Token;
 const OF_BOTH: &str = "CHECKSUM NO_CHECKSUM STOP_ON_ERROR STATS STATS= BUFFERCOUNT= \
                        MAXTRANSFERSIZE= BLOCKSIZE= REWIND NOREWIND UNLOAD NOUNLOAD MEDIANAME=";
 const OF_BACKUP: &str = "DIFFERENTIAL COPY_ONLY COMPRESSION NO_COMPRESSION INIT NOINIT FORMAT \
-                         NOFORMAT SKIP NOSKIP NAME= DESCRIPTION= BACKUP_OPTIONS=";
+                         NOFORMAT SKIP NOSKIP NAME= DESCRIPTION= BACKUP_OPTIONS= NORECOVERY \
+                         NO_TRUNCATE CONTINUE_AFTER_ERROR";
 const OF_RESTORE: &str =
-    "RECOVERY NORECOVERY KEEP_CDC ENABLE_BROKER REPLACE STOPAT= FILE= RESTORE_OPTIONS=";
+    "RECOVERY NORECOVERY KEEP_CDC ENABLE_BROKER REPLACE RESTART STOPAT= FILE= RESTORE_OPTIONS=";
 
 pub(super) fn backup(c: &mut Cursor) -> SqlResult<Statement> {
     c.skip();
@@ -34,6 +35,7 @@ pub(super) fn restore(c: &mut Cursor) -> SqlResult<Statement> {
         "DATABASE" => BackupStatement::RestoreDatabase(name(c)?),
         "LOG" => BackupStatement::RestoreLog(name(c)?),
         "HEADERONLY" => BackupStatement::Headers,
+        "LABELONLY" => BackupStatement::Label,
         "FILELISTONLY" => BackupStatement::Files,
         "VERIFYONLY" => BackupStatement::Verify,
         what => return Err(c.unsupported(&format!("RESTORE {what}"))),

@@ -2,6 +2,7 @@
 
 use super::Cursor;
 use crate::{
+    backup::chain::{DatabaseFile, USER_ACCESS},
     ddl::HadrStatement,
     errors::SqlResult,
     tsql::ast::{DatabaseStatement, Statement},
@@ -25,13 +26,21 @@ pub fn parse(c: &mut Cursor) -> SqlResult<Option<Statement>> {
         DatabaseStatement::DropKey
     } else if c.accept(&["CREATE", "DATABASE"]) {
         let name = c.name()?;
+        let mut named = Vec::new();
+        if c.accept(&["ON"]) {
+            c.accept(&["PRIMARY"]);
+            named = files(c, false)?;
+            if c.accept(&["LOG", "ON"]) {
+                named.extend(files(c, true)?);
+            }
+        }
         if c.accept(&["COLLATE"]) {
             c.name()?;
         }
-        if c.is("ON") || c.is("WITH") || c.is("CONTAINMENT") {
-            return Err(c.unsupported("A file or option in CREATE DATABASE"));
+        if c.is("WITH") || c.is("CONTAINMENT") {
+            return Err(c.unsupported("An option in CREATE DATABASE"));
         }
-        DatabaseStatement::Create(name)
+        DatabaseStatement::Create(name, named)
     } else if c.accept(&["DROP", "DATABASE"]) {
         let if_exists = c.accept(&["IF", "EXISTS"]);
         let mut names = vec![c.name()?];
@@ -49,8 +58,12 @@ pub fn parse(c: &mut Cursor) -> SqlResult<Option<Statement>> {
 }
 
 fn alter(c: &mut Cursor, name: String) -> SqlResult<DatabaseStatement> {
+    let is_log = c.accept(&["ADD", "LOG", "FILE"]);
+    if is_log || c.accept(&["ADD", "FILE"]) {
+        return Ok(DatabaseStatement::AddFiles(name, files(c, is_log)?));
+    }
     if !c.accept(&["SET"]) {
-        return Err(c.unsupported("ALTER DATABASE other than SET"));
+        return Err(c.unsupported("ALTER DATABASE other than SET and ADD FILE"));
     }
     if c.accept(&["HADR"]) {
         let statement = if c.accept(&["AVAILABILITY", "GROUP"]) {
@@ -83,7 +96,19 @@ fn alter(c: &mut Cursor, name: String) -> SqlResult<DatabaseStatement> {
     if let Some(word) = ["ON", "OFF"].into_iter().find(|word| c.accept(&["ENCRYPTION", word])) {
         return Ok(DatabaseStatement::Encryption(name, word == "ON"));
     }
+    set(c, name)
+}
+
+fn set(c: &mut Cursor, name: String) -> SqlResult<DatabaseStatement> {
     let option = c.keyword()?;
+    if USER_ACCESS.iter().chain(&["READ_ONLY", "READ_WRITE"]).any(|word| *word == option) {
+        let ends_sessions = c.are(&["WITH", "ROLLBACK"]);
+        return termination(c).map(|()| DatabaseStatement::Access { name, option, ends_sessions });
+    }
+    if option == "AUTO_CLOSE" {
+        let is_on = c.keyword()? == "ON";
+        return termination(c).map(|()| DatabaseStatement::AutoClose(name, is_on));
+    }
     if option == "CONTAINMENT" {
         return Ok(DatabaseStatement::Containment(name, choice(c, &["NONE", "PARTIAL"])? == 1));
     }
@@ -96,7 +121,6 @@ fn alter(c: &mut Cursor, name: String) -> SqlResult<DatabaseStatement> {
     let harmless = [
         "READ_COMMITTED_SNAPSHOT",
         "ALLOW_SNAPSHOT_ISOLATION",
-        "AUTO_CLOSE",
         "AUTO_SHRINK",
         "AUTO_CREATE_STATISTICS",
         "AUTO_UPDATE_STATISTICS",
@@ -104,17 +128,8 @@ fn alter(c: &mut Cursor, name: String) -> SqlResult<DatabaseStatement> {
         "COMPATIBILITY_LEVEL",
         "QUERY_STORE",
         "TARGET_RECOVERY_TIME",
-        "MULTI_USER",
     ];
-    let outside = [
-        "READ_ONLY",
-        "READ_WRITE",
-        "SINGLE_USER",
-        "RESTRICTED_USER",
-        "EMERGENCY",
-        "OFFLINE",
-        "ONLINE",
-    ];
+    let outside = ["EMERGENCY", "OFFLINE", "ONLINE"];
     if outside.contains(&option.as_str()) || option.ends_with("ABLE_BROKER") {
         termination(c)?;
         return Ok(DatabaseStatement::Outside(name, option));
@@ -125,11 +140,30 @@ fn alter(c: &mut Cursor, name: String) -> SqlResult<DatabaseStatement> {
     if c.accept_symbol(&Token::Eq) {
         c.skip();
         let _ = c.accept(&["SECONDS"]);
-    } else if option != "MULTI_USER" {
+    } else {
         c.keyword()?;
     }
     termination(c)?;
     Ok(DatabaseStatement::Ignored(name))
+}
+
+/// Parses `(NAME = .., FILENAME = ..), ..`.
+fn files(c: &mut Cursor, is_log: bool) -> SqlResult<Vec<DatabaseFile>> {
+    let mut files = Vec::new();
+    while files.is_empty() || c.accept_symbol(&Token::Comma) {
+        c.expect_symbol(&Token::LParen)?;
+        c.expect(&["NAME"])?;
+        c.expect_symbol(&Token::Eq)?;
+        let name = if matches!(c.token(0), Token::Word(_)) { c.name()? } else { c.string()? };
+        c.expect_symbol(&Token::Comma)?;
+        c.expect(&["FILENAME"])?;
+        c.expect_symbol(&Token::Eq)?;
+        files.push(DatabaseFile { name, path: c.string()?, is_log, added: None });
+        if !c.accept_symbol(&Token::RParen) {
+            return Err(c.unsupported("The size of a file"));
+        }
+    }
+    Ok(files)
 }
 
 /// Parses `= WORD`, and returns its index.
@@ -139,8 +173,7 @@ fn choice(c: &mut Cursor, words: &[&str]) -> SqlResult<u8> {
     termination(c).map(|()| index as u8)
 }
 
-/// Parses `WITH NO_WAIT | ROLLBACK IMMEDIATE`. It has no effect, because nothing here waits for
-/// other sessions.
+/// Parses `WITH NO_WAIT | ROLLBACK IMMEDIATE`. Nothing here waits for other sessions.
 fn termination(c: &mut Cursor) -> SqlResult<()> {
     if c.accept(&["WITH"]) {
         c.keyword()?;

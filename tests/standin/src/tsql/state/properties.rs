@@ -2,6 +2,7 @@
 
 use super::{State, text};
 use crate::{
+    backup::chain::USER_ACCESS,
     catalog::{Hold, LoginKind, On},
     group::roles::Role,
     tsql::functions::plain_text,
@@ -13,15 +14,19 @@ impl State {
         let found =
             self.snapshot().databases.iter().find(|(other, _)| other.eq_ignore_ascii_case(name));
         let Some((_, database)) = found else { return Lite::Null };
+        let settings = &database.entry.chain.settings;
         match property.map(plain_text).unwrap_or_default().to_lowercase().as_str() {
             // This property has no value RECOVERY_PENDING.
             "status" if database.entry.damage.is_some() => text("SUSPECT"),
             "status" => text(if database.state == 0 { "ONLINE" } else { "RESTORING" }),
             "recovery" => text(if database.entry.full { "FULL" } else { "SIMPLE" }),
+            "updateability" if settings.is_read_only => text("READ_ONLY"),
             "updateability" => {
                 text(if self.is_secondary(name) { "READ_ONLY" } else { "READ_WRITE" })
             }
-            "useraccess" => text("MULTI_USER"),
+            "useraccess" => USER_ACCESS
+                .get(usize::from(settings.user_access))
+                .map_or(Lite::Null, |word| text(*word)),
             "collation" => text(&self.server.instance.config().collation),
             _ => Lite::Null,
         }

@@ -26,7 +26,7 @@ pub(super) async fn refusal(session: &mut Session, sql: &str) -> i32 {
     number
 }
 
-fn named(answer: &Answer, column: &str) -> Vec<String> {
+pub(super) fn named(answer: &Answer, column: &str) -> Vec<String> {
     let (columns, rows) = &answer.sets[0];
     let index = columns.iter().position(|found| found.name == column).unwrap();
     rows.iter().map(|row| shown(&row[index])).collect()

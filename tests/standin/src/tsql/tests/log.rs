@@ -69,7 +69,8 @@ async fn a_database_in_a_group_cannot_be_made_read_only_or_single_user() {
             let sql = format!("ALTER DATABASE Shop SET {option}");
             assert_eq!(replicas.numbers(on, &sql).await, [1468, 5069], "{sql} on {on}");
         }
-        let outside = if option == "DISABLE_BROKER" { vec![] } else { vec![40_517] };
+        let outside =
+            if ["EMERGENCY", "OFFLINE"].contains(&option) { vec![40_517] } else { vec![] };
         assert_eq!(
             replicas.numbers(0, &format!("ALTER DATABASE own SET {option}")).await,
             outside,

@@ -13,6 +13,7 @@ mod editions;
 mod encryption;
 mod flow;
 mod groups;
+mod imports;
 mod jobs;
 mod log;
 mod logins;
