@@ -11,14 +11,10 @@ use tokio::time::sleep;
 questions! { ABOUT_AGENT;
     "Does Agent log in as NT AUTHORITY\\NETWORK SERVICE or NT AUTHORITY\\SYSTEM?" yes,
         "`agent_is_system`; `src/sql/statement/fence.rs`: whom a fence lets in" => login;
-    "Does Agent start a job no more that was disabled a second before it was due?" either,
-        "`agent_obeys_after`: else a job may start once more after a failover" => obeys_at_once;
     "Does Agent still run a job whose deletion was rolled back?" yes,
         "a job is replaced in one transaction" => after_rollback;
     "Does Agent run jobs again after its sessions were killed?" either,
         "`agent_survives_kill`; `src/sql/statement/fence.rs`: whose sessions end" => after_kill;
-    "Does Agent run jobs again after a logon trigger refused it for a minute?" either,
-        "`agent_survives_refusal`; `src/sql/statement/fence.rs`" => after_fence;
     "Does Agent run jobs again after it had to start behind a logon trigger?" either,
         "`agent_survives_refusal`; `src/sql/statement/fence.rs`" => after_start_behind_fence;
 }
@@ -95,7 +91,7 @@ async fn login(instances: &Instances) -> Found {
     yes_or_no(is_known, format!("{who}; {shown}"))
 }
 
-async fn obeys_at_once(instances: &Instances) -> Found {
+pub async fn obeys_at_once(instances: &Instances) -> Found {
     begin(instances).await?;
     sleep(Duration::from_millis(8_500)).await;
     run(instances, "EXEC msdb.dbo.sp_update_job @job_name = N'tick', @enabled = 0;").await?;
@@ -121,7 +117,7 @@ async fn after_kill(instances: &Instances) -> Found {
     goes_on(instances).await
 }
 
-async fn after_fence(instances: &Instances) -> Found {
+pub async fn after_fence(instances: &Instances) -> Found {
     begin(instances).await?;
     run(instances, FENCE).await?;
     lift_fence(instances).await

@@ -38,7 +38,7 @@ pub async fn fail_over(instances: &Instances) -> Result<(), String> {
 }
 
 /// Waits until a query returns a number above 0.
-async fn until_any(instances: &Instances, i: u32, sql: &str) -> Result<(), String> {
+pub async fn until_any(instances: &Instances, i: u32, sql: &str) -> Result<(), String> {
     let begun = Instant::now();
     while !instances.count(i, sql).await.is_ok_and(|count| count > 0) {
         if begun.elapsed() > Duration::from_secs(60) {
@@ -60,7 +60,7 @@ async fn of_last(instances: &Instances, i: u32, column: &str) -> Result<String, 
 
 /// Gives a database a gigabyte, so that copying it takes a while. Stand-ins take their time
 /// without.
-async fn fill(instances: &Instances, name: &str) -> Result<(), String> {
+pub async fn fill(instances: &Instances, name: &str) -> Result<(), String> {
     let sql = format!(
         "CREATE TABLE {name}.dbo.filler (text varchar(8000) NOT NULL);
 INSERT INTO {name}.dbo.filler (text) VALUES (REPLICATE('x', 8000));

@@ -18,3 +18,6 @@ make() {
 make server -newkey rsa:2048
 make elliptic -newkey ec -pkeyopt ec_paramgen_curve:prime256v1
 cat server.pem elliptic.pem > ca.pem
+# The instances hand backups to each other here.
+mkdir -p exchange
+chmod 1777 exchange

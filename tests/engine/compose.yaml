@@ -14,6 +14,7 @@ x-instance: &instance
   volumes:
     - ./mssql.conf:/settings.conf:ro
     - ./tls:/tls:ro
+    - ./tls/exchange:/exchange
 
 services:
   orders-0:
@@ -36,6 +37,8 @@ services:
   # Of another edition, with another kind of key. EDITION=DeveloperStandard tries the name that 2025 has for Standard Developer.
   orders-3:
     <<: *instance
+    # The questions about imports restore its backups.
+    image: ${SOURCE_IMAGE:-${IMAGE:-mcr.microsoft.com/mssql/server:2022-latest}}
     hostname: orders-3
     environment: {ACCEPT_EULA: "Y", MSSQL_PID: "${EDITION:-Express}", MSSQL_SA_PASSWORD: "${QUORATE_ENGINE_PASSWORD}"}
     ports: ["127.0.0.1:14333:1433"]
@@ -43,6 +46,7 @@ services:
       - ./mssql.conf:/settings.conf:ro
       - ./tls/elliptic.pem:/tls/server.pem:ro
       - ./tls/elliptic.key:/tls/server.key:ro
+      - ./tls/exchange:/exchange
 
 networks:
   engine: {}

@@ -11,8 +11,6 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 questions! { ABOUT_KEYS;
-    "Is an encrypted database seeded, with a certificate that was made FROM BINARY?" yes,
-        "`seeds_encrypted`; `spec.encryption`" => encrypted_database_seeds;
     "Is VIEW DEFINITION on the certificate enough for an encrypted backup?" yes,
         "`any_definition_encrypts_backups`; the rights of the backup login" => who_encrypts;
     "Can the header of an encrypted backup be read without its certificate?" either,
@@ -44,7 +42,7 @@ async fn install(instances: &Instances, i: u32) -> Result<(), String> {
     instances.person(i, &sql).await.map(drop).map_err(said)
 }
 
-async fn encrypted_database_seeds(instances: &Instances) -> Found {
+pub async fn encrypted_database_seeds(instances: &Instances) -> Found {
     for i in 0..3 {
         install(instances, i).await?;
     }

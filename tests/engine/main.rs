@@ -19,6 +19,8 @@ mod bucket;
 mod commits;
 mod databases;
 mod encryption;
+mod first;
+mod imports;
 mod instances;
 mod links;
 mod questions;
@@ -78,6 +80,7 @@ async fn answers(given: Option<&Given>, words: &[String], older: bool) -> bool {
         }
     };
     if has_older_build != Ok(true) {
+        questions.splice(0..0, [first::FIRST, imports::ABOUT_IMPORTS]);
         questions.extend([encryption::ABOUT_KEYS, routing::ABOUT_ROUTING, agent::ABOUT_AGENT]);
     }
     if given.is_some() && env::var_os(sickness::PROGRAM).is_none() {

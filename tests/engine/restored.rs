@@ -12,7 +12,7 @@ questions! { ABOUT_DATABASES;
     "Do CREATE USER FOR LOGIN and ALTER USER WITH LOGIN work after EXECUTE AS USER = N'dbo'?" yes,
         "`src/sql/statement/database.rs`; else no login gets a user, and nothing is backed up" => dbo_maps_users;
     "Does ADD DATABASE take a database that was just restored with its log, without a new backup?" yes,
-        "`src/sql/statement/database.rs`; else every restore waits for a log backup by hand" => restored_database_is_added;
+        "`adds_restored_databases`; else a full backup and seeding follow each restore" => restored_database_is_added;
     "Does a recovery of its own take KEEP_CDC and ENABLE_BROKER, also for a database without \
      change data capture?" yes,
         "`src/sql/backup/restore.rs`; else no restore of a group ends" => recovery_takes_options;

@@ -11,8 +11,6 @@ use tiberius::{AuthMethod, Client, Config, error::Error};
 use tokio_util::compat::TokioAsyncWriteCompatExt as _;
 
 questions! { ABOUT_ROUTING;
-    "Does a listener on 0.0.0.0 route readers, before and after a failover?" yes,
-        "`routes_on_any_address`; `spec.readOnlyRouting`" => any_address_routes;
     "Does a primary route a reader to its own URL if its routing list leads to itself?" either,
         "`primary_keeps_readers`: if so, readers fail while no secondary is there" => own_url;
 }
@@ -32,7 +30,7 @@ pub async fn readers_are_redirected(instances: &Instances) -> Found {
     answer(true, format!("without a listener: {without}; with one that is only metadata: {with}"))
 }
 
-async fn any_address_routes(instances: &Instances) -> Found {
+pub async fn any_address_routes(instances: &Instances) -> Found {
     route(instances, 0, 1).await?;
     route(instances, 1, 2).await?;
     instances.person(0, ANY_ADDRESS).await.map_err(said)?;

@@ -13,7 +13,7 @@ use standin::{
     net::{Listener, SharedNetwork, Tcp},
     server::{Server, ServerOptions},
     sim::SimNet,
-    tds::{self, Encryption, TlsSettings},
+    tds::{self, Backend, Encryption, LoginRequest, TlsSettings},
 };
 use std::{
     collections::BTreeMap,
@@ -134,7 +134,24 @@ pub async fn start(
         });
         is_ready.await.unwrap();
     }
+    bucket.put("engine-given/sets.bak", two_backups(net).await);
     (read("ca.pem".into()), running)
+}
+
+/// A file to which a second backup was appended.
+async fn two_backups(net: &SimNet) -> Vec<u8> {
+    let disk = Disk::memory();
+    let options =
+        options("source", false, net.host("source"), disk.clone(), standin::server::wall());
+    let server =
+        Server::start(ServerOptions { faults: Faults::default(), ..options }).await.unwrap();
+    let request =
+        LoginRequest { user: "sa".into(), password: PASSWORD.into(), ..LoginRequest::default() };
+    let mut session = Backend::login(&server, request).await.unwrap();
+    let sql = "BACKUP DATABASE model TO DISK = N'sets';".repeat(2);
+    session.batch(&sql, vec![], &mut drop).await;
+    server.stop();
+    disk.read("sets").unwrap().unwrap()
 }
 
 fn options(
@@ -165,8 +182,11 @@ fn options(
         faults: Faults::new(Switches {
             backups_take: (COPY, COPY),
             seeding_takes: COPY,
-            // Quorate assumes these two, although the stand-in's default is the worse answer.
+            restores_take: (COPY, COPY),
+            // Quorate assumes these, although the stand-in's default is the worse answer.
             seeds_encrypted: true,
+            restored_copies_join: true,
+            adds_restored_databases: true,
             routes_on_any_address: true,
             ..Switches::default()
         }),

@@ -38,6 +38,12 @@ questions! { ABOUT_STORES;
     "Does a copy whose distributed group was dropped take a log backup, and join a new one?" either,
         "`dropped_copies_join_links`; else a follower waits for ten minutes after a long cut, and \
          then restores its copies again" => dropped_copy_joins;
+    "Does a URL name a key with $ and a space as it is?" either,
+        "`s3_urls_are_literal`; the folders of a named instance in an import" => odd_names;
+    "Does WITH FILE reach the second backup set of an object?" either,
+        "`s3_reads_later_sets`; else an import names the file and stops" => later_set;
+    "Is a compressed backup restored from a URL without BLOCKSIZE?" either,
+        "`filemarks_are_unaligned`; else the restore is repeated with it" => without_block_size;
 }
 
 pub struct Store {
@@ -195,4 +201,43 @@ async fn moments_near_a_failover(instances: &Instances) -> Found {
         rows.push(instances.count(1, "SELECT COUNT(*) FROM more.dbo.t;").await?);
     }
     yes_or_no(rows == [1, 3], format!("{rows:?} of 4 rows"))
+}
+
+async fn outcome(instances: &Instances, sql: &str) -> String {
+    instances.person(0, sql).await.map_or_else(|error| format!("no, {error}"), |_| "yes".into())
+}
+
+async fn odd_names(instances: &Instances) -> Found {
+    let store = Store::given().unwrap();
+    instances.person(0, &store.credential()).await.map_err(said)?;
+    let mut seen = Vec::new();
+    // If both name one object, the second backup finds that it exists.
+    for name in ["a$b c", "a%24b%20c"] {
+        let sql = store.backup("LOG").replace("/LOG'", &format!("/{name}'"));
+        seen.push(format!("{name}: {}", outcome(instances, &sql).await));
+    }
+    answer(true, seen.join("; "))
+}
+
+/// SQL Server cannot append to an object, so somebody has to upload such a file.
+async fn later_set(instances: &Instances) -> Found {
+    let mut store = Store::given().unwrap();
+    store.folder = format!("{}/engine-given", store.folder.rsplit_once('/').unwrap().0);
+    // An earlier run may have made the credential.
+    let _ = instances.person(0, &store.credential()).await;
+    let source = store.source("sets.bak");
+    let headers = instances.person(0, &format!("RESTORE HEADERONLY {source};")).await;
+    let Ok(headers) = headers else {
+        return Err(format!("To fix: upload a file with two backups as {}/sets.bak", store.folder));
+    };
+    let reached = outcome(instances, &format!("RESTORE VERIFYONLY {source}, FILE = 2;")).await;
+    answer(true, format!("{reached}; the header has {} rows", headers[0].len()))
+}
+
+async fn without_block_size(instances: &Instances) -> Found {
+    let store = Store::given().unwrap();
+    let backup = store.backup("DATABASE").replace("CHECKSUM", "BLOCKSIZE = 65536");
+    instances.person(0, &(store.credential() + &backup)).await.map_err(said)?;
+    let restore = format!("RESTORE DATABASE [more] {}, {BESIDE};", store.source("DATABASE"));
+    answer(true, outcome(instances, &restore).await)
 }

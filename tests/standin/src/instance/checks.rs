@@ -24,6 +24,14 @@ impl Instance {
         ))
     }
 
+    pub(super) fn not_taken(&self, name: &str) -> SqlResult<()> {
+        if self.0.database(name).is_none() {
+            return Ok(());
+        }
+        let text = format!("Database '{name}' already exists. Choose a different database name.");
+        Err(Message::new(1801, 16, text).state(3))
+    }
+
     /// Returns error 3906 after SET READ_ONLY.
     pub fn not_read_only(&self, name: &str) -> SqlResult<()> {
         if self.0.entries().get(name).is_some_and(|entry| entry.chain.settings.is_read_only) {

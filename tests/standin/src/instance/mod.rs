@@ -290,14 +290,7 @@ impl Instance {
 
     /// CREATE DATABASE. Error 1801 if the database exists.
     pub async fn create_database(&self, name: &str) -> SqlResult<()> {
-        if self.0.database(name).is_some() {
-            return Err(Message::new(
-                1801,
-                16,
-                format!("Database '{name}' already exists. Choose a different database name."),
-            )
-            .state(3));
-        }
+        self.not_taken(name)?;
         self.0.create(name).map(|_| ()).map_err(disk_error)
     }
 
@@ -338,6 +331,26 @@ impl Instance {
         self.0.entries().remove(name);
         self.0.save_entries().map_err(disk_error)?;
         Database::erase(&self.0.config.disk, name).map_err(disk_error)
+    }
+
+    /// MODIFY NAME. The views show the same files afterwards (SQL Server docs, "Rename a database").
+    pub fn rename_database(&self, name: &str, new: &str, is_alone: bool) -> SqlResult<()> {
+        self.not_restoring(name)?;
+        self.not_in_group(name)?;
+        self.not_taken(new)?;
+        let old = self.open(name, false)?;
+        if !is_alone || old.is_written() || self.0.is_claimed(name) {
+            let text = "The database could not be exclusively locked to perform the operation.";
+            return Err(Message::new(5030, 16, text));
+        }
+        old.refuse(Some(unknown(name)));
+        let renamed = old.copy_as(new).map_err(disk_error).inspect_err(|_| old.refuse(None))?;
+        self.0.databases().remove(old.name());
+        self.0.databases().insert(new.into(), renamed);
+        let entry = self.0.entries().remove(old.name());
+        self.0.entries().extend(entry.map(|entry| (new.into(), entry)));
+        self.0.change_entry(new, |_| ())?;
+        Database::erase(&self.0.config.disk, old.name()).map_err(disk_error)
     }
 
     /// SET RECOVERY. Leaving the model FULL ends the log chain. Errors: 5058 for tempdb, 5052 while

@@ -9,7 +9,10 @@ use super::{
 use crate::errors::{Message, SqlResult};
 use rusqlite::Connection;
 use serde::{Deserialize, Serialize};
-use std::{io, sync::atomic::Ordering};
+use std::{
+    io,
+    sync::{Arc, atomic::Ordering},
+};
 use tokio::runtime::{Handle, RuntimeFlavor};
 
 /// The size of each file of a new database in bytes (SQL Server docs, "model Database").
@@ -81,6 +84,15 @@ impl Database {
         *lock(&self.files) =
             Files { write, read, log, applied: lsn, image: (lsn, size), since_image: 0 };
         Ok(())
+    }
+
+    /// Copies the files of a database that nobody uses, and opens the copy.
+    pub fn copy_as(&self, name: &str) -> io::Result<Arc<Self>> {
+        aside(|| {
+            lock(&self.files).log.rewrite(&self.disk, &log_name(name))?;
+            Image::read(&self.disk, &self.name)?.map_or(Ok(()), |it| it.write(&self.disk, name))?;
+            Self::open(&self.disk, name, true, self.clock.clone())
+        })
     }
 
     /// The records after one position and up to another, as far as the log still has them.

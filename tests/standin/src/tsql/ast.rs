@@ -310,6 +310,8 @@ pub enum TriggerStatement {
 pub enum DatabaseStatement {
     /// CREATE DATABASE
     Create(String, Vec<DatabaseFile>),
+    /// ALTER DATABASE MODIFY NAME
+    Rename(String, String),
     /// ALTER DATABASE ADD FILE
     AddFiles(String, Vec<DatabaseFile>),
     /// ALTER DATABASE SET READ_ONLY, SINGLE_USER and their like: `ends_sessions` is WITH ROLLBACK.

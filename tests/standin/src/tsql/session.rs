@@ -369,7 +369,8 @@ impl Session {
                 16,
                 "The user does not have permission to perform this action.",
             )),
-            1468 | 5011 | 5052 | 5058 => {
+            1468 if self.is_running("BACKUP LOG") => None,
+            1468 | 5011 | 5052 | 5058 | 5070 => {
                 Some(Message::new(5069, 16, "ALTER DATABASE statement failed."))
             }
             _ => None,

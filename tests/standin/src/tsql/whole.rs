@@ -46,6 +46,7 @@ impl Session {
                 }
                 Ok(())
             }
+            DatabaseStatement::Rename(name, new) => self.rename_database(name, new),
             DatabaseStatement::AddFiles(name, files) => {
                 self.alters(name)?;
                 self.write_to_log(name).await?;
@@ -110,6 +111,21 @@ impl Session {
         let now = self.server.now();
         *self.entry.request.lock().unwrap_or_else(PoisonError::into_inner) =
             Some((command.into(), now));
+    }
+
+    pub(super) fn is_running(&self, command: &str) -> bool {
+        let request = self.entry.request.lock().unwrap_or_else(PoisonError::into_inner);
+        request.as_ref().is_some_and(|(running, _)| running == command)
+    }
+
+    fn rename_database(&self, name: &str, new: &str) -> SqlResult<()> {
+        self.alters(name)?;
+        self.server.instance.rename_database(name, new, self.others_in(name).is_empty())?;
+        self.server.catalog.change(|data| {
+            let owner = data.owners.remove(&name.to_lowercase());
+            data.owners.extend(owner.map(|owner| (new.to_lowercase(), owner)));
+            Ok(())
+        })
     }
 
     async fn drop_database(&mut self, name: &str, if_exists: bool) -> SqlResult<()> {

@@ -58,12 +58,16 @@ pub fn parse(c: &mut Cursor) -> SqlResult<Option<Statement>> {
 }
 
 fn alter(c: &mut Cursor, name: String) -> SqlResult<DatabaseStatement> {
+    if c.accept(&["MODIFY", "NAME"]) {
+        c.expect_symbol(&Token::Eq)?;
+        return Ok(DatabaseStatement::Rename(name, c.name()?));
+    }
     let is_log = c.accept(&["ADD", "LOG", "FILE"]);
     if is_log || c.accept(&["ADD", "FILE"]) {
         return Ok(DatabaseStatement::AddFiles(name, files(c, is_log)?));
     }
     if !c.accept(&["SET"]) {
-        return Err(c.unsupported("ALTER DATABASE other than SET and ADD FILE"));
+        return Err(c.unsupported("ALTER DATABASE other than SET, ADD FILE and MODIFY NAME"));
     }
     if c.accept(&["HADR"]) {
         let statement = if c.accept(&["AVAILABILITY", "GROUP"]) {

@@ -119,7 +119,8 @@ async fn a_log_backup_on_a_secondary_is_a_link_of_the_one_chain() {
 
 #[tokio::test(start_paused = true)]
 async fn a_restored_database_joins_a_group_and_is_seeded() {
-    let mut replicas = Replicas::backed_up(|_| ()).await;
+    let mut replicas =
+        Replicas::backed_up(|switches| switches.adds_restored_databases = true).await;
     replicas.fine(0, "BACKUP LOG shop TO DISK = N'log'").await;
     replicas.restored(&[(0, "log")]).await.unwrap();
     replicas.fine(0, "ALTER AVAILABILITY GROUP ag ADD DATABASE copy").await;
@@ -194,7 +195,8 @@ async fn offline_ends_a_running_backup_or_waits_for_it() {
 
 #[tokio::test(start_paused = true)]
 async fn a_database_too_large_to_be_locked_for_a_copy_is_backed_up_and_seeded() {
-    let mut replicas = Replicas::backed_up(|_| ()).await;
+    let mut replicas =
+        Replicas::backed_up(|switches| switches.adds_restored_databases = true).await;
     replicas
         .fine(
             0,

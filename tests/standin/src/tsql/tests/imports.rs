@@ -3,7 +3,7 @@
 use super::{
     backups::{COPY, MINUTE, MOVE, named, refusal, shop},
     replicas::{READY, Replicas},
-    restores::{begin, carry},
+    restores::{begin, carry, moment},
     *,
 };
 use crate::faults::Switches;
@@ -211,4 +211,42 @@ async fn an_interrupted_log_is_repeated_with_restart() {
         run(s, &format!("{log} WITH {option}")).await.fine();
         assert_eq!(run(s, COPY).await.column(), ["1", "2"]);
     }
+}
+
+#[tokio::test]
+async fn a_database_is_renamed_while_nobody_uses_it_and_keeps_its_files() {
+    let s = &mut shop().await;
+    let user = login(&s.server, "sa", "shop").await.unwrap();
+    let rename = "ALTER DATABASE shop MODIFY NAME = copy";
+    assert_eq!(run(s, rename).await.numbers(), [5030]);
+    drop(user);
+    assert_eq!(run(s, "ALTER DATABASE shop MODIFY NAME = msdb").await.numbers(), [1801]);
+    run(s, rename).await.fine();
+    assert_eq!(run(s, COPY).await.column(), ["1"]);
+    let files =
+        "SELECT DB_NAME(database_id) FROM sys.master_files WHERE physical_name LIKE N'%shop%'";
+    assert_eq!(run(s, files).await.column(), ["copy", "copy"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn copies_that_stopped_at_the_same_moment_join() {
+    let s = &mut shop().await;
+    run(s, "INSERT INTO shop.dbo.t VALUES (2)").await.fine();
+    let stop = moment(s).await;
+    run(s, "DELETE FROM shop.dbo.t; BACKUP LOG shop TO DISK = N'log'").await.fine();
+    let mut replicas = Replicas::new("MANUAL").await;
+    let sql = format!(
+        "RESTORE DATABASE shop FROM DISK = N'full' WITH NORECOVERY;
+         RESTORE LOG shop FROM DISK = N'log' WITH NORECOVERY, STOPAT = N'{stop}'"
+    );
+    for on in 0..2 {
+        replicas.servers[on].instance.faults().set(kind);
+        ALL[..2].iter().for_each(|file| carry(file, &s.server, &replicas.servers[on]));
+        replicas.fine(on, &sql).await;
+    }
+    replicas.fine(0, RECOVER).await;
+    add(&mut replicas).await;
+    replicas.fine(1, JOIN).await;
+    replicas.until(0, READY, &["sql-0", "sql-1"]).await;
+    replicas.until(1, "SELECT id FROM shop.dbo.t", &["1", "2"]).await;
 }

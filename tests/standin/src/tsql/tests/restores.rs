@@ -17,7 +17,7 @@ pub(super) async fn begin(session: &mut Session) {
 }
 
 /// The local time, a minute after what came before and a minute before what follows.
-async fn moment(session: &mut Session) -> String {
+pub(super) async fn moment(session: &mut Session) -> String {
     let sql = "WAITFOR DELAY '00:01'; SELECT CONVERT(nvarchar(23), GETDATE(), 126); WAITFOR DELAY \
                '00:01'";
     run(session, sql).await.row().remove(0)

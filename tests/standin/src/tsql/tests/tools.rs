@@ -193,6 +193,7 @@ async fn a_login_that_is_disabled_locked_or_expired_is_told_so_when_its_password
     .await
     .fine();
     let refused = async || login(&server, "app", "").await.err().map(|message| message.number);
+    assert_eq!(run(&mut sa, "ALTER LOGIN app WITH CHECK_POLICY = OFF").await.numbers(), [15_128]);
     assert_eq!(refused().await, Some(18_488));
     run(&mut sa, &format!("ALTER LOGIN app WITH PASSWORD = N'{PASSWORD}'")).await.fine();
     assert_eq!(refused().await, None);
