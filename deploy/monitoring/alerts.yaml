@@ -52,7 +52,7 @@ spec:
           annotations:
             summary: Reconciliation of group {{ $labels.namespace }}/{{ $labels.group }} is stalled and needs an administrator.
         - alert: QuorateNotReady
-          expr: max by (namespace, group) (quorate_group_condition{type="Ready", reason!~"ReadOnly|Hibernated"} == 0)
+          expr: max by (namespace, group) (quorate_group_condition{type="Ready", reason!~"ReadOnly|Importing|Hibernated"} == 0)
           for: 1h
           labels: {severity: warning}
           annotations:

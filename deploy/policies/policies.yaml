@@ -86,6 +86,13 @@ spec:
         restoreFrom.line and restoreFrom.store may name another group's backups: setting them requires permission to get secrets in this namespace
       reason: Forbidden
     - expression: >-
+        !has(object.spec.importFrom) || oldObject != null && has(oldObject.spec.importFrom) && object.spec.importFrom == oldObject.spec.importFrom
+        || authorizer.group('').resource('secrets').namespace(request.namespace)
+        .check('get').allowed()
+      message: >-
+        spec.importFrom uses object store credentials and brings in databases and logins: changing it requires permission to get secrets in this namespace
+      reason: Forbidden
+    - expression: >-
         !has(object.spec.storage.deletionPolicy) || object.spec.storage.deletionPolicy != 'Delete'
         || oldObject != null && has(oldObject.spec.storage.deletionPolicy) && oldObject.spec.storage.deletionPolicy == 'Delete'
         || authorizer.group('').resource('persistentvolumeclaims').namespace(request.namespace)

@@ -59,6 +59,7 @@ pub(super) async fn run(
         databases: sources.collect(),
         or_create: false,
         link: None,
+        on_all_replicas: false,
     };
     let work = RestoreWork::new(pod, &order, &backups).await?;
     pod.patiently(|| work.on(at, false)).await?;

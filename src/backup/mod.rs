@@ -4,11 +4,14 @@
 //! Nothing here spawns a task: when the future of [`run`] is dropped, every connection closes, and
 //! SQL Server ends the statements that ran on them.
 
+mod all_replicas;
+mod apply;
 mod backups;
 mod database;
 mod drill;
 mod error;
 mod folder;
+mod import;
 mod inventory;
 mod keys;
 mod line;
@@ -35,6 +38,9 @@ pub async fn run(order: PodOrder, world: World) -> JobOutcome {
         }
         PodTask::Restore(order) => {
             (Box::pin(restore::run(&pod, order)).await, BackupFault::RestoreFailed)
+        }
+        PodTask::Import(order) => {
+            (Box::pin(import::run(&pod, order)).await, BackupFault::RestoreFailed)
         }
         PodTask::Drill { databases, verify } => {
             (Box::pin(drill::run(&pod, databases, verify)).await, BackupFault::RestoreFailed)

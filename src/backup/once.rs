@@ -49,13 +49,13 @@ pub(super) async fn run(
     // The moment was rounded up. What a user does after seeing the Job end must lie behind it.
     sleep(Duration::from_millis(1100)).await;
     Ok(JobOutcome::Done(JobResult {
-        dropped: None,
         moment,
         bytes: taken.iter().map(|(_, receipt, _)| receipt.bytes).sum(),
         seconds,
         line: taken.last().map(|(folder, ..)| folder.line.clone()),
         place: Some(pod.order.store.place()),
         databases: u32::try_from(taken.len()).ok(),
+        ..JobResult::default()
     }))
 }
 

@@ -1,6 +1,11 @@
 //! Restores the backups of one plan into one database, and leaves it RESTORING.
 
-use super::{error::BackupError, folder::HEADER, keys, pod::BackupPod};
+use super::{
+    apply::{self, Destination},
+    error::BackupError,
+    keys,
+    pod::BackupPod,
+};
 use crate::{
     decide::backup::{
         chain::{RestorePlan, RestoreStep},
@@ -14,22 +19,13 @@ use crate::{
     },
     sql::backup::{
         reports,
-        restore::{self, DatabaseFile, Site},
+        restore::{self, RestoreStatement, Site},
         url::Media,
     },
 };
 use jiff::{SignedDuration, Timestamp};
 use parking_lot::Mutex;
-use std::time::Duration;
 
-/// Longer than for a backup: the percentage stands still while SQL Server fills a new log file with
-/// zeros, and during redo.
-const STALL: Duration = Duration::from_hours(6);
-/// A log creates a file where it cannot be: that of the living database is there, or the folder is
-/// not.
-const NEEDS_MOVE: &[i32] = &[1834, 3156, 5133, 5183];
-/// The database is contained, and the instance does not allow that yet.
-const IS_CONTAINED: &[i32] = &[12_824];
 /// A log begins after the place where the restore stands, or after the moment.
 const TOO_LATE: &[i32] = &[4305, ROLLED_BEYOND, 4338];
 /// What is restored already has a commit with a later time than the moment.
@@ -49,7 +45,21 @@ pub(super) struct Replay<'a> {
     /// Whether the plan has only log backups, for a copy that is there.
     pub goes_on: bool,
     /// Whether it gets another name, so that its original may live beside it.
-    is_renamed: bool,
+    pub is_renamed: bool,
+}
+
+/// Each instance has its own progress.
+impl Clone for Replay<'_> {
+    fn clone(&self) -> Self {
+        Self {
+            name: self.name.clone(),
+            folder: self.folder.clone(),
+            plan: self.plan.clone(),
+            moment: Mutex::new(self.plan.moment),
+            progress: Mutex::new(self.progress.lock().clone()),
+            ..*self
+        }
+    }
 }
 
 impl<'a> Replay<'a> {
@@ -95,12 +105,15 @@ impl<'a> Replay<'a> {
             progress: self.progress.lock().clone(),
             moment: *self.moment.lock(),
             line: self.line(),
+            import: None,
         };
         reports::write(&self.name, &report)
     }
 
-    fn media(&self, step: &RestoreStep) -> Media {
-        Media::new(&self.pod.order.store, &self.folder, &step.receipt.files.names())
+    fn statement(&self, step: &RestoreStep) -> RestoreStatement<'_> {
+        let files = &step.receipt.files;
+        let media = Media::new(&self.pod.order.store, &self.folder, &files.names());
+        RestoreStatement::new(&self.name, files.kind, media)
     }
 
     fn title(&self, step: &RestoreStep) -> String {
@@ -120,9 +133,11 @@ impl<'a> Replay<'a> {
     /// The batch that brings the database online. A drill and a renamed copy capture no changes and
     /// deliver no messages.
     pub async fn recovery(&self, in_group: bool) -> Result<String, BackupError> {
-        if self.is_renamed || !in_group {
-            return Ok(restore::recover(&self.name));
-        }
+        let is_original = in_group && !self.is_renamed;
+        Ok(restore::recover(&self.name, is_original, is_original && self.had_broker().await?))
+    }
+
+    pub async fn had_broker(&self) -> Result<bool, BackupError> {
         let mut broker = None;
         // The last receipt may have been written after a failover, without this fact.
         for step in self.plan.steps.last().into_iter().chain(self.plan.steps.first()) {
@@ -137,23 +152,14 @@ impl<'a> Replay<'a> {
                 self.name
             ));
         }
-        Ok(restore::recover_as_original(&self.name, broker == Some(true)))
+        Ok(broker == Some(true))
     }
 
-    async fn files(
-        &self,
-        at: &SqlAddress,
-        site: &Site,
-        step: &RestoreStep,
-    ) -> Result<Vec<DatabaseFile>, BackupError> {
-        let answer = self
-            .pod
-            .send(&self.pod.target(at, "restore")?, &restore::files(&self.media(step)), HEADER)
-            .await?;
+    fn destination<'b>(&'b self, at: &'b SqlAddress, site: &'b Site) -> Destination<'b> {
         // With the moment in their names, the files of an earlier restore that was renamed since
         // are not in the way.
         let stem = format!("{}-{}", plain(&self.name), self.plan.moment.as_second());
-        restore::read_files(&answer, site, &stem).map_err(BackupError::unreadable)
+        Destination { pod: self.pod, at, site, stem }
     }
 
     /// The bytes that the database will take on the volume. Errors: among others, the instance is
@@ -169,15 +175,9 @@ impl<'a> Replay<'a> {
         }
         keys::require(self.pod, at, &certificates).await.map_err(during)?;
         self.check_clock_change().await?;
-        if major > site.major {
-            let message = format!(
-                "the backups of {} are from SQL Server version {major}, but the instance runs {}. \
-                 To fix: use a newer image",
-                self.name, site.major
-            );
-            return Err(BackupError::new(BackupFault::VersionTooOld, message));
-        }
-        Ok(self.files(at, site, last).await.map_err(during)?.iter().map(|file| file.bytes).sum())
+        apply::check_version(site, &self.name, major)?;
+        let files = self.destination(at, site).files(&mut self.statement(last)).await;
+        Ok(files.map_err(during)?.iter().map(|file| file.bytes).sum())
     }
 
     /// STOPAT takes local time. In a log backup during which the offset from UTC changed, that of
@@ -261,7 +261,6 @@ impl<'a> Replay<'a> {
         step: &RestoreStep,
         progress: &(dyn Fn(f64) + Sync),
     ) -> Result<(), BackupError> {
-        let kind = step.receipt.files.kind;
         let mut stop = None;
         if step.stops {
             let local = self
@@ -270,19 +269,8 @@ impl<'a> Replay<'a> {
                 .checked_add(SignedDuration::from_secs(self.header(step).await?.ahead));
             stop = Some(local.map_err(|error| BackupError::unreadable(error.to_string()))?);
         }
-        let mut moves = kind != BackupKind::Log;
-        let mut allows_contained = false;
-        loop {
-            let files = if moves { self.files(at, site, step).await? } else { Vec::new() };
-            let batch = restore::apply(&self.name, kind, &self.media(step), &files, stop);
-            match self.pod.long(at, "restore", &batch, STALL, progress).await {
-                Err(trouble) if !moves && trouble.is(NEEDS_MOVE) => moves = true,
-                Err(trouble) if !allows_contained && trouble.is(IS_CONTAINED) => {
-                    self.pod.execute(at, crate::sql::statement::ALLOW_CONTAINED).await?;
-                    allows_contained = true;
-                }
-                answer => return answer.map(drop),
-            }
-        }
+        self.destination(at, site)
+            .apply(RestoreStatement { stop, ..self.statement(step) }, progress)
+            .await
     }
 }

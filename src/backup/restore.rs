@@ -2,6 +2,7 @@
 //! the instance.
 
 use super::{
+    all_replicas, apply,
     backups::Backups,
     error::BackupError,
     pod::{BackupPod, ENDLESS, supported},
@@ -13,7 +14,7 @@ use crate::{
         DatabaseName,
         backup::{
             BackupFault, BackupReport, HEARTBEAT, JobOutcome, JobResult, RESTORED, Restore, Source,
-            SqlAddress, WAITS, size_in_words,
+            SqlAddress, WAITS,
         },
     },
     sql::{
@@ -22,7 +23,7 @@ use crate::{
             restore::{self, Site},
             url,
         },
-        statement::backup_login::TABLE,
+        statement::{backup_login::TABLE, set_owner},
     },
 };
 use futures::future::join_all;
@@ -31,10 +32,13 @@ use std::{collections::BTreeMap, time::Duration};
 use tokio::time::{Instant, sleep};
 
 /// Databases with the ways to them.
+#[derive(Clone)]
 pub(super) struct RestoreWork<'a> {
     pod: &'a BackupPod,
     credential: String,
     link: Option<i64>,
+    /// Whether the copies stay RESTORING for a cutover.
+    on_all_replicas: bool,
     replays: Vec<Replay<'a>>,
     /// Those to which there is no way, and why. That is no error for one that is in the group
     /// already.
@@ -47,17 +51,7 @@ const LAST_ROUND: Duration = Duration::from_secs(10);
 
 pub(super) async fn run(pod: &BackupPod, order: &Restore) -> Result<JobOutcome, BackupError> {
     let ended = rounds(pod, order).await;
-    let dropped = Some(format!("{:.900}", pod.dropped.lock().join("; ")))
-        .filter(|dropped| !dropped.is_empty());
-    match (ended, dropped) {
-        (Ok(JobOutcome::Done(done)), dropped) => {
-            Ok(JobOutcome::Done(JobResult { dropped, ..done }))
-        }
-        (Err(trouble), Some(dropped)) => {
-            Err(BackupError { message: format!("{}; {dropped}", trouble.message), ..trouble })
-        }
-        (ended, _) => ended,
-    }
+    apply::with_dropped(pod, ended)
 }
 
 async fn rounds(pod: &BackupPod, order: &Restore) -> Result<JobOutcome, BackupError> {
@@ -90,12 +84,15 @@ async fn round(
         return Ok(JobOutcome::NothingToRestore);
     }
     let work = RestoreWork::new(pod, order, &backups).await?;
-    let ended = pod.patiently(|| work.on_the_primary()).await;
+    let ended = match order.on_all_replicas {
+        true => Box::pin(work.for_cutover(began)).await,
+        false => pod.patiently(|| work.on_the_primary()).await.map(|()| work.done(began)),
+    };
     join_all(
         pod.order.instances.iter().map(|at| pod.drop_reading_credential(at, &work.credential)),
     )
     .await;
-    ended.map(|()| JobOutcome::Done(work.done(began)))
+    ended.map(JobOutcome::Done)
 }
 
 impl<'a> RestoreWork<'a> {
@@ -105,8 +102,14 @@ impl<'a> RestoreWork<'a> {
         backups: &Backups<'_>,
     ) -> Result<Self, BackupError> {
         let credential = url::reading_credential(&pod.order.store, &pod.order.group, &order.group);
-        let mut work =
-            Self { pod, credential, link: order.link, replays: Vec::new(), missing: Vec::new() };
+        let mut work = Self {
+            pod,
+            credential,
+            link: order.link,
+            on_all_replicas: order.on_all_replicas,
+            replays: Vec::new(),
+            missing: Vec::new(),
+        };
         let site =
             || async { pod.ask(pod.primary().await?.0, restore::SITE, restore::read_site).await };
         let copies = if order.link.is_some() {
@@ -155,6 +158,21 @@ impl<'a> RestoreWork<'a> {
         }
     }
 
+    async fn for_cutover(&self, began: Instant) -> Result<JobResult, BackupError> {
+        let pod = self.pod;
+        let (mut done, copies) = all_replicas::restore(pod, |at| async move {
+            let work = self.clone();
+            pod.patiently(|| work.on(at, false)).await.map(|()| work.done(began))
+        })
+        .await?;
+        for (index, replay) in self.replays.iter().enumerate().filter(|(_, it)| !it.is_renamed) {
+            done.keep_cdc.push(index);
+            done.enable_broker
+                .extend(pod.patiently(|| replay.had_broker()).await?.then_some(index));
+        }
+        Ok(JobResult { copies, ..done })
+    }
+
     /// A database in no group does not notice a failover, so the primary is watched meanwhile.
     async fn on_the_primary(&self) -> Result<(), BackupError> {
         let (at, primary) = self.pod.primary().await?;
@@ -195,8 +213,13 @@ impl<'a> RestoreWork<'a> {
         let all = async {
             self.pod.execute(at, TABLE).await?;
             for replay in &self.replays {
-                self.discard(at, &replay.name, "the restore was finished on the new primary")
-                    .await?;
+                apply::discard(
+                    self.pod,
+                    at,
+                    &replay.name,
+                    "the restore was finished on the new primary",
+                )
+                .await?;
             }
             Ok::<_, BackupError>(())
         };
@@ -208,26 +231,7 @@ impl<'a> RestoreWork<'a> {
         }
     }
 
-    async fn discard(
-        &self,
-        at: &SqlAddress,
-        name: &DatabaseName,
-        why: &str,
-    ) -> Result<(), BackupError> {
-        if self.pod.execute(at, &restore::discard(name)).await?.iter().any(|rows| !rows.is_empty())
-        {
-            let replica = at.host.split('.').next().unwrap_or_default();
-            let sentence = format!(
-                "dropped the half-restored {name} on {replica}, which held only backup data: {why}"
-            );
-            self.pod.say(&sentence);
-            self.pod.dropped.lock().push(sentence);
-        }
-        Ok(())
-    }
-
-    /// Brings every database online on this instance. `in_group`: only as long as it is the
-    /// primary.
+    /// Restores every database on this instance. `in_group`: only as long as it is the primary.
     pub async fn on(&self, at: &SqlAddress, in_group: bool) -> Result<(), BackupError> {
         let pod = self.pod;
         pod.execute(at, TABLE).await?;
@@ -285,8 +289,10 @@ impl<'a> RestoreWork<'a> {
             self.check(at, &site, &open).await?;
             self.restore(at, &site, &open, in_group).await?;
         }
-        for replay @ Replay { name, .. } in own.into_iter().filter(|_| self.link.is_none()) {
-            match pod.execute(at, &restore::own(name, &pod.order.login)).await {
+        for replay @ Replay { name, .. } in
+            own.into_iter().filter(|_| self.link.is_none() && !self.on_all_replicas)
+        {
+            match pod.execute(at, &set_owner(name, &pod.order.login)).await {
                 // It may be read-only. The instance names the login that restored it as its owner
                 // anyway.
                 Err(trouble) if !trouble.passes => {
@@ -314,17 +320,7 @@ impl<'a> RestoreWork<'a> {
             let bytes = replay.needs(at, site).await?;
             needed += if site.databases.contains_key(&replay.name) { 0 } else { bytes };
         }
-        if needed > site.free {
-            let needed = size_in_words(needed);
-            let free = size_in_words(site.free);
-            let message = format!(
-                "the databases need {needed}, but {} has {free} free. To fix: request larger \
-                 volumes",
-                at.host
-            );
-            return Err(BackupError::new(BackupFault::VolumeTooSmall, message));
-        }
-        Ok(())
+        apply::check_room(at, site, needed)
     }
 
     /// Recovers no database before all have arrived. `open` has the number of steps that each has
@@ -341,7 +337,8 @@ impl<'a> RestoreWork<'a> {
             replay.set_progress("waiting");
             // A copy that cannot go on must be gone before its row names this plan.
             if *done == 0 && !replay.goes_on && site.databases.contains_key(&replay.name) {
-                self.discard(at, &replay.name, "this restore needs other backups").await?;
+                apply::discard(self.pod, at, &replay.name, "this restore needs other backups")
+                    .await?;
             }
         }
         let work = async {
@@ -351,7 +348,7 @@ impl<'a> RestoreWork<'a> {
             if in_group {
                 self.is_primary(at).await?;
             }
-            for (replay, done) in open {
+            for (replay, done) in open.iter().filter(|_| !self.on_all_replicas) {
                 if let Some(link) = self.link {
                     replay.set_progress(format!("{WAITS}{link}"));
                     pod.execute(at, &replay.row()).await?;
@@ -399,7 +396,8 @@ impl<'a> RestoreWork<'a> {
             Err(trouble)
                 if (done > 0 || replay.goes_on) && !trouble.passes && trouble.cause.is_none() =>
             {
-                self.discard(at, &replay.name, "SQL Server refused to resume it").await?;
+                apply::discard(self.pod, at, &replay.name, "SQL Server refused to resume it")
+                    .await?;
                 // Log backups alone make no database. The next Job has another plan.
                 Err(BackupError { passes: !replay.goes_on, ..trouble })
             }

@@ -282,6 +282,7 @@ fn manifest(group: AvailabilityGroup, name: &str, from: RestoreFrom) -> Result<S
             twin: None,
             allow_from: old.allow_from,
         }),
+        import_from: None,
         twin: None,
         tls: None,
         certificate_rotation: None,

@@ -3,7 +3,7 @@
 
 use super::{
     Plan, Reason, Step,
-    backup::{self, restore},
+    backup::{self, cutover, restore},
     clone,
     diagnose::{View, utc},
     failover::{switchover, unhealthy},
@@ -49,6 +49,9 @@ pub fn maintain(view: &View<'_>) -> Plan {
         clone::allow_twin(view.observation, &mut record);
         steps.extend(membership::steps(view, &mut record));
         steps.extend(commit_quorum::set(view, &mut record));
+        let is_refused = commit_quorum::refused_in_words(view).is_some();
+        let quorum = if is_refused { 0 } else { commit_quorum::wanted(view) };
+        steps.extend(cutover::advance(view, &mut record, quorum));
         steps.extend(session_timeout::steps(view));
     }
     steps.extend(rejoin::steps(view, databases::may_be_followed(view)));
@@ -80,7 +83,7 @@ pub fn maintain(view: &View<'_>) -> Plan {
     // still come back. A closing fence needs its own order.
     let refused = routing::is_refused(view) && fence.after_route.is_empty();
     let (route, late) = if refused { (vec![], route) } else { (route, vec![]) };
-    let (reason, message) = condition(view);
+    let (reason, message) = with_cutover(view, condition(view));
     let [ends, forgets] = fence.at_last;
     let waves = vec![first, fence.before_route, route, fence.after_route, steps, ends, forgets];
     let mut plan = Plan::new(reason, message).waves(waves);
@@ -95,7 +98,10 @@ pub fn maintain(view: &View<'_>) -> Plan {
     if !has_spec {
         return plan;
     }
-    let is_busy = twin::is_urgent(view.observation) || view.observation.hibernation.is_some();
+    let is_busy = twin::is_urgent(view.observation)
+        || view.observation.hibernation.is_some()
+        || view.observation.running_cutover().is_some()
+        || restore::for_cutover(view.observation).is_some();
     let plan = if is_busy { plan } else { update::advance(view, plan) };
     twin::add_readiness(view, backup::add_jobs(view, plan))
 }
@@ -114,6 +120,18 @@ fn left_sessions(view: &View<'_>) -> Vec<Step> {
         |name: &&ReplicaName| view.member(name).is_some_and(|group| group.role != Role::Primary);
     let former = view.observation.staying.iter().filter(gave_up);
     former.filter_map(|name| fence::end_sessions(view.observation, name)).collect()
+}
+
+/// Copies that are missing or not synchronized are what a cutover is about. Other problems are
+/// named beside it.
+fn with_cutover(view: &View<'_>, (reason, message): (Reason, String)) -> (Reason, String) {
+    let Some((own, step)) = cutover::state(view.observation) else { return (reason, message) };
+    let is_joining = view.observation.running_cutover().is_some_and(|it| !it.unjoined.is_empty());
+    match reason {
+        Reason::Healthy | Reason::LoginMissing => (own, step),
+        Reason::NotSynchronizing | Reason::DatabaseRemoved if is_joining => (own, step),
+        _ => (own, format!("{step}; also: {message}")),
+    }
 }
 
 /// The most severe fact about a group whose primary serves.

@@ -7,6 +7,7 @@
 
 use super::{
     DatabaseName, GroupName,
+    import::{ImportOrder, ImportStatus},
     line::{Inventory, Owner},
     schedule::Schedule,
     upgrade::Verification,
@@ -133,14 +134,22 @@ pub struct SqlAddress {
     pub password_file: String,
 }
 
+impl SqlAddress {
+    pub fn replica(&self) -> &str {
+        self.host.split('.').next().unwrap_or_default()
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum PodTask {
     /// Back up every database of the group, until the pod is stopped.
     Stream(Policy),
     /// Take one full backup of every database, and keep it for at least so many days.
     Once { keep_days: Option<u32> },
-    /// Restore databases on the primary.
+    /// Restore databases from Quorate's backups.
     Restore(Restore),
+    /// Follow the backups of another server on every instance, until the cutover.
+    Import(ImportOrder),
     /// Restore these databases to a moment of the last day, and check them.
     Drill { databases: Vec<DatabaseName>, verify: Vec<Verification> },
 }
@@ -158,6 +167,10 @@ pub struct Restore {
     /// copy that is there gets only the log that it lacks. `None`: they are recovered.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub link: Option<i64>,
+    /// Whether every instance gets copies, which stay RESTORING for a cutover. Otherwise only the
+    /// primary does.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub on_all_replicas: bool,
 }
 
 /// The progress of a database that is recovered. Its row tells it from one that a person has made
@@ -202,7 +215,18 @@ pub enum BackupReport {
         moment: Timestamp,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         line: Option<String>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        import: Option<Box<ImportReport>>,
     },
+}
+
+/// What an import says about one database on all instances.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ImportReport {
+    pub status: ImportStatus,
+    /// Whether the replicas that a cutover needs have their full and differential backups.
+    pub is_following: bool,
+    pub problem: Option<Problem>,
 }
 
 /// How far back a database can go.
@@ -317,6 +341,8 @@ pub enum BackupFault {
     VolumeTooSmall,
     /// Any other error of a restore or of the checks of a drill.
     RestoreFailed,
+    /// A file of an import is incomplete or unreadable, and may still be uploading.
+    WaitingForFile,
     LogGrowing,
     ClocksDiffer,
     KeyNotInBackup,
@@ -348,6 +374,18 @@ pub struct JobResult {
     pub databases: Option<u32>,
     /// For a restore: the half-restored copies that it has dropped, and why.
     pub dropped: Option<String>,
+    /// For a cutover: the replicas that have every backup of every database.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub copies: Vec<String>,
+    /// The databases that are recovered with KEEP_CDC, and with ENABLE_BROKER, by their position in
+    /// the order. A termination message has no room for names.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub keep_cdc: Vec<usize>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub enable_broker: Vec<usize>,
+    /// Whether every database of an import ends with a tail-log backup.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub tail_log: bool,
 }
 
 /// A number of bytes for people: "212 GB", "1.5 MB".

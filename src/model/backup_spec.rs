@@ -3,6 +3,7 @@
 use super::{
     DatabaseName, GroupName,
     backup::{PodTask, Policy, Source, Store},
+    import::CutoverMode,
     schedule::Schedule,
     upgrade::Verification,
 };
@@ -15,6 +16,7 @@ use strum::{Display, VariantArray};
 pub struct BackupSettings {
     pub backup: Option<Backup>,
     pub restore_from: Option<RestoreFrom>,
+    pub import_from: Option<ImportFrom>,
     /// The databases that have a `restoreFrom` of their own.
     pub sources: BTreeMap<DatabaseName, (Source, Store)>,
 }
@@ -26,6 +28,7 @@ impl BackupSettings {
             .restore_from
             .iter()
             .map(|from| &from.store)
+            .chain(self.import_from.iter().map(|from| &from.store))
             .chain(self.sources.values().map(|(_, store)| store));
         self.backup.iter().map(|backup| &backup.store).chain(from)
     }
@@ -60,6 +63,16 @@ pub struct RestoreFrom {
     pub or_create: bool,
 }
 
+/// `spec.importFrom`
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ImportFrom {
+    pub store: Store,
+    pub cutover: CutoverMode,
+    pub keep_cdc: bool,
+    pub enable_broker: bool,
+    pub server_objects_secret: Option<String>,
+}
+
 /// The name of the Secret with the password of the login that takes backups.
 pub fn login_secret(group: &GroupName) -> String {
     format!("{group}-backup-login")
@@ -85,6 +98,7 @@ pub enum JobKind {
     Backup,
     Restore,
     Drill,
+    Import,
 }
 
 /// A Job that should run.

@@ -27,6 +27,7 @@ pub enum ConditionType {
     Updated,
     Recoverable,
     Proven,
+    Imported,
     TwinFollows,
     ServerObjectsSynchronized,
     KeysAvailable,

@@ -2,13 +2,16 @@
 //! other module.
 
 pub mod backup;
+pub mod backup_set;
 pub mod backup_spec;
 pub mod clone;
 pub mod condition;
+pub mod cutover;
 pub mod election;
 pub mod format;
 pub mod group;
 pub mod hibernation;
+pub mod import;
 pub mod line;
 pub mod lsn;
 pub mod managed;

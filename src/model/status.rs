@@ -1,6 +1,7 @@
 //! What the status of a group says about each replica and each database. `decide::report` fills it
 //! in.
 
+use super::import::ImportStatus;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -62,6 +63,8 @@ pub struct DatabaseStatus {
     pub id: Option<String>,
     /// Time of the last log backup that the primary knows of.
     pub last_log_backup: Option<Time>,
+    /// Progress of `spec.importFrom`, until the cutover.
+    pub import: Option<ImportStatus>,
 }
 
 /// A second since 1970, as a status shows it. `None`: it is out of range.

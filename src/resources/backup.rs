@@ -137,7 +137,7 @@ fn order(group: &Group, store: &Store, task: &PodTask) -> (PodOrder, Value) {
             let all = with_data(group).map(|name| instance(group.host(name), PASSWORD));
             (LOGIN, login_secret(&group.name), vec![PASSWORD], all.collect())
         }
-        PodTask::Restore(_) => {
+        PodTask::Restore(_) | PodTask::Import(_) => {
             let all = with_data(group).map(|name| instance(group.host(name), name.as_str()));
             (
                 "quorate_admin",
@@ -199,7 +199,7 @@ fn template(group: &Group, component: &str, store: &Store, task: &PodTask) -> Va
     let settings = settings(group);
     let arguments: &[&str] = match task {
         PodTask::Stream(_) | PodTask::Once { .. } => &["pod", "backup"],
-        PodTask::Restore(_) | PodTask::Drill { .. } => &["pod", "restore"],
+        PodTask::Restore(_) | PodTask::Import(_) | PodTask::Drill { .. } => &["pod", "restore"],
     };
     let mut mounts = vec![
         mount("store", STORE_FOLDER),
@@ -217,7 +217,7 @@ fn template(group: &Group, component: &str, store: &Store, task: &PodTask) -> Va
             (order.encrypts_with.as_slice(), &CERTIFICATE_KEYS[..1])
         }
         PodTask::Drill { .. } => (order.certificates.as_slice(), CERTIFICATE_KEYS.as_slice()),
-        PodTask::Restore(_) => Default::default(),
+        PodTask::Restore(_) | PodTask::Import(_) => Default::default(),
     };
     for (i, secret) in certificates.iter().enumerate() {
         let name = format!("quorate-key-{i}");

@@ -33,6 +33,7 @@ pub enum Metric {
     Lag,
     LastLogBackup,
     DrillRestore,
+    ImportLag,
     TwinEra,
     TwinLag,
     TwinSendQueue,
@@ -45,6 +46,9 @@ impl Metric {
         match self {
             Self::Observed => {
                 ("group_observed_timestamp", "When the group was last observed", Some(Seconds))
+            }
+            Self::ImportLag => {
+                ("import_lag", "Age of the last backup that an import has restored", Some(Seconds))
             }
             Self::DrillRestore => {
                 ("drill_restore", "How long the last drill took, if it succeeded", Some(Seconds))

@@ -27,6 +27,7 @@ const GUARDED: &[(&str, &str)] = &[
     ("pod.sidecars", "'sidecars'"),
     ("pod.volumeMounts", "'volumeMounts'"),
     ("pod.volumes", "'volumes'"),
+    ("importFrom.*", "object.spec.importFrom == oldObject.spec.importFrom"),
     ("restoreFrom.*", "object.spec.restoreFrom == oldObject.spec.restoreFrom"),
     ("script.job.*", "object.spec.script.job == oldObject.spec.script.job"),
     ("serverObjects.*", "'serverObjects'"),

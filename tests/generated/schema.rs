@@ -472,6 +472,29 @@ fn backups_that_could_not_work_are_refused() {
 }
 
 #[test]
+fn an_import_begins_with_its_group_and_keeps_its_source() {
+    let store = json!({"endpoint": "s3.example", "bucket": "old", "path": "SQL1$PROD", "secretName": "old"});
+    let from = [
+        ("/spec/databases", json!([{"name": "orders"}])),
+        ("/spec/importFrom", json!({"store": store})),
+    ];
+    let with = |field, value| [&from[..], &[(field, value)]].concat();
+    accepted(&from);
+    refused(&with("/spec/databases", json!([])), "needs spec.databases");
+    refused(&with("/spec/restoreFrom", json!({"store": store})), "exclude each other");
+    change_refused(&from[..1], &from, "cannot be added");
+    change_refused(&from, &from[..1], "would be empty");
+    change_refused(&from, &with("/spec/importFrom/store/path", json!("SQL2")), "cannot be changed");
+    change_refused(&from, &with("/spec/importFrom/keepCdc", json!(true)), "cannot be changed");
+    for (field, value) in
+        [("/spec/importFrom/cutover", "Now"), ("/spec/importFrom/store/secretName", "new")]
+    {
+        let after = set(group(), &with(field, json!(value)));
+        assert!(refusals("availabilitygroups", &after, Some(&set(group(), &from))).is_empty());
+    }
+}
+
+#[test]
 fn only_a_new_group_with_databases_and_a_store_is_restored() {
     let from = |value: Value| backed_up(&[("/spec/restoreFrom", value)]);
     accepted(&from(json!({})));

@@ -30,6 +30,7 @@ mod gitops;
 mod health;
 mod hibernation;
 mod histories;
+mod imports;
 mod kubernetes;
 mod leader;
 mod life;

@@ -24,6 +24,11 @@ fn fields() -> Vec<(&'static str, Value, &'static str)> {
         ("backup.store.secretName", json!("not-found"), "not-found"),
         ("backup.schedule", json!("0 25 * * *"), "spec.backup.schedule"),
         ("restoreFrom.group", json!(""), "spec.restoreFrom.group"),
+        (
+            "importFrom",
+            json!({ "store": { "endpoint": "s3:x", "bucket": "old", "secretName": "old" } }),
+            "spec.importFrom.store",
+        ),
         ("update.window", window, "spec.update.window"),
         (
             "logins",

@@ -6,7 +6,7 @@ use crate::{
     model::{
         DatabaseName, GroupName,
         backup::{Policy, Provider, Source, Store},
-        backup_spec::{Backup, BackupSettings, Drill, RestoreFrom},
+        backup_spec::{Backup, BackupSettings, Drill, ImportFrom, RestoreFrom},
         moment,
         schedule::Schedule,
     },
@@ -52,6 +52,7 @@ pub(super) fn backups(
             or_create: from.or_create.unwrap_or_default(),
         })
     });
+    let import_from = import_from(validator, object, name);
     let sources = spec.databases.iter().enumerate().filter_map(|(i, database)| {
         let from = database.restore_from.as_ref()?;
         let field = format!("spec.databases[{i}].restoreFrom");
@@ -78,7 +79,45 @@ pub(super) fn backups(
             (source, own.or_else(|| Some(backup.as_ref()?.store.clone()))?),
         ))
     });
-    BackupSettings { sources: sources.collect(), backup, restore_from }
+    BackupSettings { sources: sources.collect(), backup, restore_from, import_from }
+}
+
+fn import_from(
+    validator: &mut Validator,
+    object: &AvailabilityGroup,
+    name: &GroupName,
+) -> Option<ImportFrom> {
+    const FIELD: &str = "spec.importFrom";
+    let spec = &object.spec;
+    let from = spec.import_from.as_ref()?;
+    validator.require(
+        spec.restore_from.is_none(),
+        FIELD,
+        "excludes spec.restoreFrom",
+        "remove one",
+    );
+    validator.require(
+        !spec.databases.is_empty(),
+        FIELD,
+        "needs spec.databases",
+        "list the databases by their names on the source",
+    );
+    validator.require(
+        spec.twin.as_ref().is_none_or(|twin| twin.first_leader == name.as_str()),
+        FIELD,
+        "is set on a group that follows its twin",
+        "import into the group that spec.twin.firstLeader names",
+    );
+    if let Some(secret) = &from.server_objects_secret {
+        names::object(validator, "spec.importFrom.serverObjectsSecret", secret);
+    }
+    Some(ImportFrom {
+        store: store(validator, "spec.importFrom.store", &from.store, ""),
+        cutover: from.cutover.unwrap_or_default(),
+        keep_cdc: from.keep_cdc.unwrap_or_default(),
+        enable_broker: from.enable_broker.unwrap_or_default(),
+        server_objects_secret: from.server_objects_secret.clone(),
+    })
 }
 
 fn point_in_time(validator: &mut Validator, field: &str, text: Option<&str>) -> Option<Timestamp> {

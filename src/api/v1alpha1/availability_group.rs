@@ -4,6 +4,7 @@
 use super::{
     AvailabilityGroupStatus, Scalar,
     backup::{BackupPolicy, DatabaseRestore, RestoreFrom},
+    import::ImportFrom,
     managed::{Encryption, ReadOnlyRouting, ServerObjects},
     pods::{
         ConfigurationOnlyReplicas, DataReplicas, ObjectMetadata, PodTemplate, Resources, Services,
@@ -54,6 +55,12 @@ use std::collections::BTreeMap;
                    has(oldSelf.status.twin) && oldSelf.status.twin.role.startsWith('follows ')))")
         .message("spec.restoreFrom cannot be removed before the restore ends: the databases \
                   would be empty; to restore something else, delete and recreate the group"),
+    validation =
+        Rule::new("!has(oldSelf.spec.importFrom) || has(self.spec.importFrom) || \
+                   (has(oldSelf.status) && (has(oldSelf.status.restored) || \
+                   has(oldSelf.status.twin) && oldSelf.status.twin.role.startsWith('follows ')))")
+        .message("spec.importFrom cannot be removed before the cutover: the databases would be \
+                  empty; to give up, delete the group"),
     validation =
         Rule::new("self.metadata.name.size() <= 40 && \
                    self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')")
@@ -170,6 +177,19 @@ use std::collections::BTreeMap;
     .message("spec.restoreFrom needs spec.databases; list the databases to restore, without \
               management Ignore"))]
 #[x_kube(validation =
+    Rule::new("!has(self.importFrom) || has(oldSelf.importFrom)")
+    .message("spec.importFrom cannot be added after creation; create a new group, or add a \
+              database with kubectl quorate import"))]
+#[x_kube(validation =
+    Rule::new("!has(self.importFrom) || !has(self.restoreFrom)")
+    .message("spec.importFrom and spec.restoreFrom exclude each other; remove one"))]
+#[x_kube(validation =
+    Rule::new("!has(self.importFrom) || (has(self.databases) && \
+               self.databases.exists(database, !has(database.management) || database.management \
+               == 'Managed'))")
+    .message("spec.importFrom needs spec.databases; list the databases by their names on the \
+              source"))]
+#[x_kube(validation =
     Rule::new("!has(self.restoreFrom) || has(self.restoreFrom.store) || has(self.backup)")
     .message("spec.restoreFrom needs a store; set spec.restoreFrom.store or spec.backup"))]
 #[x_kube(validation =
@@ -258,6 +278,9 @@ pub struct AvailabilityGroupSpec {
     /// Restores a new group's databases from backups. Can be removed after the restore, but not
     /// added or changed later, except for `line`. Default: empty databases.
     pub restore_from: Option<RestoreFrom>,
+    /// Moves a new group's databases in from another SQL Server, by its backups. Cannot be added
+    /// later, and should be removed after the cutover. Default: none.
+    pub import_from: Option<Box<ImportFrom>>,
     /// The disaster recovery peer: a group in another region, joined by a distributed availability
     /// group. Default: none.
     pub twin: Option<Box<Twin>>,

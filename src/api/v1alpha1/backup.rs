@@ -17,6 +17,10 @@ use serde_with::skip_serializing_none;
 pub struct BackupPolicy {
     /// Object store for the backups. A change triggers a full backup to the new location; the old
     /// files are kept.
+    #[x_kube(validation =
+        Rule::new("!has(self.path) || self.path.matches('^[[:space:]]*[^$ ]*[[:space:]]*$')")
+        .message("store.path must consist of names with letters, digits, '-', '_' and '.', \
+                  separated by '/'"))]
     pub store: Store,
     /// Seconds between log backups, and so the possible data loss if all volumes are lost: 30 to
     /// 3600. Default: 300.
@@ -88,7 +92,7 @@ pub struct Store {
     #[schemars(length(max = 120))]
     #[x_kube(validation =
         Rule::new("self == '' || \
-                   self.matches('^[[:space:]]*/*[a-zA-Z0-9][-a-zA-Z0-9_.]*(/+[a-zA-Z0-9][-a-zA-Z0-9_.]*)*/*[[:space:]]*$')")
+                   self.matches('^[[:space:]]*/*[a-zA-Z0-9][-a-zA-Z0-9_.$ ]*(/+[a-zA-Z0-9][-a-zA-Z0-9_.$ ]*)*/*[[:space:]]*$')")
         .message("store.path must consist of names with letters, digits, '-', '_' and '.', \
                   separated by '/'"))]
     pub path: Option<String>,

@@ -3,6 +3,7 @@
 pub mod availability_group;
 pub mod backup;
 pub mod failover;
+pub mod import;
 pub mod managed;
 pub mod pods;
 pub mod rolling_upgrade;

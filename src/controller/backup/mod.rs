@@ -135,7 +135,7 @@ impl BackupObserver {
         self.reading
             .ask(self.pause, || read(kube.clone(), instances.clone(), primary, kinds, before))
             .await;
-        self.take_jobs();
+        self.take_jobs(if observation.is_importing() { JobKind::Import } else { JobKind::Restore });
         self.add_to(observation, since);
         let is_calm = matches!(recoverable::condition(observation), Some((Reason::Continuous, _)))
             || observation.group.backups.backup.is_none();
@@ -144,7 +144,14 @@ impl BackupObserver {
             && self.jobs.len() == JobKind::VARIANTS.len()
             && !self.has_job();
         let changed = self.jobs.values().map(|(_, at)| *at).fold(since, Instant::max);
-        self.pause = if is_calm { SELDOM } else { (changed.elapsed() / 10).clamp(SOON.0, SOON.1) };
+        // The source is down from its tail-log backup until the end of the Job is noticed.
+        self.pause = if observation.is_importing() {
+            SOON.0
+        } else if is_calm {
+            SELDOM
+        } else {
+            (changed.elapsed() / 10).clamp(SOON.0, SOON.1)
+        };
         self.wrong.clone()
     }
 
@@ -152,13 +159,14 @@ impl BackupObserver {
         self.jobs.values().any(|(found, _)| found.is_some())
     }
 
-    fn take_jobs(&mut self) {
+    /// `restores` is the kind of Job whose failure is remembered.
+    fn take_jobs(&mut self, restores: JobKind) {
         let Some(reading) = self.reading.get_mut().filter(|reading| !reading.jobs.is_empty())
         else {
             return;
         };
         self.wrong = None;
-        let began = self.jobs.get(&JobKind::Restore).map_or(reading.at, |(_, at)| *at);
+        let began = self.jobs.get(&restores).map_or(reading.at, |(_, at)| *at);
         for (kind, answer) in reading.jobs.drain(..) {
             self.doubted.remove(&kind);
             match answer {
@@ -167,7 +175,7 @@ impl BackupObserver {
                 Err(error) => self.wrong = Some(error.to_string()),
             }
         }
-        let Some((Some((id, state)), since)) = self.jobs.get(&JobKind::Restore) else { return };
+        let Some((Some((id, state)), since)) = self.jobs.get(&restores) else { return };
         let lasting = reading.at - *since;
         let is_new = |row: &Reported| {
             matches!(row.report, BackupReport::Restoring { .. }) && row.age + SOON.1 < lasting

@@ -125,6 +125,12 @@ fn own(warning: &Warning) -> Option<(Reason, String)> {
     Some((warning.reason.parse().ok()?, warning.message.clone()))
 }
 
+/// `Imported`, if the spec asks for an import.
+pub fn imported(observation: &Observation) -> Option<Condition> {
+    let (reason, message) = crate::decide::backup::imported(observation)?;
+    Some(condition(ConditionType::Imported, reason == Reason::Imported, reason, &message))
+}
+
 /// `Recoverable` and `Proven`, as far as the spec asks for backups and drills.
 pub fn conditions(observation: &Observation, before: Before<'_>) -> Vec<Condition> {
     if observation.group.backups.backup.is_none() {
@@ -304,6 +310,16 @@ pub fn restored(observation: &Observation, before: Before<'_>) -> Option<Restore
             Some(same.unwrap_or_else(|| to_status(wall, Ok(done))))
         }
         None => before
+            .or_else(|| {
+                observation.cutover().map(|it| Restored {
+                    at: time(wall),
+                    point_in_time: Some(it.point_in_time.clone()),
+                    line: it.line.clone(),
+                    message: None,
+                    bytes: Some(it.bytes),
+                    seconds: Some(it.seconds),
+                })
+            })
             .or_else(|| restore::why_nothing(observation).map(|why| to_status(wall, Err(&why)))),
     }
 }
@@ -314,19 +330,28 @@ pub fn events(before: Before<'_>, after: &AvailabilityGroupStatus) -> Vec<(Reaso
     let restored = after
         .restored
         .as_ref()
-        .filter(|now| before.and_then(|status| status.restored.as_ref()) != Some(now));
+        .filter(|now| before.and_then(|status| status.restored.as_ref()) != Some(now))
+        // An import has its own events.
+        .filter(|_| condition_of(Some(after), ConditionType::Imported).is_none());
     events.extend(
         restored
             .and_then(from_status)
             .map(|done| (Reason::Restored, format!("restored {}", done.in_words()))),
     );
-    for kind in [ConditionType::Recoverable, ConditionType::Proven] {
+    for kind in [ConditionType::Recoverable, ConditionType::Proven, ConditionType::Imported] {
         let Some(now) = condition_of(Some(after), kind) else { continue };
         let is_another_drill =
             kind == ConditionType::Proven && last_drill(before) != last_drill(Some(after));
         if is_another_drill || condition_of(before, kind).is_none_or(|old| old.reason != now.reason)
         {
-            events.extend(now.reason.parse().ok().map(|reason| (reason, now.message.clone())));
+            // Condition Ready announces that one.
+            events.extend(
+                now.reason
+                    .parse()
+                    .ok()
+                    .filter(|reason| *reason != Reason::Restoring)
+                    .map(|reason| (reason, now.message.clone())),
+            );
         }
     }
     if let Some(own) =

@@ -17,6 +17,7 @@ use crate::{
         self, Observation, Plan, Reason, Step,
         backup::restore,
         observation::{Failing, Work},
+        step::CutoverStep,
     },
     k8s,
     model::{ReplicaName, Writers, backup_spec::JobKind},
@@ -54,6 +55,11 @@ impl Executable for Step {
         match self {
             Self::Route(_) => Some(Work::Route),
             Self::StopEndpoint { .. } => Some(Work::StopEndpoint),
+            Self::Cutover {
+                database,
+                step: CutoverStep::AddRestored { .. } | CutoverStep::JoinRestored,
+                ..
+            } => Some(Work::JoinRestored(database.clone())),
             Self::JoinOldCopy { database, .. } => Some(Work::JoinOldCopy(database.clone())),
             _ => None,
         }
@@ -241,8 +247,9 @@ impl Executor for Actor<'_> {
             Step::KeepCertificate { .. } => self.state.credentials.endpoint_certificates = None,
             Step::StartJob(job) => self.state.backups.forget(job.kind, &answer),
             Step::DeleteJob(kind) => {
-                let done = restore::done(self.observation)
-                    .filter(|_| *kind == JobKind::Restore && answer.is_ok());
+                let done = restore::done(self.observation).filter(|_| {
+                    matches!(kind, JobKind::Restore | JobKind::Import) && answer.is_ok()
+                });
                 if let Some(dropped) = done.and_then(|done| done.dropped.as_ref()) {
                     self.writes.announce(Reason::CopyDropped, dropped);
                 }
@@ -338,7 +345,13 @@ fn has_own_reason(step: &Step, error: &Error) -> bool {
     const WAITS: [i32; 2] = [41_104, 988];
     let number = error.number().unwrap_or_default();
     let is_taken = number == guard::TAKEN
-        && matches!(step, Step::Twin { .. } | Step::SetPasswords { .. } | Step::DisableSa { .. });
+        && matches!(
+            step,
+            Step::Twin { .. }
+                | Step::Cutover { .. }
+                | Step::SetPasswords { .. }
+                | Step::DisableSa { .. }
+        );
     error.is_login_refused()
         || guard::ALL.contains(&number)
             && step.proof().is_none()

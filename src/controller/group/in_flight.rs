@@ -37,6 +37,7 @@ const fn pause_after(step: &Step) -> Duration {
         | Step::EndSessions { .. } => Duration::from_secs(3),
         Step::StopEndpoint { .. } | Step::Resume { .. } => Duration::from_secs(2),
         Step::RestartEndpoint { .. } | Step::DeletePod(_) => Duration::from_secs(20),
+        Step::Cutover { .. } => Duration::from_secs(1),
         Step::FollowEarly { .. } => ROLE_CHANGE,
         Step::Checkpoint { .. } => Duration::from_secs(30),
         // A member joins again because it still waits for a database, and seeding may take long.

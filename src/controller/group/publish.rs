@@ -181,7 +181,7 @@ fn announce_others(
         writes.event(reason.severity(), reason, message);
     }
     for (reason, mut message) in backup::status::events(before, status) {
-        if reason == decide::backup::Reason::Restored {
+        if [decide::backup::Reason::Restored, decide::backup::Reason::Imported].contains(&reason) {
             message.extend(decide::backup::restore::capture_jobs(observation));
         }
         writes.event(reason.severity(), reason, &message);

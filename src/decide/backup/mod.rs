@@ -3,17 +3,21 @@
 //! | Who asks | File | Question |
 //! |---|---|---|
 //! | operator | `requests`, [`drill`], [`restore`], `jobs` | Which Jobs should run? |
+//! | operator | [`import`], [`cutover`] | How do restored copies become a new group's databases? |
 //! | operator | [`recoverable`] | What do the pods' reports mean for the status? |
 //! | backup pod | [`due`], [`retire`] | Which backup is due, and which may be deleted? |
 //! | backup pod | [`coverage`] | How far back can a database be restored? |
 //! | every pod | [`receipt`], [`lines`] | Which backups exist, and who wrote them? |
 //! | restore pod | [`archive`], [`chain`] | Which backups reach a point in time? |
+//! | restore pod | [`sets`] | Which of another server's backups come next? |
 
 pub mod archive;
 pub mod chain;
 pub mod coverage;
+pub mod cutover;
 pub mod drill;
 pub mod due;
+pub mod import;
 mod jobs;
 pub mod lines;
 mod reason;
@@ -22,10 +26,11 @@ pub mod recoverable;
 mod requests;
 pub mod restore;
 pub mod retire;
+pub mod sets;
 
 pub use reason::Reason;
 
-use super::{Plan, diagnose::View};
+use super::{Observation, Plan, diagnose::View};
 use crate::model::backup_spec::JobKind;
 
 /// Adds the steps for Jobs to the plan for a group whose primary serves. A restore that has failed
@@ -36,7 +41,7 @@ pub fn add_jobs(view: &View<'_>, plan: Plan) -> Plan {
     let mut steps = requests::steps(observation);
     steps.extend(requests::review(observation));
     steps.extend(jobs::step(observation, JobKind::Drill, drill::job(observation)));
-    steps.extend(restore::step(observation));
+    steps.extend(restore::steps(observation));
     let plan = match restore::state(observation).filter(|(reason, _)| *reason != plan.reason) {
         Some((reason, message)) if plan.reason == super::Reason::Healthy => {
             Plan { reason, message, ..plan }
@@ -51,4 +56,25 @@ pub fn add_jobs(view: &View<'_>, plan: Plan) -> Plan {
         None => plan,
     };
     plan.wave(steps)
+}
+
+/// Condition `Imported`. `None`: the spec asks for no import.
+pub fn imported(observation: &Observation) -> Option<(Reason, String)> {
+    let job = import::job(observation)?;
+    if let Some(why) = import::why_nothing(observation) {
+        return Some((Reason::NothingImported, why));
+    }
+    if let Some(result) = import::result(observation) {
+        return Some((Reason::Imported, result));
+    }
+    Some(match cutover::state(observation) {
+        Some((super::Reason::CuttingOver, message)) => (Reason::CuttingOver, message),
+        Some((_, message)) => (Reason::ImportFailed, message),
+        None => {
+            import::state(observation, &job).unwrap_or_else(|problem| match problem.cause.into() {
+                Reason::BackupFailed => (Reason::ImportFailed, problem.message),
+                reason => (reason, problem.message),
+            })
+        }
+    })
 }

@@ -3,8 +3,8 @@
 use crate::{decide::reason::reasons, model::backup::BackupFault};
 
 reasons! {
-    /// Reasons of the conditions `Recoverable` and `Proven`, of their warnings and events, and of
-    /// `Backup` objects.
+    /// Reasons of the conditions `Recoverable`, `Proven` and `Imported`, of their warnings and
+    /// events, and of `Backup` objects.
     pub enum Reason;
 
     Continuous: Note [],
@@ -35,9 +35,9 @@ reasons! {
         "Retries. The log keeps growing.",
         "Add space, or lower `retentionDays`.";
     LogChainBroken: Warning [],
-        "A log backup taken outside Quorate broke the log chain.",
-        "Takes a data backup at once, and lists the gap in `status.backup.holes`.",
-        "Stop the named job, or have it use COPY_ONLY.";
+        "A log backup taken outside Quorate broke the log chain, or an import lacks a log backup.",
+        "Takes a data backup at once, and lists the gap in `status.backup.holes`. An import waits.",
+        "Stop the named job, or have it use COPY_ONLY. For an import, upload the missing file.";
     LogChainHealed: Note [],
         "A data backup bridged a gap in the log chain.",
         "Continues.";
@@ -114,6 +114,34 @@ reasons! {
         "A database was removed from the spec during its restore.",
         "Nothing.",
         "Drop it; or recover it, if it is a lost twin's copy.";
+    Restoring: Note [],
+        "An import is reading headers, or restoring full and differential backups.",
+        "Runs Job `<name>-import`.",
+        "Wait. The message shows progress.";
+    Following: Note [],
+        "An import applies the source's log backups as they arrive.",
+        "Cuts over when every database has a tail-log backup.",
+        "When you are ready, stop the applications and back up each log WITH NORECOVERY.";
+    WaitingForFile: Warning [],
+        "A file of an import is unreadable, or a stripe is missing.",
+        "Waits, because it may still be uploading. Skips nothing.",
+        "Upload it again, or move it away if it is no backup.";
+    CuttingOver: Note [],
+        "The last backups of an import are restored.",
+        "Recovers the databases and joins the copies, with writers shut out.";
+    Imported: Note [],
+        "The imported databases are synchronized and take writes.",
+        "Starts backups.",
+        "Point the applications to the group, and remove `spec.importFrom`.";
+    ImportFailed: Warning [],
+        "An import lacks a full backup, room or a new enough version, or found a damaged backup \
+         or two databases of one name.",
+        "Keeps what it has restored, and retries.",
+        "Fix the reported error.";
+    NothingImported: Warning [],
+        "`spec.importFrom` had no effect, because the volumes already had databases.",
+        "Keeps those.",
+        "Remove the field. After a rehearsal, delete the group and its volumes instead.";
     FirstDrill: Note [NoAlert],
         "No drill has finished with the current bucket and queries.",
         "Runs Job `<name>-drill` as soon as there are backups.",
@@ -143,6 +171,7 @@ impl From<BackupFault> for Reason {
             BackupFault::LogChainBroken => Self::LogChainBroken,
             BackupFault::LogBackupLate => Self::LogBackupLate,
             BackupFault::FirstBackup => Self::FirstBackup,
+            BackupFault::WaitingForFile => Self::WaitingForFile,
             BackupFault::LogGrowing => Self::LogGrowing,
             BackupFault::ClocksDiffer => Self::ClocksDiffer,
             BackupFault::KeyNotInBackup => Self::KeyNotInBackup,

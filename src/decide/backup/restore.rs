@@ -1,8 +1,8 @@
 //! Databases that are made from backups: all of a new group together, then those with a
-//! `restoreFrom` of their own, one after another. A Job restores them on the primary, and then they
-//! join the group like any other database.
+//! `restoreFrom` of their own, one after another. A new group gets copies on every replica, and a
+//! cutover. A later database is restored on the primary, and seeded like any other.
 
-use super::jobs;
+use super::{import, jobs};
 use crate::{
     decide::{
         Observation, Reason, Step, desired,
@@ -11,9 +11,10 @@ use crate::{
         twin::{self, copies},
     },
     model::{
-        DatabaseName,
+        DatabaseName, ReplicaName,
         backup::{
-            BackupFault, BackupReport, JobOutcome, JobResult, PodTask, Restore, Source, Store,
+            BackupFault, BackupReport, JobOutcome, JobResult, PodTask, Problem, Restore, Source,
+            Store,
         },
         backup_spec::{Job, JobKind, RestoreFrom},
         name::hash,
@@ -27,6 +28,8 @@ use std::time::Duration;
 /// After a long attempt the pause is as long, because the next one may read everything again and
 /// fail in the same place.
 const AGAIN: Duration = Duration::from_secs(60);
+/// The same for an import, which goes on where it was.
+const IMPORT_AGAIN: Duration = Duration::from_secs(10);
 
 /// Whether a database is in the group, or ever was. Such a one is never restored.
 fn has_arrived(observation: &Observation, name: &DatabaseName) -> bool {
@@ -34,8 +37,14 @@ fn has_arrived(observation: &Observation, name: &DatabaseName) -> bool {
         || observation.members().any(|(_, _, group)| group.databases.contains_key(name))
 }
 
-/// Whether the group still has to get its databases by `spec.restoreFrom`.
+/// Whether the group still has to get its databases by `spec.restoreFrom` or `spec.importFrom`.
 pub fn is_new(observation: &Observation) -> bool {
+    if let Some(cutover) = observation.cutover() {
+        return cutover.opened.is_none();
+    }
+    if observation.is_importing() {
+        return true;
+    }
     let spec = &observation.group.backups;
     let Some(from) = spec.restore_from.as_ref().filter(|_| !observation.backups.was_restored)
     else {
@@ -53,14 +62,23 @@ pub fn is_new(observation: &Observation) -> bool {
 
 /// The Job that should run now.
 fn job(observation: &Observation) -> Option<Job> {
+    if observation.running_cutover().is_some() {
+        return None;
+    }
+    if observation.is_importing() {
+        return import::job(observation);
+    }
     let follows = copies::from_backups(observation);
     let (store, restore) = match &observation.group.backups.restore_from {
         Some(from) if follows => (&from.store, copies::to_restore(observation)??),
         Some(from) if is_new(observation) => (&from.store, all_together(observation, from)),
         _ => next_alone(observation)?,
     };
-    // What was restored on a former primary does not help.
-    let id = hash(&json!([store, restore, observation.primary_name()?]).to_string());
+    // What was restored on a former primary alone does not help.
+    let primary = observation.primary_name()?;
+    let targets =
+        if restore.on_all_replicas { json!(observation.group.replicas) } else { json!(primary) };
+    let id = hash(&json!([store, restore, targets]).to_string());
     Some(Job {
         kind: JobKind::Restore,
         id,
@@ -84,7 +102,13 @@ fn all_together(observation: &Observation, from: &RestoreFrom) -> Restore {
         (name.clone(), [same].into_iter().chain(own).collect())
     };
     let databases = desired::managed(observation).map(sources).collect();
-    Restore { group: from.group.clone(), databases, or_create: from.or_create, link: None }
+    Restore {
+        group: from.group.clone(),
+        databases,
+        or_create: from.or_create,
+        link: None,
+        on_all_replicas: !observation.has_had_databases(),
+    }
 }
 
 /// The restore of the next database that has a source of its own.
@@ -98,25 +122,48 @@ fn next_alone(observation: &Observation) -> Option<(&Store, Restore)> {
         .filter(is_twins)
         .map_or(&observation.group.name, |record| &record.twin);
     let databases = [(name.clone(), vec![source.clone()])].into();
-    Some((store, Restore { group: group.clone(), databases, or_create: false, link: None }))
+    Some((
+        store,
+        Restore {
+            group: group.clone(),
+            databases,
+            or_create: false,
+            link: None,
+            on_all_replicas: false,
+        },
+    ))
 }
 
 fn databases(job: &Job) -> Vec<&DatabaseName> {
     match &job.task {
         PodTask::Restore(restore) => restore.databases.keys().collect(),
+        PodTask::Import(import) => import.databases.iter().collect(),
         _ => vec![],
     }
+}
+
+/// The databases and the result of a Job whose copies a cutover can begin with.
+pub fn for_cutover(observation: &Observation) -> Option<(Vec<DatabaseName>, &JobResult)> {
+    let job = job(observation)?;
+    let JobOutcome::Done(done) = jobs::outcome(observation, &job)? else { return None };
+    let names: Vec<_> = databases(&job).into_iter().cloned().collect();
+    let own = &observation.primary()?.databases;
+    let is_complete = done.copies.contains(&observation.primary_name()?.to_string())
+        && names.iter().all(|name| own.contains_key(name));
+    is_complete.then_some((names, done))
 }
 
 /// Whether a database may be neither created nor added to the group yet, because it comes from
 /// backups.
 pub fn awaits(observation: &Observation, name: &DatabaseName) -> bool {
     let has_source = observation.source_of(name).is_some();
-    if !has_source && !is_new(observation) || has_arrived(observation, name) {
+    let is_refused = import::why_nothing(observation).is_some();
+    if !has_source && !is_new(observation) && !is_refused || has_arrived(observation, name) {
         return false;
     }
     let job = job(observation).filter(|job| databases(job).contains(&name));
     match job.and_then(|job| jobs::outcome(observation, &job)) {
+        Some(JobOutcome::Done(done)) if !done.copies.is_empty() => true,
         Some(JobOutcome::Done(_)) => observation
             .primary()
             .and_then(|own| own.databases.get(name))
@@ -126,7 +173,26 @@ pub fn awaits(observation: &Observation, name: &DatabaseName) -> bool {
     }
 }
 
-pub(super) fn step(observation: &Observation) -> Option<Step> {
+/// A Job stays until its cutover is recorded.
+pub(super) fn steps(observation: &Observation) -> Vec<Step> {
+    let all = [restore_step(observation), import_step(observation)].into_iter().flatten();
+    all.filter(|step| match step {
+        Step::StartJob(_) => !awaits_certificates(observation),
+        _ => for_cutover(observation).is_none(),
+    })
+    .collect()
+}
+
+fn import_step(observation: &Observation) -> Option<Step> {
+    let is_over = |job: &Job| {
+        jobs::outcome(observation, job).is_some()
+            && jobs::facts(observation, job).is_some_and(|it| it.lasting >= IMPORT_AGAIN)
+    };
+    let job = job(observation).filter(|job| job.kind == JobKind::Import && !is_over(job));
+    jobs::step(observation, JobKind::Import, job)
+}
+
+fn restore_step(observation: &Observation) -> Option<Step> {
     let follows = copies::from_backups(observation);
     // The outcome of a new group's Job has to get into the status first.
     let is_unreported = observation.group.backups.restore_from.is_some()
@@ -146,30 +212,60 @@ pub(super) fn step(observation: &Observation) -> Option<Step> {
             && jobs::outcome(observation, job).is_some()
             && databases(job).into_iter().any(|name| follows || awaits(observation, name))
     };
-    jobs::step(observation, JobKind::Restore, job(observation).filter(|job| !is_over(job)))
-        .filter(|step| !(matches!(step, Step::StartJob(_)) && awaits_certificates(observation)))
+    let job = job(observation).filter(|job| job.kind == JobKind::Restore && !is_over(job));
+    jobs::step(observation, JobKind::Restore, job)
 }
 
-/// Whether a certificate is still on its way to the primary. One that is unusable holds up nothing:
-/// the restore names it if it needs it.
+/// Whether a certificate is still on its way to a replica that restores. One that is unusable holds
+/// up nothing: the restore names it if it needs it.
 fn awaits_certificates(observation: &Observation) -> bool {
+    observation.wanted().any(|(name, replica)| {
+        let gets_copies =
+            is_new(observation) && replica.mode.holds_data() && replica.facts().is_some();
+        (gets_copies || Some(name) == observation.primary_name())
+            && lacks_certificate(observation, name)
+    })
+}
+
+fn lacks_certificate(observation: &Observation, replica: &ReplicaName) -> bool {
     let facts = &observation.managed;
-    let Some(primary) = observation.primary_name() else { return false };
-    let fails = facts.instances.get(primary).is_some_and(|it| {
+    let fails = facts.instances.get(replica).is_some_and(|it| {
         !it.errors.is_empty() || it.failed.values().any(|it| it.lasting.is_some())
     });
     observation.group.managed.certificates.iter().any(|secret| {
         match facts.secrets.certificates.get(secret) {
-            Some(Ok(given)) => !fails && !facts.has_key(primary, &given.thumbprint),
+            Some(Ok(given)) => !fails && !facts.has_key(replica, &given.thumbprint),
             Some(Err(_)) => false,
             None => true,
         }
     })
 }
 
+fn reason_of(problem: &Problem) -> Reason {
+    match problem.cause {
+        BackupFault::WaitingForFile => Reason::Importing,
+        BackupFault::BackupMissing | BackupFault::LogChainBroken => Reason::BackupMissing,
+        BackupFault::SeveralLines => Reason::SeveralLines,
+        BackupFault::VersionTooOld => Reason::VersionTooOld,
+        BackupFault::VolumeTooSmall => Reason::VolumeTooSmall,
+        _ => Reason::RestoreFailed,
+    }
+}
+
 /// How far the restore is, or why it has failed. `None`: nothing is to be restored.
 pub fn state(observation: &Observation) -> Option<(Reason, String)> {
-    let job = job(observation)?;
+    let Some(job) = job(observation) else {
+        let why = import::why_nothing(observation)?;
+        let missing = list(desired::managed(observation).filter(|it| awaits(observation, it)))?;
+        return Some((Reason::RestoreFailed, format!("{missing} would be empty: {why}")));
+    };
+    if job.kind == JobKind::Import {
+        return Some(match import::state(observation, &job) {
+            Ok((super::Reason::Following, message)) => (Reason::Importing, message),
+            Ok((_, message)) => (Reason::Restoring, message),
+            Err(problem) => (reason_of(&problem), problem.message),
+        });
+    }
     if let Some(wrong) = observation.backups.wrong_secrets.get(&job.store.secret) {
         return Some((Reason::RestoreFailed, wrong.clone()));
     }
@@ -178,13 +274,7 @@ pub fn state(observation: &Observation) -> Option<(Reason, String)> {
     if let Some(problem) =
         failure.filter(|failure| !failure.is_retried).map(|failure| &failure.problem)
     {
-        let reason = match problem.cause {
-            BackupFault::BackupMissing => Reason::BackupMissing,
-            BackupFault::SeveralLines => Reason::SeveralLines,
-            BackupFault::VersionTooOld => Reason::VersionTooOld,
-            BackupFault::VolumeTooSmall => Reason::VolumeTooSmall,
-            _ => Reason::RestoreFailed,
-        };
+        let reason = reason_of(problem);
         let is_fixed = reason == Reason::BackupMissing && is_new(observation);
         let how = if is_fixed {
             "; to change spec.restoreFrom (except line), delete and reapply the group"
@@ -211,7 +301,10 @@ pub fn state(observation: &Observation) -> Option<(Reason, String)> {
 
 /// What the last Job has restored, as long as that Job is there.
 pub fn done(observation: &Observation) -> Option<&JobResult> {
-    match &jobs::present(observation, JobKind::Restore)?.state {
+    let job = [JobKind::Restore, JobKind::Import]
+        .into_iter()
+        .find_map(|kind| jobs::present(observation, kind));
+    match &job?.state {
         JobState::Ended(JobOutcome::Done(done)) => Some(done),
         _ => None,
     }
@@ -228,7 +321,7 @@ pub fn capture_jobs(observation: &Observation) -> Option<String> {
 
 /// Why `spec.restoreFrom` has restored nothing, once that is known.
 pub fn why_nothing(observation: &Observation) -> Option<String> {
-    let from = observation.restore_from()?;
+    let Some(from) = observation.restore_from() else { return import::why_nothing(observation) };
     let why = match observation.backups.jobs.get(&JobKind::Restore)?.as_ref().map(|job| &job.state)
     {
         Some(JobState::Ended(JobOutcome::NothingToRestore)) => {
@@ -254,7 +347,10 @@ pub fn left_over(observation: &Observation) -> Option<String> {
         |name| matches!(observation.backups.report(name), Some(BackupReport::Restoring { .. }));
     let mut all = observation.facts(primary)?.databases.iter();
     let (name, _) = all.find(|(name, facts)| {
-        facts.state == "RESTORING" && is_ours(*name) && !awaits(observation, name)
+        facts.state == "RESTORING"
+            && is_ours(*name)
+            && !facts.in_group
+            && !awaits(observation, name)
     })?;
     if twin::record(observation).is_some_and(|record| record.era > 1) {
         let recover = format!("RESTORE DATABASE {} WITH RECOVERY", name.quoted());
@@ -264,7 +360,8 @@ pub fn left_over(observation: &Observation) -> Option<String> {
         ));
     }
     Some(format!(
-        "the half-restored {name} takes space on {primary}; to free it: DROP DATABASE {} there",
+        "the half-restored {name} takes space on {primary}; to free it: DROP DATABASE {} there, \
+         and on each replica that has it",
         name.quoted()
     ))
 }

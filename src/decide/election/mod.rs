@@ -13,6 +13,7 @@ pub use times::Part;
 use crate::model::{
     ReplicaName, SequenceNumber,
     clone::Cloned,
+    cutover::Cutover,
     election::{Forced, Process, Times, WrittenElection},
     twin::TwinRecord,
 };
@@ -50,6 +51,7 @@ pub struct Election {
     /// Whether this group or its twin leads. `None`: it has never met a twin.
     pub twin: Option<Box<TwinRecord>>,
     pub cloned: Option<Box<Cloned>>,
+    pub cutover: Option<Box<Cutover>>,
 }
 
 /// How far an election has got.
@@ -151,6 +153,7 @@ impl Election {
             times: Times { opened: Some(at), ..Times::default() },
             twin: None,
             cloned: None,
+            cutover: None,
         }
     }
 

@@ -52,6 +52,7 @@ impl From<Election> for WrittenElection {
             times: election.times,
             twin: election.twin,
             cloned: election.cloned,
+            cutover: election.cutover,
             ..Self::default()
         }
     }
@@ -146,6 +147,7 @@ impl TryFrom<WrittenElection> for Election {
             times: wire.times,
             twin: wire.twin,
             cloned: wire.cloned,
+            cutover: wire.cutover,
         })
     }
 }

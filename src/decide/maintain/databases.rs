@@ -4,7 +4,7 @@ use super::removed;
 use crate::{
     decide::{
         Reason, Step,
-        backup::restore,
+        backup::{cutover, restore},
         desired,
         diagnose::{View, follows, list},
         observation::{Facts, GroupDatabase, GroupFacts},
@@ -36,6 +36,9 @@ fn missing<'a>(view: &View<'a>) -> impl Iterator<Item = &'a DatabaseName> {
 /// take hours, and does not count until it is there.
 pub fn all_there(view: &View<'_>) -> bool {
     let Some(own) = view.primary() else { return false };
+    if let Some(cutover) = view.observation.running_cutover() {
+        return cutover.databases.keys().all(|name| own.databases.contains_key(name));
+    }
     let is_there =
         |name| own.databases.contains_key(name) || restore::awaits(view.observation, name);
     !restore::is_new(view.observation) && desired::managed(view.observation).all(is_there)
@@ -91,7 +94,9 @@ fn coming<'a>(view: &View<'a>, own: &'a GroupFacts) -> impl Iterator<Item = &'a 
     let observation = view.observation;
     let absent = desired::managed(observation)
         .filter(move |name| !full && !own.databases.contains_key(*name));
-    absent.filter(move |name| !restore::awaits(observation, name))
+    absent.filter(move |name| {
+        observation.running_cutover().is_none() && !restore::awaits(observation, name)
+    })
 }
 
 /// Databases that the primary copies to a replica as a whole although the replica already has a
@@ -157,10 +162,11 @@ fn left_behind_in_words(view: &View<'_>) -> Option<String> {
 /// Server 2025). Only a user knows whether it may be dropped.
 fn blocked_in_words(view: &View<'_>) -> Option<String> {
     let primary = view.record.primary();
-    let followers = view
-        .observation
-        .members()
-        .filter(|(name, _, group)| follows(group, primary) && view.lent_to(name).is_none());
+    let followers = view.observation.members().filter(|(name, _, group)| {
+        follows(group, primary)
+            && view.lent_to(name).is_none()
+            && !cutover::holds_seeding(view, name)
+    });
     let copies = list(followers.flat_map(|(name, facts, group)| {
         let outside = |database: &&DatabaseName| {
             let copy = facts.databases.get(*database);

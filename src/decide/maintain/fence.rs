@@ -9,6 +9,7 @@
 use crate::{
     decide::{
         Observation, Step,
+        backup::cutover,
         diagnose::{View, utc},
         distributed::link_name,
         observation::Facts,
@@ -29,6 +30,8 @@ use std::collections::BTreeSet;
 pub fn writers(observation: &Observation) -> Writers {
     match twin::takes_writes(observation) {
         false => Writers::Nobody,
+        // The secondaries have nothing to read yet.
+        true if observation.running_cutover().is_some() => Writers::Primary,
         true if is_closed(observation) => Writers::Readers,
         true => Writers::Primary,
     }
@@ -95,6 +98,14 @@ fn wanted(observation: &Observation) -> Option<Fence> {
                 .then(|| fence.clone())
         })
         .or_else(|| of_hibernation(observation))
+        .or_else(|| of_cutover(observation))
+}
+
+/// The fence that keeps commits out of restored databases until they have synchronized copies.
+fn of_cutover(observation: &Observation) -> Option<Fence> {
+    observation.running_cutover()?;
+    let allowed = LoginName::new(crate::model::twin::LOGIN).into_iter().collect();
+    Some(Fence { state: FenceState::On, until: NEVER - 1, allowed })
 }
 
 /// The fence that lets the last log backup hold every commit. It is dropped after the wake-up.
@@ -241,7 +252,9 @@ fn orphans(view: &View<'_>) -> FenceSteps {
     if outlived(view.observation) {
         return FenceSteps::default();
     }
-    let left = replicas(view).into_iter().filter(|(_, facts)| facts.fence.is_some());
+    let left = replicas(view)
+        .into_iter()
+        .filter(|(name, facts)| facts.fence.is_some() && !cutover::holds_fence(view, name));
     let step = |(name, _): (&ReplicaName, _)| Step::SetFence {
         replica: name.clone(),
         fence: None,
@@ -260,6 +273,9 @@ fn replicas<'a>(view: &View<'a>) -> Vec<(&'a ReplicaName, &'a Facts)> {
 /// The databases of the group, as its primary knows them, or else its newest member. A trigger
 /// recognizes the primary by its role for them.
 fn databases(view: &View<'_>) -> BTreeSet<DatabaseName> {
+    if let Some(cutover) = view.observation.running_cutover() {
+        return cutover.databases.keys().cloned().collect();
+    }
     let any = view.primary().or_else(|| view.observation.newest_member());
     any.into_iter().flat_map(|own| own.databases.keys().cloned()).collect()
 }

@@ -5,6 +5,7 @@ use super::{commit_quorum, databases, requirements, setup};
 use crate::{
     decide::{
         Election, Step,
+        backup::cutover,
         diagnose::{View, list},
         observation::{GroupFacts, Member, Replica},
         timing::INCOMPLETE,
@@ -33,7 +34,11 @@ pub fn joins(view: &View<'_>, record: &mut Election) -> Vec<Step> {
         };
         let has_keys =
             || !view.observation.awaits_certificate(name, &Vec::from_iter(own.databases.keys()));
-        if member.seeded_by_hand && view.is_following(name) && has_keys() {
+        if member.seeded_by_hand
+            && view.is_following(name)
+            && has_keys()
+            && !cutover::holds_seeding(view, name)
+        {
             steps.push(seeding(view, name, true));
         }
         if facts.group.is_some() || !setup::ready(view.observation, name) {
@@ -70,11 +75,9 @@ fn seeding(view: &View<'_>, name: &ReplicaName, automatic: bool) -> Step {
 /// (observed on SQL Server 2022 and 2025).
 pub fn seeding_again(view: &View<'_>) -> Vec<Step> {
     let waits = |replica: &Replica| replica.incomplete_for >= INCOMPLETE;
-    let without = view
-        .observation
-        .replicas
-        .iter()
-        .filter(|(name, replica)| waits(replica) && databases::lacks_copy(view, name));
+    let without = view.observation.replicas.iter().filter(|(name, replica)| {
+        waits(replica) && databases::lacks_copy(view, name) && !cutover::holds_seeding(view, name)
+    });
     let again = |(name, _): (&ReplicaName, _)| {
         [Step::Join { replica: name.clone(), holds_data: true }, seeding(view, name, false)]
     };

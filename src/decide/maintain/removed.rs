@@ -6,7 +6,9 @@
 
 use crate::{
     decide::{
-        Observation, Step, desired,
+        Observation, Step,
+        backup::{cutover::CANNOT_JOIN, restore},
+        desired,
         diagnose::{View, follows, list},
         observation::{Replica, Work},
         proof::{Successor, superseded},
@@ -14,9 +16,6 @@ use crate::{
     },
     model::{DatabaseName, ReplicaName, position::Position},
 };
-
-/// A copy cannot join: it is not recovered far enough, not rolled forward far enough, or lacks log.
-const CANNOT_JOIN: [i32; 3] = [1408, 1412, 1478];
 
 fn secondaries<'a>(view: &View<'a>) -> impl Iterator<Item = (&'a ReplicaName, &'a Replica)> {
     let primary = view.record.primary();
@@ -36,6 +35,7 @@ fn with_copies<'a>(view: &View<'a>, name: &DatabaseName) -> Vec<&'a ReplicaName>
 pub fn stays_outside(view: &View<'_>, name: &DatabaseName) -> bool {
     let is_listed = view.primary().is_none_or(|own| own.databases.contains_key(name));
     let there = view.observation.primary().and_then(|own| own.databases.get(name));
+    let is_listed = is_listed || restore::awaits(view.observation, name);
     let Some(there) = there.filter(|there| !there.in_group && !is_listed) else { return false };
     let holders = with_copies(view, name);
     if view.observation.known_databases.contains(name) {

@@ -25,7 +25,8 @@ use super::Election;
 use crate::model::{
     ActiveUpgrade, DatabaseName, Group, LoginName, ReplicaName, SequenceNumber, Writers,
     backup::{Source, Store},
-    backup_spec::{Backup, RestoreFrom},
+    backup_spec::{Backup, ImportFrom, RestoreFrom},
+    cutover::Cutover,
     hibernation::{Hibernation, HibernationPhase},
     name::is_same,
     twin::Twin,
@@ -195,6 +196,8 @@ pub enum Work {
     Route,
     StopEndpoint,
     JoinOldCopy(DatabaseName),
+    /// Adding a restored database to the group, or joining a copy of it.
+    JoinRestored(DatabaseName),
 }
 
 /// How many characters of an error get into messages. An instance may return text of any length.
@@ -431,6 +434,34 @@ impl Observation {
 
     pub fn backup_spec(&self) -> Option<&Backup> {
         self.group.backups.backup.as_ref()
+    }
+
+    /// The cutover that runs, or the one that this object has finished.
+    pub fn cutover(&self) -> Option<&Cutover> {
+        let cutover = self.record.as_ref()?.cutover.as_deref();
+        cutover.filter(|it| it.opened.is_none() || it.owner == self.group.uid)
+    }
+
+    /// The cutover for which writers are shut out.
+    pub fn running_cutover(&self) -> Option<&Cutover> {
+        self.cutover().filter(|it| it.opened.is_none())
+    }
+
+    /// Whether a database is in the group, or ever was.
+    pub fn has_had_databases(&self) -> bool {
+        !self.known_databases.is_empty()
+            || self.members().any(|(_, _, group)| !group.databases.is_empty())
+    }
+
+    pub fn import_from(&self) -> Option<&ImportFrom> {
+        self.group.backups.import_from.as_ref()
+    }
+
+    /// Whether `spec.importFrom` has yet to let writers in.
+    pub fn is_importing(&self) -> bool {
+        self.import_from().is_some()
+            && self.record.as_ref().is_none_or(|record| record.twin.is_none())
+            && self.cutover().map_or_else(|| !self.has_had_databases(), |it| it.opened.is_none())
     }
 
     pub fn restore_from(&self) -> Option<&RestoreFrom> {

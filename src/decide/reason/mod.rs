@@ -299,10 +299,18 @@ reasons! {
         "Lists the PVCs and Secrets deleted with it. Backups are kept.";
     Restoring: Note [Announced],
         "Databases are being restored from backups.",
-        "Runs Job `<name>-restore`, then adds the databases to the group.",
+        "Runs Job `<name>-restore` or `<name>-import`, then adds the databases to the group.",
         "Wait. The message shows progress.";
+    Importing: Note [YieldsUpdate, NoAlert],
+        "`spec.importFrom` follows the backups of another server.",
+        "Applies each log backup on every replica.",
+        "See condition `Imported`.";
+    CuttingOver: Note [Unsynchronized],
+        "The restored databases of a new group are being brought online.",
+        "Shuts writers out, recovers the primary's copies, and joins the others.",
+        "Wait. The message shows the step.";
     BackupMissing: Stalled [Announced],
-        "No backups cover the database and point in time in `restoreFrom`.",
+        "No backups cover the database and point in time in `restoreFrom`, or an import lacks one.",
         "Retries every minute. Never creates an empty database instead.",
         "Choose a point in time from the message, or correct the bucket, group or database.";
     SeveralLines: Stalled [Announced],

@@ -2,7 +2,7 @@
 
 use crate::{
     decide::{
-        backup::restore,
+        backup::{import, restore},
         desired,
         diagnose::View,
         maintain::{databases, removed},
@@ -63,6 +63,7 @@ pub fn databases(view: &View<'_>) -> Vec<DatabaseStatus> {
             name: name.to_string(),
             state: Some(state.into()),
             synchronized: i32::try_from(if there.is_some() { remote + 1 } else { 0 }).ok(),
+            import: import::status(view.observation, name),
             ..DatabaseStatus::default()
         }
     });

@@ -1,7 +1,10 @@
 //! The steps that a plan consists of.
 
+mod cutover;
 mod title;
 pub mod twin;
+
+pub use cutover::CutoverStep;
 
 use super::{
     Election, Reason,
@@ -162,6 +165,8 @@ pub enum Step {
     JoinOldCopy { replica: ReplicaName, database: DatabaseName, id: String },
     /// `DROP DATABASE` for such a copy, under the same conditions.
     DropOldCopy { replica: ReplicaName, proof: Proof, id: String },
+    /// A step that turns a restored copy into a database of a new group.
+    Cutover { replica: ReplicaName, database: DatabaseName, epoch: u64, step: CutoverStep },
     /// `ALTER LOGIN [sa] DISABLE`, if the operator has logged in as its own administrator.
     DisableSa { replica: ReplicaName },
     /// Turns the server option `contained database authentication` on.
@@ -260,6 +265,7 @@ impl Step {
     pub fn proof(&self) -> Option<&Proof> {
         match self {
             Self::DropOldCopy { proof, .. } | Self::DropClonedCopy { proof, .. } => Some(proof),
+            Self::Cutover { step: CutoverStep::DropRestored(proof), .. } => Some(proof),
             Self::Twin { step, .. } => match &**step {
                 TwinStep::Change { change, .. } => change.proof(),
                 _ => None,
@@ -287,6 +293,7 @@ impl Step {
     pub fn name(&self) -> &'static str {
         match self {
             Self::Managed { change, .. } => (&**change).into(),
+            Self::Cutover { step, .. } => step.into(),
             Self::Link { step, .. } => step.name(),
             Self::Twin { step, .. } => step.name(),
             _ => self.into(),
@@ -344,6 +351,7 @@ impl Step {
             | Self::JoinOldCopy { replica, .. }
             | Self::DropOldCopy { replica, .. }
             | Self::AllowContained { replica }
+            | Self::Cutover { replica, .. }
             | Self::DisableSa { replica }
             | Self::Checkpoint { replica, .. }
             | Self::Resume { replica, .. }

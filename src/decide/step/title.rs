@@ -59,6 +59,7 @@ impl Step {
             Self::AddDatabase { database, .. } => {
                 &format!("adding database {database} to the availability group")
             }
+            Self::Cutover { database, step, .. } => &step.title(database),
             Self::DisableSa { .. } => "disabling sa",
             Self::AllowContained { .. } => "allowing contained databases",
             Self::Checkpoint { database, .. } => &format!("CHECKPOINT in database {database}"),

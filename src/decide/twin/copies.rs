@@ -133,6 +133,7 @@ pub fn to_restore(observation: &Observation) -> Option<Option<Restore>> {
         databases,
         or_create: false,
         link: Some(pair.record.link),
+        on_all_replicas: false,
     }))
 }
 

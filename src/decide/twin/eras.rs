@@ -92,7 +92,7 @@ pub fn first(view: &View<'_>) -> Option<TwinRecord> {
             led: 0,
             ..blank
         }),
-        (None, None) => odd.then_some(blank),
+        (None, None) => (odd && !observation.is_importing()).then_some(blank),
     }
 }
 

@@ -42,7 +42,7 @@ pub fn takes_writes(observation: &Observation) -> bool {
         (Some(record), _) => record.state.takes_writes(),
         (None, Some(twin)) => {
             let is_first = twin.first_leader == observation.group.name
-                && observation.twin.given == Given::Missing;
+                && (observation.twin.given == Given::Missing || observation.is_importing());
             (has_databases(observation) || is_first) && !is_successor(observation)
         }
         (None, None) => true,

@@ -6,6 +6,7 @@
 //! (3013), and not why.
 
 pub(super) mod cells;
+pub mod header;
 pub mod probe;
 pub mod reports;
 pub mod restore;

@@ -3,7 +3,7 @@
 use super::cells::rows;
 use crate::{
     model::{DatabaseName, backup::BackupReport, name::literal},
-    sql::Answer,
+    sql::{Answer, statement::backup_login::mark},
 };
 use std::collections::BTreeMap;
 
@@ -28,6 +28,16 @@ pub fn write(database: &DatabaseName, report: &BackupReport) -> String {
 UPDATE master.dbo.quorate_backup SET report = {report}, written = SYSUTCDATETIME() WHERE name = {name};
 IF @@ROWCOUNT = 0
     INSERT INTO master.dbo.quorate_backup (name, report, written) VALUES ({name}, {report}, SYSUTCDATETIME());"
+    )
+}
+
+/// The same, unless the instance has a database of that name without the mark of a restore.
+pub fn write_own(database: &DatabaseName, report: &BackupReport) -> String {
+    format!(
+        "IF DB_ID({}) IS NULL OR EXISTS (SELECT 1 {})\nBEGIN\n{}\nEND;",
+        database.literal(),
+        mark(database),
+        write(database, report)
     )
 }
 

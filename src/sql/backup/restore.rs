@@ -7,16 +7,12 @@ use super::{
 };
 use crate::{
     decide::backup::receipt::short,
-    model::{
-        DatabaseName, Lsn,
-        backup::BackupKind,
-        name::{bracket, literal},
-        version,
-    },
+    model::{DatabaseName, Lsn, backup::BackupKind, name::literal, version},
     sql::{
         Answer,
         error::guard::TAKEN,
-        statement::{AS_OWNER, backup_login::mark},
+        facts::upper_hex,
+        statement::{self, AS_OWNER, backup_login::mark},
     },
 };
 use jiff::Timestamp;
@@ -41,6 +37,7 @@ pub struct Present {
     pub in_group: bool,
     /// Where the next log backup has to go on.
     pub redo: Option<Lsn>,
+    pub fork: String,
     /// The full backup that it was made from.
     pub base: String,
 }
@@ -50,7 +47,7 @@ SELECT CAST(SERVERPROPERTY('ProductVersion') AS nvarchar(128)) AS product_versio
        CAST(SERVERPROPERTY('InstanceDefaultDataPath') AS nvarchar(260)) AS data_folder,
        CAST(SERVERPROPERTY('InstanceDefaultLogPath') AS nvarchar(260)) AS log_folder
 FROM sys.dm_os_volume_stats(1, 1) AS v;
-SELECT d.name, d.state_desc, d.group_database_id, f.redo_start_lsn, f.differential_base_guid
+SELECT d.name, d.state_desc, d.group_database_id, f.redo_start_lsn, f.redo_start_fork_guid, f.differential_base_guid
 FROM sys.databases AS d
 LEFT JOIN sys.master_files AS f ON f.database_id = d.database_id AND f.file_id = 1;";
 
@@ -62,6 +59,7 @@ pub fn read_site(answer: &Answer) -> Result<Site, String> {
         let present = Present {
             state,
             redo,
+            fork: row.word("redo_start_fork_guid")?,
             in_group: !row.word("group_database_id")?.is_empty(),
             base: short(&row.word("differential_base_guid")?),
         };
@@ -84,10 +82,8 @@ pub struct DatabaseFile {
     pub path: String,
     /// What it takes on the volume of the data. 0 for a log that has a volume of its own.
     pub bytes: u64,
-}
-
-pub fn files(media: &Media) -> String {
-    format!("RESTORE FILELISTONLY FROM {}{};", media.devices(), media.with(Vec::new()))
+    /// The thumbprint of the certificate that encrypts it.
+    pub certificate: Option<String>,
 }
 
 /// Every file gets a new name that begins with `stem`, because the database that was backed up may
@@ -103,7 +99,8 @@ pub fn read_files(answer: &Answer, site: &Site, stem: &str) -> Result<Vec<Databa
         };
         let path = format!("{}/{stem}-{id}{ending}", folder.trim_end_matches('/'));
         let bytes = if *folder == site.data_folder { row.amount("Size")? } else { 0 };
-        files.push(DatabaseFile { logical: row.word("LogicalName")?, path, bytes });
+        let certificate = row.bytes("TDEThumbprint")?.map(|it| upper_hex(&it));
+        files.push(DatabaseFile { logical: row.word("LogicalName")?, path, bytes, certificate });
     }
     Ok(files)
 }
@@ -126,56 +123,68 @@ fn guard(database: &DatabaseName) -> String {
     )
 }
 
-/// Restores one backup and leaves the database RESTORING. `stop` is what the clock of the instance
-/// that wrote the log showed.
-pub fn apply(
-    database: &DatabaseName,
-    kind: BackupKind,
-    media: &Media,
-    files: &[DatabaseFile],
-    stop: Option<Timestamp>,
-) -> String {
-    let moved =
-        |file: &DatabaseFile| format!("MOVE {} TO {}", literal(&file.logical), literal(&file.path));
-    let mut options: Vec<_> = files.iter().map(moved).collect();
-    options.extend((kind == BackupKind::Full).then(|| "REPLACE".into()));
-    options
-        .extend(stop.map(|stop| format!("STOPAT = N'{}'", stop.strftime("%Y-%m-%dT%H:%M:%S%.3f"))));
-    options.extend(["CHECKSUM", "NORECOVERY"].map(String::from));
-    format!(
-        "{}\nRESTORE {} {} FROM {}\n   {};",
-        guard(database),
-        if kind == BackupKind::Log { "LOG" } else { "DATABASE" },
-        database.quoted(),
-        media.devices(),
-        media.with(options)
-    )
+/// One backup, and how it is restored.
+pub struct RestoreStatement<'a> {
+    pub database: &'a DatabaseName,
+    pub kind: BackupKind,
+    pub media: Media,
+    /// What the clock of the instance that wrote the log showed.
+    pub stop: Option<Timestamp>,
+    /// Which of several backups in the files.
+    pub position: Option<u64>,
+    /// Whether it repeats a statement that was interrupted.
+    pub restarts: bool,
+    /// Whether the files were written with the largest block size.
+    pub large_blocks: bool,
 }
 
-pub fn recover(database: &DatabaseName) -> String {
-    format!("{}\nRESTORE DATABASE {} WITH RECOVERY;", guard(database), database.quoted())
+impl<'a> RestoreStatement<'a> {
+    pub fn new(database: &'a DatabaseName, kind: BackupKind, media: Media) -> Self {
+        Self {
+            database,
+            kind,
+            media,
+            stop: None,
+            position: None,
+            restarts: false,
+            large_blocks: false,
+        }
+    }
+
+    fn source(&self, mut options: Vec<String>) -> String {
+        options.extend(self.position.map(|position| format!("FILE = {position}")));
+        options.extend(self.large_blocks.then(|| "BLOCKSIZE = 65536".into()));
+        format!("FROM {}\n   {}", self.media.devices(), self.media.with(options))
+    }
+
+    pub fn files(&self) -> String {
+        format!("RESTORE FILELISTONLY {};", self.source(Vec::new()))
+    }
+
+    /// Leaves the database RESTORING. SQL Server verifies the checksums of a backup that has them;
+    /// the option CHECKSUM would refuse all others.
+    pub fn apply(&self, files: &[DatabaseFile]) -> String {
+        let moved = |file: &DatabaseFile| {
+            format!("MOVE {} TO {}", literal(&file.logical), literal(&file.path))
+        };
+        let stop = |at: Timestamp| format!("STOPAT = N'{}'", at.strftime("%Y-%m-%dT%H:%M:%S%.3f"));
+        let mut options: Vec<_> = files.iter().map(moved).collect();
+        options.extend((self.kind == BackupKind::Full).then(|| "REPLACE".into()));
+        options.extend(self.stop.map(stop));
+        options.extend(self.restarts.then(|| "RESTART".into()));
+        options.push("NORECOVERY".into());
+        format!(
+            "{}\nRESTORE {} {} {};",
+            guard(self.database),
+            if self.kind == BackupKind::Log { "LOG" } else { "DATABASE" },
+            self.database.quoted(),
+            self.source(options)
+        )
+    }
 }
 
-/// The same for a database that takes the place of its original. KEEP_CDC does nothing where no
-/// changes are captured.
-pub fn recover_as_original(database: &DatabaseName, had_broker: bool) -> String {
-    let broker = if had_broker { ", ENABLE_BROKER" } else { "" };
-    format!(
-        "{}\nRESTORE DATABASE {} WITH RECOVERY, KEEP_CDC{broker};",
-        guard(database),
-        database.quoted()
-    )
-}
-
-/// Gives a recovered database its owner, unless a DDL trigger in it would then run with the rights
-/// of this login.
-pub fn own(database: &DatabaseName, owner: &str) -> String {
-    let quoted = database.quoted();
-    format!(
-        "IF NOT EXISTS (SELECT 1 FROM {quoted}.sys.triggers AS t WHERE t.parent_class = 0 AND \
-         t.is_disabled = 0)\n    ALTER AUTHORIZATION ON DATABASE::{quoted} TO {};",
-        bracket(owner)
-    )
+pub fn recover(database: &DatabaseName, keep_cdc: bool, enable_broker: bool) -> String {
+    format!("{}\n{}", guard(database), statement::recover(database, keep_cdc, enable_broker))
 }
 
 /// Drops a half-restored copy. Its mark stays as long as it does. The answer has a row if there was

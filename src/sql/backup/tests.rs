@@ -1,4 +1,8 @@
-use super::{restore::DatabaseFile, url::Media, *};
+use super::{
+    restore::{DatabaseFile, RestoreStatement},
+    url::Media,
+    *,
+};
 use crate::{
     model::{
         DatabaseName, GroupName, Lsn,
@@ -38,6 +42,7 @@ fn a_pod_probes_and_reports() {
         progress: "log 1 of 2".into(),
         moment: jiff::Timestamp::UNIX_EPOCH,
         line: None,
+        import: None,
     };
     let all = titled(&[
         ("primary", &probe::primary(&group)),
@@ -49,6 +54,7 @@ fn a_pod_probes_and_reports() {
         ("progress", &probe::progress(57)),
         ("reports", reports::ALL),
         ("report", &reports::write(&database, &report)),
+        ("report of an import", &reports::write_own(&database, &report)),
         ("other reports", &reports::keep_only([&database].into_iter())),
     ]);
     insta::assert_snapshot!(all);
@@ -87,26 +93,40 @@ fn a_backup_is_taken_only_where_the_database_is_written() {
 #[test]
 fn a_restore_changes_only_what_it_has_marked() {
     let ((_, database), one) = (names(), media(&["a"]));
-    let files =
-        [DatabaseFile { logical: "o'rders".into(), path: "/data/o-1.mdf".into(), bytes: 0 }];
+    let files = [DatabaseFile {
+        logical: "o'rders".into(),
+        path: "/data/o-1.mdf".into(),
+        bytes: 0,
+        certificate: None,
+    }];
+    let of_kind = |kind| RestoreStatement::new(&database, kind, one.clone());
     let all = titled(&[
         ("site", restore::SITE),
-        ("files", &restore::files(&one)),
-        ("full", &restore::apply(&database, BackupKind::Full, &one, &files, None)),
-        ("differential", &restore::apply(&database, BackupKind::Differential, &one, &files, None)),
+        ("header of a foreign file", &header::query(&one, false)),
+        ("files", &of_kind(BackupKind::Full).files()),
+        ("full", &of_kind(BackupKind::Full).apply(&files)),
+        ("differential", &of_kind(BackupKind::Differential).apply(&files)),
         (
             "log",
-            &restore::apply(
-                &database,
-                BackupKind::Log,
-                &one,
-                &[],
-                "2026-03-01T02:10:00Z".parse().ok(),
-            ),
+            &RestoreStatement {
+                stop: "2026-03-01T02:10:00Z".parse().ok(),
+                ..of_kind(BackupKind::Log)
+            }
+            .apply(&[]),
         ),
-        ("recover", &restore::recover(&database)),
-        ("recover as the original", &restore::recover_as_original(&database, true)),
-        ("owner", &restore::own(&database, "sa")),
+        (
+            "foreign log",
+            &RestoreStatement {
+                position: Some(3),
+                restarts: true,
+                large_blocks: true,
+                ..of_kind(BackupKind::Log)
+            }
+            .apply(&[]),
+        ),
+        ("recover", &restore::recover(&database, false, false)),
+        ("recover as the original", &restore::recover(&database, true, true)),
+        ("owner", &crate::sql::statement::set_owner(&database, "sa")),
         ("discard", &restore::discard(&database)),
         ("credential", &url::drop_credential("s3://s3.example/shop")),
         ("check", &restore::check(&database)),

@@ -95,9 +95,11 @@ pub fn writing_credential(store: &Store, group: &GroupName, line: &str) -> Strin
     credential(store, &format!("{group}/{line}"))
 }
 
-/// The name of the credential for everything below the store's path.
+/// The name of the credential for everything below the store's path. It ends before a folder with a
+/// `$`, which URLs may have to escape.
 pub fn import_credential(store: &Store) -> String {
-    credential(store, "")
+    let name = credential(store, "");
+    name.split_once('$').map_or(&*name, |(before, _)| parent(before)).into()
 }
 
 /// The name of the credential for restores. SQL Server takes the longest name that a URL begins

@@ -61,6 +61,25 @@ pub(super) fn resume(
     locked(RunAs::Admin, &lines).within(30)
 }
 
+/// Without their options, a restore turns change data capture and Service Broker off. KEEP_CDC does
+/// nothing where no changes are captured.
+pub fn recover(database: &DatabaseName, keep_cdc: bool, enable_broker: bool) -> String {
+    let cdc = if keep_cdc { ", KEEP_CDC" } else { "" };
+    let broker = if enable_broker { ", ENABLE_BROKER" } else { "" };
+    format!("RESTORE DATABASE {} WITH RECOVERY{cdc}{broker};", database.quoted())
+}
+
+/// Gives a recovered database its owner, unless a DDL trigger in it would then run with the rights
+/// of this login.
+pub fn set_owner(database: &DatabaseName, owner: &str) -> String {
+    let quoted = database.quoted();
+    format!(
+        "IF NOT EXISTS (SELECT 1 FROM {quoted}.sys.triggers AS t WHERE t.parent_class = 0 AND \
+         t.is_disabled = 0)\n    ALTER AUTHORIZATION ON DATABASE::{quoted} TO {};",
+        bracket(owner)
+    )
+}
+
 /// Lets an instance take contained databases (SQL Server docs, "Contained databases with Always On
 /// availability groups").
 pub const ALLOW_CONTAINED: &str =

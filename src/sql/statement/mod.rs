@@ -5,6 +5,7 @@
 //! |---|---|---|
 //! | `setup.rs`, `collation.rs` | Provision, RotateCertificate, SetPasswords, ImportPartner | `quorate_admin` |
 //! | `clone.rs` | LeaveOriginal, RecoverCopy, DropClonedCopy | `quorate_admin` |
+//! | `cutover.rs` | Cutover | `quorate_admin` |
 //! | `migration.rs` | Migrate | `quorate_admin` |
 //! | `group.rs` | CreateGroup, CreateGroupFor, the GRANT after JOIN | `quorate_admin` |
 //! | `group.rs` | Join, AddReplica, RemoveReplica, SetMode, SetConnections, SetSessionTimeout, SetSeeding, SetCommitQuorum | `quorate_act` |
@@ -37,6 +38,7 @@ pub mod backup_login;
 mod batch;
 pub(super) mod clone;
 pub mod collation;
+mod cutover;
 mod database;
 pub mod distributed;
 pub(super) mod fence;
@@ -54,7 +56,7 @@ pub mod twin;
 pub use batch::{
     Batch, Context, FAILOVER_PROGRAM, HEALTH_PROGRAM, PROGRAM, RunAs, SCRIPT_PROGRAM, Unbuildable,
 };
-pub use database::{ALLOW_CONTAINED, AS_OWNER};
+pub use database::{ALLOW_CONTAINED, AS_OWNER, recover, set_owner};
 pub(super) use fence::end_late_sessions;
 pub use group::grant_control;
 
@@ -134,6 +136,9 @@ pub fn batches(step: &Step, context: &Context<'_>) -> Result<Vec<Batch>, Unbuild
         }
         Step::DropOldCopy { proof, id, .. } => one(old_copy::drop(&proof.copy.database, id)),
         Step::AddDatabase { database, .. } => Ok(database::add(database, context)),
+        Step::Cutover { database, epoch, step, .. } => {
+            Ok(cutover::batches(step, database, *epoch, context))
+        }
         Step::DisableSa { .. } => one(setup::disable_sa()),
         Step::AllowContained { .. } => one(Batch::new(RunAs::Admin, ALLOW_CONTAINED.to_string())),
         Step::Checkpoint { database, .. } => one(database::checkpoint(database)),

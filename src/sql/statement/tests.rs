@@ -78,6 +78,26 @@ fn a_clone_leaves_its_original_and_gets_a_group_of_its_own() {
     insta::assert_snapshot!(steps.iter().map(text).collect::<String>());
 }
 
+#[test]
+fn a_cutover_touches_only_marked_copies() {
+    use crate::decide::step::CutoverStep::*;
+    let database = DatabaseName::new("ord]ers").unwrap();
+    let steps = [
+        RecoverRestored { keep_cdc: true, enable_broker: true },
+        AddRestored { backs_up_first: true },
+        JoinRestored,
+        CheckpointRestored,
+        DropRestored(distributed::tests::proof(&database)),
+    ];
+    let steps = steps.map(|step| Step::Cutover {
+        replica: replica("orders-0"),
+        database: database.clone(),
+        epoch: 1,
+        step,
+    });
+    insta::assert_snapshot!(steps.iter().map(text).collect::<String>());
+}
+
 pub(super) fn text(step: &Step) -> String {
     text_for(&group(), step)
 }

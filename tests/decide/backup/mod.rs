@@ -5,3 +5,4 @@ mod due;
 mod lines;
 mod receipts;
 mod retire;
+mod sets;

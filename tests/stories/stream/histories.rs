@@ -8,7 +8,7 @@ use quorate::{
     model::backup::{BackupFault, BackupKind, BackupReport, PodTask},
     sql::backup::{
         reports,
-        restore::{self as statements, DatabaseFile},
+        restore::{self as statements, DatabaseFile, RestoreStatement},
         url::Media,
     },
 };
@@ -105,27 +105,26 @@ fn after_any_history_each_moment_has_exactly_what_was_acknowledged_by_then() {
 async fn by_hand(shop: &Shop, backups: &[&Receipt], moment: Timestamp) -> (Vec<i32>, usize) {
     let (copy, store, mut refusals) = (name("copy"), shop.order(restore(&[], None)).store, 0);
     let files = ["shop", "shop_log"].map(|it| DatabaseFile {
+        certificate: None,
         logical: it.into(),
         path: format!("/var/opt/mssql/data/{it}.2"),
         bytes: 0,
     });
     shop.sql(&reports::write(
         &copy,
-        &BackupReport::Restoring { progress: String::new(), moment, line: None },
+        &BackupReport::Restoring { progress: String::new(), moment, line: None, import: None },
     ))
     .await;
     for Receipt { files: backup, .. } in backups {
         let media = Media::new(&store, &shop.catalogue().0, &backup.names());
-        let batch = statements::apply(
-            &copy,
-            backup.kind,
-            &media,
-            &files,
-            (backup.kind == BackupKind::Log).then_some(moment),
-        );
+        let batch = RestoreStatement {
+            stop: (backup.kind == BackupKind::Log).then_some(moment),
+            ..RestoreStatement::new(&copy, backup.kind, media)
+        }
+        .apply(&files);
         refusals += usize::from(shop.on(MEMBERS[0], &batch).await.is_err());
     }
-    shop.sql(&statements::recover(&copy)).await;
+    shop.sql(&statements::recover(&copy, false, false)).await;
     let rows = shop.rows("copy").await;
     shop.sql("DROP DATABASE copy").await;
     (rows, refusals)

@@ -9,4 +9,4 @@ mod restores;
 mod retention;
 mod routine;
 mod shop;
-mod site;
+pub mod site;

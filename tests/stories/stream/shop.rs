@@ -75,6 +75,7 @@ pub fn restore(pairs: &[(&str, &str)], moment: Option<Timestamp>) -> PodTask {
         databases,
         or_create: false,
         link: None,
+        on_all_replicas: false,
     })
 }
 
@@ -148,7 +149,7 @@ impl Shop {
     pub fn order(&self, task: PodTask) -> PodOrder {
         let (login, hosts): (_, &[&str]) = match task {
             PodTask::Stream(_) | PodTask::Once { .. } => (LOGIN, &MEMBERS),
-            PodTask::Restore(_) => ("quorate_admin", &MEMBERS),
+            PodTask::Restore(_) | PodTask::Import(_) => ("quorate_admin", &MEMBERS),
             PodTask::Drill { .. } => ("sa", &[SPARE]),
         };
         let [endpoint, bucket, region, path, secret] =

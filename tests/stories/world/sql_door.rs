@@ -36,6 +36,7 @@ struct Inner {
     effects: Mutex<Option<Effects>>,
     /// Batches that contain this text take this long.
     slow: Mutex<Option<(&'static str, Duration)>>,
+    has_slowed: Mutex<bool>,
     /// Batches of the operator that contain this text are refused.
     refused: Mutex<Option<&'static str>>,
     /// The group whose instances give wrong answers, and the random numbers for them.
@@ -53,6 +54,7 @@ impl Door {
             history,
             effects: Mutex::default(),
             slow: Mutex::default(),
+            has_slowed: Mutex::default(),
             refused: Mutex::default(),
             liars: Mutex::default(),
         }))
@@ -66,6 +68,11 @@ impl Door {
     /// From now on, batches that contain this text take this long.
     pub fn slow_down(&self, text: &'static str, takes: Duration) {
         *self.0.slow.lock().unwrap() = Some((text, takes));
+    }
+
+    /// Whether such a batch has arrived.
+    pub fn has_slowed(&self) -> bool {
+        *self.0.has_slowed.lock().unwrap()
     }
 
     /// From now on, batches of the operator that contain this text are refused with [`REFUSED`].
@@ -257,6 +264,7 @@ impl SqlSession for WatchedSession {
     ) {
         let slow = *self.door.0.slow.lock().unwrap();
         if let Some((_, takes)) = slow.filter(|(text, _)| sql.contains(text)) {
+            *self.door.0.has_slowed.lock().unwrap() = true;
             tokio::time::sleep(takes).await;
         }
         let refused = *self.door.0.refused.lock().unwrap();

@@ -65,6 +65,11 @@ pub fn samples(
         }));
     }
     for database in &status.databases {
+        let imported = database.import.as_ref().and_then(|it| it.last_backup.as_ref());
+        samples.extend(imported.map(|last| {
+            let lag = seconds(&Time(wall)) - seconds(last);
+            Sample::new(Metric::ImportLag, [("database", &database.name)], lag)
+        }));
         let last = database.last_log_backup.as_ref();
         samples.extend(last.map(|last| {
             Sample::new(Metric::LastLogBackup, [("database", &database.name)], seconds(last))

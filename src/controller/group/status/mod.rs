@@ -92,6 +92,7 @@ pub fn status(
     let mut conditions =
         [conditions(report, spec.error()), backups::conditions(observation, before)].concat();
     conditions.extend(of_twin.as_ref().map(twin::follows));
+    conditions.extend(backups::imported(observation));
     let invalid = spec
         .error()
         .map(|error| Warning { reason: Reason::InvalidSpec.to_string(), message: error.into() });

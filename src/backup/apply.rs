@@ -1,0 +1,146 @@
+//! What restores and imports do on one instance: check it, restore a backup, drop a copy.
+
+use super::{error::BackupError, folder::HEADER, pod::BackupPod};
+use crate::{
+    model::{
+        DatabaseName,
+        backup::{BackupFault, BackupKind, JobOutcome, JobResult, SqlAddress, size_in_words},
+    },
+    sql::{
+        backup::restore::{self, DatabaseFile, RestoreStatement, Site},
+        statement::ALLOW_CONTAINED,
+    },
+};
+use std::time::Duration;
+
+/// Longer than for a backup: the percentage stands still while SQL Server fills a new log file with
+/// zeros, and during redo.
+const STALL: Duration = Duration::from_hours(6);
+/// A log creates a file where it cannot be: that of the living database is there, or the folder is
+/// not.
+const NEEDS_MOVE: &[i32] = &[1834, 3156, 5133, 5183];
+/// The database is contained, and the instance does not allow that yet.
+const IS_CONTAINED: &[i32] = &[12_824];
+pub(super) const WAS_INTERRUPTED: &[i32] = &[4319];
+/// The file was written with another block size (SQL Server docs, "Back up to URL best practices").
+pub(super) const NOT_ALIGNED: &[i32] = &[3268, 3284];
+
+/// An instance, and how the files of one copy are named there.
+pub(super) struct Destination<'a> {
+    pub pod: &'a BackupPod,
+    pub at: &'a SqlAddress,
+    pub site: &'a Site,
+    pub stem: String,
+}
+
+impl Destination<'_> {
+    pub async fn files(
+        &self,
+        backup: &mut RestoreStatement<'_>,
+    ) -> Result<Vec<DatabaseFile>, BackupError> {
+        let target = self.pod.target(self.at, "restore")?;
+        loop {
+            match self.pod.send(&target, &backup.files(), HEADER).await {
+                Err(error) if !backup.large_blocks && error.is(NOT_ALIGNED) => {
+                    backup.large_blocks = true
+                }
+                answer => {
+                    return restore::read_files(&answer?, self.site, &self.stem)
+                        .map_err(BackupError::unreadable);
+                }
+            }
+        }
+    }
+
+    /// Restores one backup. What SQL Server asks for in an error is added, once.
+    pub async fn apply(
+        &self,
+        mut backup: RestoreStatement<'_>,
+        progress: &(dyn Fn(f64) + Sync),
+    ) -> Result<(), BackupError> {
+        let mut moves = backup.kind != BackupKind::Log;
+        let mut allows_contained = false;
+        loop {
+            let files = if moves { self.files(&mut backup).await? } else { Vec::new() };
+            match self.pod.long(self.at, "restore", &backup.apply(&files), STALL, progress).await {
+                Err(error) if !moves && error.is(NEEDS_MOVE) => moves = true,
+                Err(error) if !backup.restarts && error.is(WAS_INTERRUPTED) => {
+                    backup.restarts = true
+                }
+                Err(error) if !backup.large_blocks && error.is(NOT_ALIGNED) => {
+                    backup.large_blocks = true
+                }
+                Err(error) if !allows_contained && error.is(IS_CONTAINED) => {
+                    self.pod.execute(self.at, ALLOW_CONTAINED).await?;
+                    allows_contained = true;
+                }
+                answer => return answer.map(drop),
+            }
+        }
+    }
+}
+
+pub(super) fn check_version(
+    site: &Site,
+    name: &DatabaseName,
+    major: u32,
+) -> Result<(), BackupError> {
+    if major <= site.major {
+        return Ok(());
+    }
+    let message = format!(
+        "the backups of {name} are from SQL Server version {major}, but the instance runs {}. To \
+         fix: use a newer image",
+        site.major
+    );
+    Err(BackupError::new(BackupFault::VersionTooOld, message))
+}
+
+pub(super) fn check_room(at: &SqlAddress, site: &Site, needed: u64) -> Result<(), BackupError> {
+    if needed <= site.free {
+        return Ok(());
+    }
+    let message = format!(
+        "the databases need {}, but {} has {} free. To fix: request larger volumes",
+        size_in_words(needed),
+        at.host,
+        size_in_words(site.free)
+    );
+    Err(BackupError::new(BackupFault::VolumeTooSmall, message))
+}
+
+/// Drops a copy, if it is a half-restored one of Quorate.
+pub(super) async fn discard(
+    pod: &BackupPod,
+    at: &SqlAddress,
+    name: &DatabaseName,
+    why: &str,
+) -> Result<(), BackupError> {
+    if pod.execute(at, &restore::discard(name)).await?.iter().any(|rows| !rows.is_empty()) {
+        let sentence = format!(
+            "dropped the half-restored {name} on {}, which held only backup data: {why}",
+            at.replica()
+        );
+        pod.say(&sentence);
+        pod.dropped.lock().push(sentence);
+    }
+    Ok(())
+}
+
+/// Adds the copies that were dropped to the end of a Job.
+pub(super) fn with_dropped(
+    pod: &BackupPod,
+    ended: Result<JobOutcome, BackupError>,
+) -> Result<JobOutcome, BackupError> {
+    let dropped = Some(format!("{:.900}", pod.dropped.lock().join("; ")))
+        .filter(|dropped| !dropped.is_empty());
+    match (ended, dropped) {
+        (Ok(JobOutcome::Done(done)), dropped) => {
+            Ok(JobOutcome::Done(JobResult { dropped, ..done }))
+        }
+        (Err(trouble), Some(dropped)) => {
+            Err(BackupError { message: format!("{}; {dropped}", trouble.message), ..trouble })
+        }
+        (ended, _) => ended,
+    }
+}

@@ -1,0 +1,236 @@
+//! Keeps the copies on one instance as far as the backups reach. Each round reads from the instance
+//! where they stand, so a restart of either side loses nothing.
+
+use super::{
+    next::next,
+    report,
+    state::{Activity, CopyState, Import, RefusedSet},
+};
+use crate::{
+    backup::{
+        apply::{self, Destination, WAS_INTERRUPTED},
+        error::BackupError,
+        keys,
+    },
+    decide::backup::{receipt::plain, sets::RedoPoint},
+    model::{
+        DatabaseName,
+        backup::{BackupFault, BackupKind, BackupReport, RESTORED, SqlAddress, size_in_words},
+        backup_set::BackupSet,
+        import::CutoverMode,
+    },
+    sql::{
+        backup::{
+            reports,
+            restore::{self, RestoreStatement, Site},
+        },
+        statement::backup_login::TABLE,
+    },
+};
+use std::time::Duration;
+use tokio::time::{Instant, timeout};
+
+const PAUSE: Duration = Duration::from_secs(5);
+/// A backup that was refused is tried again after this time, or after as long as the attempt took.
+const AGAIN: Duration = Duration::from_secs(60);
+
+/// Ends only if the instance has a database that this import must not touch.
+pub(super) async fn run(import: &Import<'_>, at: &SqlAddress) -> BackupError {
+    loop {
+        let read = import.read.notified();
+        match Box::pin(round(import, at)).await {
+            Ok(Round::Restored) => continue,
+            Ok(Round::Idle) => {}
+            Ok(Round::NameTaken(message)) => {
+                return BackupError::new(BackupFault::RestoreFailed, message);
+            }
+            Err(error) => {
+                for name in &import.order.databases {
+                    import.state.lock().copy(name, at.replica()).activity = failed(error.clone());
+                }
+            }
+        }
+        import.restored.notify_one();
+        let _ = timeout(PAUSE, read).await;
+    }
+}
+
+enum Round {
+    Restored,
+    Idle,
+    NameTaken(String),
+}
+
+fn failed(error: BackupError) -> Activity {
+    match error.passes && error.cause.is_none() {
+        true => Activity::Unreachable(error.message),
+        false => Activity::Failed(error.problem(BackupFault::RestoreFailed)),
+    }
+}
+
+async fn round(import: &Import<'_>, at: &SqlAddress) -> Result<Round, BackupError> {
+    let pod = import.pod;
+    let site = &pod.ask(at, restore::SITE, restore::read_site).await?;
+    let rows = pod.ask(at, &format!("{TABLE}\n{}", reports::ALL), reports::read).await?;
+    let mut work = Vec::new();
+    for name in &import.order.databases {
+        let present = site.databases.get(name);
+        let is_marked = matches!(rows.get(name), Some(BackupReport::Restoring { progress, .. }) if progress != RESTORED);
+        if let Some(other) = present.filter(|it| !is_marked || it.state == "ONLINE" || it.in_group)
+        {
+            return Ok(Round::NameTaken(format!(
+                "{} has a database {name} ({}) that this import did not make, or that was opened \
+                 by hand. To fix: drop or rename it",
+                at.replica(),
+                other.state
+            )));
+        }
+        let mut state = import.state.lock();
+        state.copy(name, at.replica()).point = present.and_then(|it| {
+            Some(RedoPoint { lsn: it.redo?, fork: it.fork.clone(), base: it.base.clone() })
+        });
+        match next(&mut state, name, at.replica(), import.order.cutover) {
+            Ok(sets) if sets.is_empty() => state.copy(name, at.replica()).activity = Activity::Idle,
+            Ok(sets) => {
+                let to = Destination { pod, at, site, stem: format!("{}-import", plain(name)) };
+                work.push(Pending { import, to, name, sets });
+            }
+            Err(problem) => state.copy(name, at.replica()).activity = Activity::Failed(problem),
+        }
+    }
+    if work.is_empty() {
+        return Ok(Round::Idle);
+    }
+    pod.set_credential(at, &import.credential).await?;
+    restore_all(at, site, work).await
+}
+
+/// Checks all databases before it writes one.
+async fn restore_all(
+    at: &SqlAddress,
+    site: &Site,
+    work: Vec<Pending<'_>>,
+) -> Result<Round, BackupError> {
+    let mut checked = Vec::new();
+    for pending in work {
+        match pending.needs().await {
+            Ok(bytes) => checked.push((pending, bytes)),
+            Err(error) => pending.set(failed(error)),
+        }
+    }
+    let room = apply::check_room(at, site, checked.iter().map(|(_, bytes)| bytes).sum());
+    let mut round = Round::Idle;
+    for (pending, bytes) in checked {
+        let ended = if bytes > 0 && room.is_err() { room.clone() } else { pending.restore().await };
+        match ended {
+            Ok(()) => round = Round::Restored,
+            Err(error) => pending.set(failed(error)),
+        }
+    }
+    Ok(round)
+}
+
+/// Backups that one copy is about to get.
+struct Pending<'a> {
+    import: &'a Import<'a>,
+    to: Destination<'a>,
+    name: &'a DatabaseName,
+    sets: Vec<BackupSet>,
+}
+
+impl Pending<'_> {
+    fn change(&self, change: impl FnOnce(&mut CopyState)) {
+        change(self.import.state.lock().copy(self.name, self.to.at.replica()));
+    }
+
+    fn set(&self, activity: Activity) {
+        self.change(|copy| copy.activity = activity);
+    }
+
+    fn statement(&self, set: &BackupSet) -> RestoreStatement<'_> {
+        let files: Vec<_> = set.files.values().cloned().collect();
+        let media = self.import.media(&files, self.import.state.lock().escapes);
+        RestoreStatement {
+            position: set.position,
+            ..RestoreStatement::new(self.name, set.kind, media)
+        }
+    }
+
+    /// The room that a new copy takes. Errors: what can be known before it is written.
+    async fn needs(&self) -> Result<u64, BackupError> {
+        let Destination { pod, at, site, .. } = self.to;
+        let major = self.sets.iter().map(|it| it.major).max();
+        apply::check_version(site, self.name, major.unwrap_or_default())?;
+        let Some(data) = self.sets.iter().rfind(|it| it.kind != BackupKind::Log) else {
+            return Ok(0);
+        };
+        if data.is_simple_recovery && self.import.order.cutover == CutoverMode::TailLog {
+            let message = "the source has SIMPLE recovery, and so no log backups. To fix: set it \
+                           to FULL and take a full backup, or set spec.importFrom.cutover to Now";
+            return Err(BackupError::new(BackupFault::RestoreFailed, message));
+        }
+        let files = self.to.files(&mut self.statement(data)).await.map_err(|it| about(data, it))?;
+        let certificates: Vec<_> = files.iter().filter_map(|it| it.certificate.clone()).collect();
+        keys::require(pod, at, &certificates).await.map_err(|it| about(data, it))?;
+        let is_new = !site.databases.contains_key(self.name);
+        Ok(files.iter().filter(|_| is_new).map(|it| it.bytes).sum())
+    }
+
+    async fn restore(&self) -> Result<(), BackupError> {
+        let Destination { pod, at, .. } = self.to;
+        let began = Instant::now();
+        for set in &self.sets {
+            let progress = |percent: f64| {
+                self.set(match set.kind {
+                    BackupKind::Log => Activity::RestoringLog,
+                    _ => Activity::RestoringData(format!(
+                        "{percent:.0} % of {} ({})",
+                        set.title(),
+                        size_in_words(set.bytes)
+                    )),
+                })
+            };
+            progress(0.0);
+            if set.kind == BackupKind::Full {
+                apply::discard(pod, at, self.name, "the backups do not lead on from it").await?;
+                self.change(|copy| copy.point = None);
+                pod.execute(at, &report::row(self.import, self.name)).await?;
+            }
+            pod.say(format!("restoring {} on {} from {}", self.name, at.replica(), set.title()));
+            if let Err(error) = self.to.apply(self.statement(set), &progress).await {
+                if error.is(WAS_INTERRUPTED) {
+                    apply::discard(pod, at, self.name, "SQL Server refused to resume it").await?;
+                }
+                let error = about(set, error);
+                self.note_refusal(set, &error, began.elapsed());
+                return Err(error);
+            }
+            self.change(|copy| {
+                copy.bytes += set.bytes;
+                copy.took = began.elapsed();
+            });
+        }
+        Ok(())
+    }
+
+    fn note_refusal(&self, set: &BackupSet, error: &BackupError, took: Duration) {
+        if !error.passes {
+            let refused = RefusedSet {
+                problem: error.clone().problem(BackupFault::RestoreFailed),
+                until: Instant::now() + AGAIN.max(took),
+                stored: self.import.state.lock().files.stored(set),
+            };
+            self.change(|copy| drop(copy.refused.insert(set.id.clone(), refused)));
+        }
+    }
+}
+
+fn about(set: &BackupSet, mut error: BackupError) -> BackupError {
+    if !error.passes && error.cause.is_none() {
+        error.message += match set.position {
+            Some(_) => ". To fix: take a new full backup, and write each backup to its own file",
+            None => ". To fix: upload an intact copy of the file, or take a new full backup",
+        };
+    }
+    error.during(set.title())
+}

@@ -1,0 +1,192 @@
+//! Lists the folders of an import, and has SQL Server read the headers of new files.
+
+use super::state::Import;
+use crate::{
+    backup::{apply::NOT_ALIGNED, error::BackupError, folder::HEADER, pod::supported},
+    decide::backup::receipt::StoredObject,
+    model::backup::{BackupFault, BackupKind, SqlAddress},
+    sql::{
+        Answer,
+        backup::{
+            header, restore,
+            url::{LONGEST_URL, Media},
+        },
+    },
+};
+use jiff::Timestamp;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    convert::Infallible,
+    time::Duration,
+};
+use tokio::time::{Instant, sleep, timeout};
+
+const PAUSE: Duration = Duration::from_secs(2);
+/// One request lists so many files.
+const PAGE: usize = 1_000;
+const CANNOT_OPEN: &[i32] = &[3201];
+
+async fn list(
+    import: &Import<'_>,
+    folder: &str,
+    after: Option<&str>,
+    most: usize,
+) -> Result<Vec<StoredObject>, BackupError> {
+    let pod = import.pod;
+    let mut found =
+        pod.stored(pod.bucket()?.list_foreign(folder.trim_end_matches('/'), after, most).await)?;
+    // Some stores list each folder as an empty file.
+    found.retain(|it| it.bytes > 0 || std::path::Path::new(&it.name).extension().is_some());
+    found.iter_mut().for_each(|it| it.name.insert_str(0, folder));
+    Ok(found)
+}
+
+async fn list_all(import: &Import<'_>) -> Result<(), BackupError> {
+    let began = Instant::now();
+    let mut folders = BTreeMap::new();
+    let mut objects = Vec::new();
+    for name in &import.order.databases {
+        let own = format!("{name}/");
+        let found = list(import, &own, None, usize::MAX).await?;
+        folders.insert(name.clone(), if found.is_empty() { String::new() } else { own });
+        objects.extend(found);
+    }
+    if folders.values().any(String::is_empty) {
+        objects = list(import, "", None, usize::MAX).await?;
+    }
+    let mut state = import.state.lock();
+    state.files.folders = folders;
+    state.files.replace(objects);
+    state.listed_at = Some(began);
+    Ok(())
+}
+
+pub(super) async fn keep_listing(import: &Import<'_>) -> Infallible {
+    loop {
+        let began = Instant::now();
+        let error = list_all(import).await.err();
+        import.state.lock().listing_error = error;
+        import.listed.notify_one();
+        import.restored.notify_one();
+        let _ = timeout(PAUSE.max(began.elapsed()), import.list_now.notified()).await;
+    }
+}
+
+/// A large folder takes long to list. The next log backup usually sorts right after the last, so
+/// that page is asked for meanwhile. Whole listings find what this misses, and report errors.
+pub(super) async fn keep_looking_ahead(import: &Import<'_>) -> Infallible {
+    loop {
+        sleep(PAUSE).await;
+        for name in &import.order.databases {
+            let last = || {
+                let state = import.state.lock();
+                let point = state.furthest(name).filter(|_| state.files.count() > PAGE)?;
+                let file = state.backups(name).last_in(point)?.files.values().min()?;
+                let folder = state.files.folders.get(name)?;
+                Some((folder.clone(), file.strip_prefix(folder)?.to_string()))
+            };
+            if let Some((folder, last)) = last()
+                && let Ok(found) = list(import, &folder, Some(&last), PAGE).await
+            {
+                import.state.lock().files.add(found);
+                import.listed.notify_one();
+            }
+        }
+    }
+}
+
+/// The newest files first, so that a long backlog delays no new log.
+fn due(import: &Import<'_>) -> Vec<(Timestamp, String)> {
+    let state = import.state.lock();
+    let names = import.order.databases.iter();
+    let all: BTreeSet<_> =
+        names.flat_map(|it| state.files.to_read(it, state.horizon(it))).collect();
+    all.into_iter().rev().take(PAGE / 2).map(|(_, stored, name)| (stored, name.clone())).collect()
+}
+
+/// The folder of a named instance has a `$`. Whether SQL Server escapes that itself is not
+/// documented, so both ways are tried.
+async fn header(import: &Import<'_>, at: &SqlAddress, file: &str) -> Result<Answer, BackupError> {
+    let [plain, escaped] = [false, true].map(|escapes| import.media(&[file.into()], escapes));
+    let escapes = import.state.lock().escapes;
+    let answer = header_of(import, at, if escapes { &escaped } else { &plain }).await;
+    if !escapes
+        && plain.urls != escaped.urls
+        && answer.as_ref().is_err_and(|it| it.is(CANNOT_OPEN))
+        && let Ok(answer) = header_of(import, at, &escaped).await
+    {
+        import.state.lock().escapes = true;
+        return Ok(answer);
+    }
+    answer
+}
+
+async fn header_of(
+    import: &Import<'_>,
+    at: &SqlAddress,
+    media: &Media,
+) -> Result<Answer, BackupError> {
+    if media.urls.iter().any(|url| url.chars().count() > LONGEST_URL) {
+        let message = format!("its URL exceeds SQL Server's limit of {LONGEST_URL} characters");
+        return Err(BackupError::new(BackupFault::Unsupported, message));
+    }
+    let pod = import.pod;
+    let target = pod.target(at, "headers")?;
+    match pod.send(&target, &header::query(media, false), HEADER).await {
+        Err(error) if error.is(NOT_ALIGNED) => {
+            pod.send(&target, &header::query(media, true), HEADER).await
+        }
+        answer => answer,
+    }
+}
+
+async fn read(
+    import: &Import<'_>,
+    at: &SqlAddress,
+    files: Vec<(Timestamp, String)>,
+) -> Result<(), BackupError> {
+    let pod = import.pod;
+    let site = timeout(PAUSE * 2, pod.ask(at, restore::SITE, restore::read_site)).await;
+    let site =
+        site.map_err(|_| BackupError::passing(format!("{} does not answer", at.replica())))??;
+    supported(&pod.order.store, site.major)?;
+    pod.set_credential(at, &import.credential).await?;
+
+    let began = Instant::now();
+    for (stored, name) in files {
+        let sets = match header(import, at, &name).await {
+            Ok(answer) => header::read(&answer, &name),
+            Err(error) if error.passes || error.cause == Some(BackupFault::StoreNotTrusted) => {
+                return Err(error);
+            }
+            Err(error) => Err(error.message),
+        };
+        // A full backup may make the older files needless.
+        let has_full = sets.iter().flatten().any(|it| it.kind == BackupKind::Full);
+        import.state.lock().files.set_header(&name, stored, sets);
+        if began.elapsed() > PAUSE || has_full {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// Any instance can read headers. After an error, the next one does.
+pub(super) async fn keep_reading(import: &Import<'_>) -> Infallible {
+    let mut instances = import.pod.order.instances.iter().cycle().peekable();
+    loop {
+        let files = due(import);
+        let Some(at) = instances.peek().copied().filter(|_| !files.is_empty()) else {
+            import.state.lock().reading_error = None;
+            import.listed.notified().await;
+            continue;
+        };
+        let error = read(import, at, files).await.err();
+        import.state.lock().reading_error.clone_from(&error);
+        import.read.notify_waiters();
+        if error.is_some() {
+            instances.next();
+            sleep(PAUSE / 4).await;
+        }
+    }
+}

@@ -1,0 +1,334 @@
+//! Turns the copies that a Job has restored on every replica into the databases of a new group
+//! (docs/design/import.md, "Cutover"). Imports and restores both end this way.
+//!
+//! Each step follows from the record that was read, so no step precedes the record that allows it.
+
+use super::{import, restore};
+use crate::{
+    decide::{
+        Election, Observation, Reason, Step,
+        diagnose::{View, list},
+        observation::{DatabaseFacts, Work},
+        proof::{Successor, superseded},
+        step::CutoverStep,
+        twin,
+    },
+    model::{
+        DatabaseName, Mode, ReplicaName,
+        cutover::{Cutover, CutoverDatabase},
+        import::CutoverMode,
+        position::Position,
+        replica::SYNCHRONIZING,
+    },
+};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use std::time::Duration;
+
+/// A copy cannot join: it is not recovered far enough, not rolled forward far enough, or lacks log.
+pub const CANNOT_JOIN: [i32; 3] = [1408, 1412, 1478];
+/// ADD DATABASE asks for a backup first.
+const NEEDS_BACKUP: i32 = 1475;
+/// Any other error of SQL Server counts as a refusal after this time.
+const REFUSED: Duration = Duration::from_mins(2);
+
+fn copy<'a>(
+    view: &View<'a>,
+    replica: &ReplicaName,
+    name: &DatabaseName,
+) -> Option<&'a DatabaseFacts> {
+    view.facts(replica)?.databases.get(name).map(|it| &**it)
+}
+
+/// Whether the primary has a database online in the group.
+fn is_added(view: &View<'_>, name: &DatabaseName) -> bool {
+    view.primary().is_some_and(|own| own.databases.contains_key(name))
+        && copy(view, view.record.primary(), name)
+            .is_some_and(|it| it.in_group && it.state == "ONLINE")
+}
+
+/// Whether nothing may be seeded to a replica yet.
+pub fn holds_seeding(view: &View<'_>, replica: &ReplicaName) -> bool {
+    view.record.cutover.as_ref().is_some_and(|it| it.unjoined.contains(replica))
+}
+
+/// Whether a replica keeps its fence, because it has recovered a copy and lost its role before
+/// that was added. What clients wrote there would be dropped.
+pub fn holds_fence(view: &View<'_>, replica: &ReplicaName) -> bool {
+    let mut names = view.record.cutover.iter().flat_map(|it| it.databases.keys());
+    holds_seeding(view, replica)
+        && replica != view.record.primary()
+        && names.any(|name| {
+            copy(view, replica, name).is_some_and(|it| !it.in_group && it.state != "RESTORING")
+        })
+}
+
+/// The first record, once the Job has ended.
+fn begin(view: &View<'_>) -> Option<Cutover> {
+    let observation = view.observation;
+    let (names, done) = restore::for_cutover(observation)?;
+    let import = observation.import_from();
+    let with_data = observation.wanted().filter(|(_, it)| it.mode.holds_data());
+    let replicas: Vec<_> = with_data.map(|(name, _)| name.clone()).collect();
+    let database = |(index, name)| {
+        let copies = replicas.iter().filter(|it| done.copies.contains(&it.to_string()));
+        let database = CutoverDatabase {
+            copies: copies.cloned().collect(),
+            keep_cdc: import.map_or(done.keep_cdc.contains(&index), |it| it.keep_cdc),
+            enable_broker: import
+                .map_or(done.enable_broker.contains(&index), |it| it.enable_broker),
+            needs_backup: false,
+        };
+        (name, database)
+    };
+    Some(Cutover {
+        owner: observation.group.uid.clone(),
+        databases: names.into_iter().enumerate().map(database).collect(),
+        unjoined: replicas.into_iter().collect(),
+        tail_log: done.tail_log,
+        point_in_time: Time(done.moment),
+        line: done.line.clone(),
+        bytes: done.bytes.cast_signed(),
+        seconds: done.seconds.cast_signed(),
+        began: observation.at,
+        recovered: None,
+        opened: None,
+    })
+}
+
+/// Moves the cutover on in `record`, and returns its steps. `quorum` is the commit quorum that the
+/// group can get.
+pub fn advance(view: &View<'_>, record: &mut Election, quorum: u32) -> Vec<Step> {
+    if let Some(first) = begin(view) {
+        record.cutover = Some(Box::new(first));
+        return vec![];
+    }
+    let Some((cutover, next)) = view.record.cutover.as_deref().zip(record.cutover.as_deref_mut())
+    else {
+        return vec![];
+    };
+    let observation = view.observation;
+    // A twin has taken the lead, and brings its own databases and fence.
+    if !twin::takes_writes(observation) {
+        next.opened.get_or_insert(observation.at);
+        next.unjoined.clear();
+        next.databases.clear();
+        return vec![];
+    }
+    if is_abandoned(observation) {
+        return vec![];
+    }
+    note_progress(view, next);
+    let mut steps = on_secondaries(view, cutover);
+    if cutover.opened.is_none() {
+        steps.extend(on_primary(view, cutover));
+        if may_open(view, cutover, quorum) {
+            next.opened = Some(observation.at);
+            next.owner.clone_from(&observation.group.uid);
+        }
+    } else if next.unjoined.is_empty() {
+        next.databases.clear();
+    }
+    steps
+}
+
+/// Whether the group was deleted during this cutover. That is the way back, so the source may have
+/// taken writes since.
+fn is_abandoned(observation: &Observation) -> bool {
+    observation.running_cutover().is_some_and(|it| it.owner != observation.group.uid)
+        && observation.import_from().is_some_and(|it| it.cutover == CutoverMode::TailLog)
+}
+
+fn note_progress(view: &View<'_>, cutover: &mut Cutover) {
+    let observation = view.observation;
+    let primary = view.record.primary();
+    for (name, database) in &mut cutover.databases {
+        let refusal = |replica: &ReplicaName| {
+            let failure =
+                observation.failure(replica.as_str(), Work::JoinRestored(name.clone()))?;
+            Some((failure.number?, failure.lasting))
+        };
+        database.needs_backup |= refusal(primary).is_some_and(|(number, _)| number == NEEDS_BACKUP);
+        // Without FULL recovery there was no log chain that the copies could go on with.
+        let is_simple =
+            copy(view, primary, name).is_some_and(|it| it.state == "ONLINE" && !it.full_recovery);
+        database.needs_backup |= is_simple;
+        database.copies.retain(|replica| {
+            let is_refused = refusal(replica).is_some_and(|(number, lasting)| {
+                CANNOT_JOIN.contains(&number) || lasting >= REFUSED
+            });
+            let is_lost = view
+                .facts(replica)
+                .is_some_and(|it| it.group.is_none() && !it.databases.contains_key(name));
+            let is_recovered =
+                copy(view, replica, name).is_some_and(|it| !it.in_group && it.state == "ONLINE");
+            replica == primary || !(is_lost || is_added(view, name) && (is_refused || is_recovered))
+        });
+    }
+    let names = || cutover.databases.keys();
+    if names().all(|name| copy(view, primary, name).is_some_and(|it| it.state == "ONLINE")) {
+        cutover.recovered.get_or_insert(observation.at);
+    }
+    if cutover.opened.is_some() || names().all(|name| is_added(view, name)) {
+        cutover.unjoined.retain(|replica| {
+            let is_outside = |name| copy(view, replica, name).is_some_and(|it| !it.in_group);
+            observation.group.replicas.contains_key(replica)
+                && replica != primary
+                && (!view.is_following(replica) || names().any(is_outside))
+        });
+    }
+}
+
+fn step(view: &View<'_>, replica: &ReplicaName, name: &DatabaseName, step: CutoverStep) -> Step {
+    Step::Cutover {
+        replica: replica.clone(),
+        database: name.clone(),
+        epoch: view.record.epoch,
+        step,
+    }
+}
+
+fn on_primary(view: &View<'_>, cutover: &Cutover) -> Vec<Step> {
+    let primary = view.record.primary();
+    let Some((facts, own)) = view.primary_facts().zip(view.primary()) else { return vec![] };
+    let is_seeded = |replica: &&ReplicaName| {
+        *replica != primary && own.members.get(*replica).is_some_and(|it| !it.seeded_by_hand)
+    };
+    let manual = |replica: &ReplicaName| Step::SetSeeding {
+        primary: primary.clone(),
+        replica: replica.clone(),
+        automatic: false,
+        epoch: view.record.epoch,
+    };
+    let mut steps: Vec<_> = cutover.unjoined.iter().filter(is_seeded).map(manual).collect();
+    if !steps.is_empty() || !facts.fence.as_ref().is_some_and(|it| it.enabled) {
+        return steps;
+    }
+    for (name, database) in &cutover.databases {
+        let Some(copy) = facts.databases.get(name) else { continue };
+        let next = match (own.databases.get(name), copy.state.as_str()) {
+            (Some(added), _) => {
+                let mut waiting = added.remote.iter().filter(|(_, state)| *state == SYNCHRONIZING);
+                waiting
+                    .any(|(replica, _)| view.mode_of(replica) == Mode::Synchronous)
+                    .then_some(CutoverStep::CheckpointRestored)
+            }
+            _ if !database.copies.contains(primary) => None,
+            (None, "RESTORING") => Some(CutoverStep::RecoverRestored {
+                keep_cdc: database.keep_cdc,
+                enable_broker: database.enable_broker,
+            }),
+            // From the first ADD DATABASE until the joins, no other replica could be promoted.
+            (None, "ONLINE") if cutover.recovered.is_some() => {
+                Some(CutoverStep::AddRestored { backs_up_first: database.needs_backup })
+            }
+            _ => None,
+        };
+        steps.extend(next.map(|next| step(view, primary, name, next)));
+    }
+    steps
+}
+
+fn on_secondaries(view: &View<'_>, cutover: &Cutover) -> Vec<Step> {
+    let primary = view.record.primary();
+    let mut steps = Vec::new();
+    for replica in cutover.unjoined.iter().filter(|it| *it != primary && view.is_following(it)) {
+        let next = cutover.databases.iter().filter(|(name, _)| {
+            is_added(view, name)
+                && view.member(replica).is_some_and(|it| it.databases.contains_key(*name))
+                && copy(view, replica, name).is_some_and(|it| !it.in_group)
+        });
+        for (name, database) in next {
+            let next = if database.copies.contains(replica) {
+                Some(CutoverStep::JoinRestored)
+            } else {
+                let copy = Position { database: name.clone(), fork: None, lsn: None };
+                let why = "it holds only backup data and cannot join, so it is seeded instead";
+                superseded(copy, primary.as_str(), Successor::Vouched(why))
+                    .ok()
+                    .map(CutoverStep::DropRestored)
+            };
+            steps.extend(next.map(|next| step(view, replica, name, next)));
+        }
+    }
+    steps
+}
+
+/// An import lets no writer in without synchronized copies. After a disaster, writers wait for the
+/// restored copies to join, but not for seeding.
+fn may_open(view: &View<'_>, cutover: &Cutover, quorum: u32) -> bool {
+    let observation = view.observation;
+    let can_join = |replica: &&ReplicaName| {
+        *replica != view.record.primary()
+            && view.mode_of(replica) == Mode::Synchronous
+            && view.is_following(replica)
+            && cutover.databases.values().all(|it| it.copies.contains(*replica))
+    };
+    let joining = observation.replicas.keys().filter(can_join).count() as u32;
+    let needed = match observation.import_from() {
+        Some(_) => import::needed_secondaries(&observation.group),
+        None => joining.min(quorum.max(1)),
+    };
+    cutover.databases.keys().all(|name| is_added(view, name))
+        && view.synchronized_secondaries().count() as u32 >= needed
+        && (needed < quorum || view.record.commit_quorum >= quorum)
+}
+
+/// What the cutover waits for. `None`: none runs.
+pub fn state(observation: &Observation) -> Option<(Reason, String)> {
+    let cutover = observation.running_cutover()?;
+    let view = &View::of(observation)?;
+    let primary = view.record.primary();
+    let way_back = match observation.import_from() {
+        Some(_) => {
+            "delete the group and its volumes, and only then reopen the source or import again"
+        }
+        None => "delete the group and its volumes, and apply it again",
+    };
+    if is_abandoned(observation) {
+        let message = format!(
+            "the volumes hold the unfinished cutover of a deleted group, and the source may have \
+             changed since. To fix: {way_back}; or set spec.importFrom.cutover to Now"
+        );
+        return Some((Reason::RestoreFailed, message));
+    }
+    let Some(own) = view.serving() else {
+        let message = format!(
+            "the cutover waits for a primary; SQL Server promotes no replica whose copies have \
+             not joined. No writer was let in, so if {primary} is lost: {way_back}"
+        );
+        return Some((Reason::CuttingOver, message));
+    };
+    let Some((name, database)) = cutover.databases.iter().find(|(name, _)| !is_added(view, name))
+    else {
+        return Some((Reason::CuttingOver, joining_in_words(view, cutover)));
+    };
+    let copy = copy(view, primary, name);
+    let has_not_joined = own.databases.contains_key(name)
+        && copy.is_some_and(|it| !it.in_group && it.state == "RESTORING");
+    if has_not_joined || !database.copies.contains(primary) {
+        let others = list(&database.copies).filter(|_| !has_not_joined);
+        let remedy = others.map_or(way_back.into(), |it| format!("fail over to one of {it}"));
+        let message =
+            format!("the new primary {primary} has no usable copy of {name}. To fix: {remedy}");
+        return Some((Reason::RestoreFailed, message));
+    }
+    let message = match copy.map(|it| it.state.as_str()) {
+        Some("ONLINE") if database.needs_backup => format!(
+            "SQL Server demands a full backup of {name} before it joins the group; that reads \
+             the whole database, and takes long"
+        ),
+        Some("ONLINE") => format!("adding {name} to the group"),
+        _ => format!("recovering {name} on {primary}"),
+    };
+    Some((Reason::CuttingOver, message))
+}
+
+fn joining_in_words(view: &View<'_>, cutover: &Cutover) -> String {
+    let seeded = view.observation.wanted().filter(|(replica, it)| {
+        it.mode.holds_data() && cutover.databases.values().any(|it| !it.copies.contains(*replica))
+    });
+    let waits = "writers wait for the secondaries to synchronize";
+    list(seeded.map(|(replica, _)| replica)).map_or(waits.into(), |seeded| {
+        format!("{waits}; the restored copies on {seeded} cannot join, and seeding takes long")
+    })
+}

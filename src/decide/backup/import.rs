@@ -1,0 +1,132 @@
+//! `spec.importFrom` until its cutover: the order for the Job, and what the Job's reports mean.
+
+use super::{jobs, reason::Reason};
+use crate::{
+    decide::{Observation, desired, observation::JobState},
+    model::{
+        DatabaseName, Group, Mode,
+        backup::{
+            BackupFault, BackupReport, HEARTBEAT, ImportReport, JobOutcome, PodTask, Problem,
+        },
+        backup_spec::{Job, JobKind},
+        import::{ImportOrder, ImportStatus},
+        name::hash,
+    },
+};
+use serde_json::json;
+
+/// How many secondaries need a copy before writers are let in. Only a commit quorum of 0 in the
+/// spec does without one.
+pub(super) fn needed_secondaries(group: &Group) -> u32 {
+    let wanted = group.commit_quorum.unwrap_or_else(|| group.wanted_commit_quorum().max(1));
+    wanted.min(group.synchronous().saturating_sub(1))
+}
+
+/// A database with a `restoreFrom` of its own comes later.
+fn databases(observation: &Observation) -> impl Iterator<Item = &DatabaseName> {
+    desired::managed(observation).filter(|name| observation.source_of(name).is_none())
+}
+
+pub(super) fn job(observation: &Observation) -> Option<Job> {
+    let from = observation.import_from()?;
+    let group = &observation.group;
+    let synchronous = group.replicas.iter().filter(|(_, mode)| **mode == Mode::Synchronous);
+    let order = ImportOrder {
+        databases: databases(observation).cloned().collect(),
+        cutover: from.cutover,
+        synchronous: synchronous.map(|(name, _)| name.clone()).collect(),
+        needed: needed_secondaries(group) as usize + 1,
+    };
+    Some(Job {
+        kind: JobKind::Import,
+        id: hash(&json!([from.store, order, group.replicas]).to_string()),
+        store: from.store.clone(),
+        task: PodTask::Import(order),
+        bytes: 0,
+    })
+}
+
+fn report<'a>(
+    observation: &'a Observation,
+    name: &DatabaseName,
+) -> Option<(&'a str, &'a ImportReport)> {
+    match observation.backups.report(name)? {
+        BackupReport::Restoring { progress, import: Some(import), .. } => Some((progress, import)),
+        _ => None,
+    }
+}
+
+/// `status.databases[].import`. It comes from an instance, so it is cut short.
+pub fn status(observation: &Observation, name: &DatabaseName) -> Option<ImportStatus> {
+    let (_, report) = report(observation, name).filter(|_| observation.is_importing())?;
+    let short = |text: &String| format!("{text:.400}");
+    let status = ImportStatus {
+        last_file: report.status.last_file.as_ref().map(short),
+        last_backup: report.status.last_backup.clone(),
+        replicas: report.status.replicas.iter().take(10).map(short).collect(),
+        unused_files: report.status.unused_files.iter().take(10).map(short).collect(),
+    };
+    (status != ImportStatus::default()).then_some(status)
+}
+
+/// `Restoring` or `Following`, with the progress.
+pub(super) fn state(observation: &Observation, job: &Job) -> Result<(Reason, String), Problem> {
+    if let Some(wrong) = observation.backups.wrong_secrets.get(&job.store.secret) {
+        return Err(Problem { cause: BackupFault::StoreRefused, message: wrong.clone() });
+    }
+    let facts = jobs::facts(observation, job);
+    if let Some(JobState::Ended(JobOutcome::Failed(problem))) = facts.map(|it| &it.state) {
+        return Err(problem.clone());
+    }
+    let current = |name| {
+        let is_fresh = observation.backups.reports.get(name)?.age <= 4 * HEARTBEAT;
+        Some((name, report(observation, name).filter(|_| is_fresh)?))
+    };
+    let Some(all) = databases(observation).map(current).collect::<Option<Vec<_>>>() else {
+        let failure = observation.backups.restore_failure.as_ref();
+        if let Some(failure) = failure.filter(|it| it.id == job.id && !it.is_retried) {
+            return Err(failure.problem.clone());
+        }
+        let message = format!("no progress is reported; {}", jobs::in_words(observation, job));
+        return Ok((Reason::Restoring, message));
+    };
+    let problems = all.iter().filter_map(|(name, (_, it))| Some((name, it.problem.as_ref()?)));
+    if let Some((name, Problem { cause, message })) = problems.min_by_key(|(_, it)| it.cause) {
+        return Err(Problem { cause: *cause, message: format!("{name}: {message:.900}") });
+    }
+    let are_following = all.iter().all(|(_, (_, it))| it.is_following);
+    let lines: Vec<_> = all.iter().map(|(name, (it, _))| format!("{name}: {it:.900}")).collect();
+    let reason = if are_following { Reason::Following } else { Reason::Restoring };
+    Ok((reason, format!("{:.4000}", lines.join("; "))))
+}
+
+/// Why `spec.importFrom` has no effect. `None`: it has, or had.
+pub fn why_nothing(observation: &Observation) -> Option<String> {
+    observation.import_from()?;
+    let why = "nothing was imported, because the group already had databases from its volumes or \
+               its twin. To fix: remove spec.importFrom; or, if those are from a rehearsal, delete \
+               the group and its volumes, and apply it again";
+    (!observation.is_importing() && observation.cutover().is_none()).then(|| why.into())
+}
+
+/// What an import has brought, and how long each part of its cutover took.
+pub(super) fn result(observation: &Observation) -> Option<String> {
+    let cutover = observation.cutover()?;
+    let opened = cutover.opened?;
+    let recovered = cutover.recovered.unwrap_or(opened);
+    let seconds = |from: i64, to: i64| to.saturating_sub(from) as f64 / 1_000.0;
+    let extent = match cutover.tail_log {
+        true => "up to the tail-log backups, so no commit was left behind".into(),
+        false => format!(
+            "as of {}; later commits on the source are not included",
+            cutover.point_in_time.0
+        ),
+    };
+    Some(format!(
+        "imported {extent}; the last backups took {} s, recovery {:.1} s, and joining {:.1} s; \
+         remove spec.importFrom now",
+        cutover.seconds,
+        seconds(cutover.began, recovered),
+        seconds(recovered, opened)
+    ))
+}

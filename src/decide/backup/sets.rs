@@ -1,0 +1,247 @@
+//! Which of somebody else's backups bring a database to its newest state. Only headers count,
+//! never the names of files (docs/design/import.md).
+
+use super::receipt::short;
+use crate::model::{
+    Lsn,
+    backup::{BackupFault, BackupKind, Problem},
+    backup_set::BackupSet,
+};
+use std::{cmp::Reverse, collections::BTreeSet};
+
+/// Where a RESTORING copy stands.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RedoPoint {
+    pub lsn: Lsn,
+    pub fork: String,
+    /// The [`short`] id of its full backup.
+    pub base: String,
+}
+
+/// Backups to restore in this order, and where the copy stands then.
+#[derive(Debug)]
+pub struct SetChain<'a> {
+    pub sets: Vec<&'a BackupSet>,
+    pub end: RedoPoint,
+}
+
+/// The backups that have one database name.
+#[derive(Debug)]
+pub struct SourceBackups<'a> {
+    /// Those of the database that is imported, by their first LSN.
+    own: Vec<&'a BackupSet>,
+    /// Those of another database, or of a copy that was restored elsewhere and went its own way.
+    pub foreign: Vec<&'a BackupSet>,
+}
+
+/// A recovery fork with those that log backups lead to it or on from it. A fork on which backups
+/// went on afterwards was not left, but copied.
+fn lineage<'a>(all: &[&'a BackupSet], fork: &'a str) -> BTreeSet<&'a str> {
+    let was_left = |change: &&&BackupSet| {
+        !all.iter().any(|it| {
+            it.fork == change.first_fork
+                && (it.finished > change.finished
+                    || it.kind == BackupKind::Log && it.last > change.first)
+        })
+    };
+    let changes: Vec<_> =
+        all.iter().filter(|it| it.first_fork != it.fork).filter(was_left).collect();
+    let mut forks = BTreeSet::from([fork]);
+    while let Some(next) =
+        changes.iter().find(|it| forks.contains(&*it.first_fork) != forks.contains(&*it.fork))
+    {
+        forks.extend([&*next.first_fork, &*next.fork]);
+    }
+    forks
+}
+
+fn problem(cause: BackupFault, message: String) -> Problem {
+    Problem { cause, message }
+}
+
+/// Why a backup cannot be restored, as far as its header shows.
+pub fn defect(set: &BackupSet) -> Option<Problem> {
+    if set.is_damaged {
+        let message = format!(
+            "{} is marked as damaged. To fix: repair the source database, and take a new full \
+             backup",
+            set.title()
+        );
+        return Some(problem(BackupFault::RestoreFailed, message));
+    }
+    let missing = (1..=set.stripes).find(|number| !set.files.contains_key(number))?;
+    let message = format!(
+        "stripe {missing} of {} of {} is missing. To fix: upload it, unless that is under way",
+        set.stripes,
+        set.title()
+    );
+    Some(problem(BackupFault::WaitingForFile, message))
+}
+
+impl<'a> SourceBackups<'a> {
+    /// The database is the one on the recovery `fork` of a copy that was begun. Without that, it is
+    /// the one with the newest full backup.
+    pub fn new(all: Vec<&'a BackupSet>, fork: Option<&str>) -> Self {
+        let begun = all.iter().find(|it| fork == Some(&it.fork) || fork == Some(&it.first_fork));
+        let begun = all.iter().find(|it| fork == Some(&it.fork)).or(begun);
+        let newest = all.iter().max_by_key(|it| (it.kind == BackupKind::Full, it.finished));
+        let Some(chosen) = begun.or(newest).copied() else {
+            return Self { own: vec![], foreign: vec![] };
+        };
+        let forks = lineage(&all, &chosen.fork);
+        let (mut own, foreign): (Vec<&BackupSet>, _) =
+            all.iter().partition(|it| it.family == chosen.family && forks.contains(&*it.fork));
+        own.sort_by_key(|it| (it.first, Reverse(it.last)));
+        Self { own, foreign }
+    }
+
+    fn of_kind(&self, kind: BackupKind) -> impl Iterator<Item = &'a BackupSet> {
+        self.own.iter().copied().filter(move |it| it.kind == kind)
+    }
+
+    pub fn own(&self) -> &[&'a BackupSet] {
+        &self.own
+    }
+
+    /// Why it is in doubt which database is meant. One that the same server had before is not.
+    pub fn ambiguity(&self) -> Option<Problem> {
+        let oldest = self.own.iter().min_by_key(|it| it.finished)?;
+        let other = self
+            .foreign
+            .iter()
+            .find(|it| it.server != oldest.server || it.finished >= oldest.finished)?;
+        let message = format!(
+            "two databases are named {}: {} is from {}, and {} is of another one on {}. To fix: \
+             move the files of the wrong one out of the folder",
+            oldest.database,
+            oldest.title(),
+            oldest.server,
+            other.title(),
+            other.server
+        );
+        Some(problem(BackupFault::RestoreFailed, message))
+    }
+
+    fn differential(&self, base: &str) -> Option<&'a BackupSet> {
+        self.of_kind(BackupKind::Differential)
+            .filter(|it| it.has_all_stripes() && short(&it.base) == base)
+            .max_by_key(|it| it.last)
+    }
+
+    /// The backups for a new copy. A copy-only full backup may be the newest, and yet end before a
+    /// differential one.
+    pub fn for_new_copy(&self) -> Result<SetChain<'a>, Problem> {
+        let fulls = self.of_kind(BackupKind::Full).filter(|it| it.has_all_stripes());
+        let newest = fulls
+            .map(|full| (full, self.differential(&short(&full.id))))
+            .max_by_key(|(full, differential)| (differential.unwrap_or(full).last, full.finished));
+        let Some((full, differential)) = newest else {
+            let none =
+                "there is no full backup. To fix: put one there, or correct the database name";
+            let incomplete = self.of_kind(BackupKind::Full).find_map(defect);
+            return Err(
+                incomplete.unwrap_or_else(|| problem(BackupFault::BackupMissing, none.into()))
+            );
+        };
+        let data: Vec<_> = [full].into_iter().chain(differential).collect();
+        if let Some(damaged) = data.iter().copied().find_map(defect) {
+            return Err(damaged);
+        }
+        let start = RedoPoint { lsn: full.last, fork: full.fork.clone(), base: short(&full.id) };
+        Ok(self.with_logs(start, data, &BTreeSet::new()))
+    }
+
+    /// The backups that a copy lacks, without the logs whose ids SQL Server has `refused`. A
+    /// differential backup follows the full one, or bridges a gap.
+    pub fn after(&self, copy: &RedoPoint, refused: &BTreeSet<&str>) -> SetChain<'a> {
+        let by_logs = self.with_logs(copy.clone(), vec![], refused);
+        let is_at_full = self.of_kind(BackupKind::Full).any(|it| it.last == copy.lsn);
+        let reached = if is_at_full { copy.lsn } else { by_logs.end.lsn };
+        let waits_for_log =
+            !is_at_full && self.of_kind(BackupKind::Log).map(|it| it.last).max() == Some(reached);
+        match self.differential(&copy.base) {
+            Some(it) if it.last > reached && !it.is_damaged && !waits_for_log => {
+                self.with_logs(copy.clone(), vec![it], refused)
+            }
+            _ => by_logs,
+        }
+    }
+
+    fn with_logs(
+        &self,
+        mut end: RedoPoint,
+        mut sets: Vec<&'a BackupSet>,
+        refused: &BTreeSet<&str>,
+    ) -> SetChain<'a> {
+        if let Some(data) = sets.last() {
+            end.lsn = data.last;
+            end.fork.clone_from(&data.fork);
+        }
+        for log in self.of_kind(BackupKind::Log) {
+            let fits = (log.first..log.last).contains(&end.lsn)
+                && [&log.first_fork, &log.fork].contains(&&end.fork);
+            if fits && defect(log).is_none() && !refused.contains(&*log.id) {
+                end.lsn = log.last;
+                end.fork.clone_from(&log.fork);
+                sets.push(log);
+            }
+        }
+        SetChain { sets, end }
+    }
+
+    /// Why later log backups do not follow the end of a chain. `None`: there are none.
+    pub fn gap(&self, end: &RedoPoint) -> Option<Problem> {
+        let next = self.of_kind(BackupKind::Log).find(|it| it.last > end.lsn)?;
+        if next.first <= end.lsn
+            && let Some(defect) = defect(next)
+        {
+            return Some(defect);
+        }
+        let message = format!(
+            "the log chain has a gap: it ends at LSN {}, and {} begins at LSN {}. To fix: upload \
+             the missing log backup, or take a differential or full backup",
+            end.lsn,
+            next.title(),
+            next.first
+        );
+        Some(problem(BackupFault::LogChainBroken, message))
+    }
+
+    /// A backup that has more than a copy at this point.
+    pub fn beyond(&self, end: &RedoPoint) -> Option<&'a BackupSet> {
+        self.own.iter().copied().find(|it| it.last > end.lsn)
+    }
+
+    /// Why a data backup that is [`Self::beyond`] a copy cannot be restored.
+    pub fn why_unusable(set: &BackupSet) -> Problem {
+        defect(set).unwrap_or_else(|| {
+            let message = format!(
+                "the full backup that {} is based on is missing. To fix: upload it",
+                set.title()
+            );
+            problem(BackupFault::BackupMissing, message)
+        })
+    }
+
+    pub fn is_source_of(&self, copy: &RedoPoint) -> bool {
+        self.own.iter().any(|it| it.fork == copy.fork || it.first_fork == copy.fork)
+    }
+
+    /// The newest backup of which a copy has everything. That may be an empty log backup, which
+    /// was never restored.
+    pub fn last_in(&self, copy: &RedoPoint) -> Option<&'a BackupSet> {
+        let had = self.own.iter().copied().filter(|it| it.last <= copy.lsn);
+        had.max_by_key(|it| (it.last, it.finished, !it.is_tail && it.first == it.last, it.is_tail))
+    }
+
+    /// The tail-log backup that proves that a copy has every commit of its source. Any later backup
+    /// shows that the source was opened again.
+    pub fn tail(&self, copy: &RedoPoint) -> Option<&'a BackupSet> {
+        let tail = self.last_in(copy).filter(|it| {
+            it.is_tail && !it.is_damaged && it.last == copy.lsn && it.fork == copy.fork
+        })?;
+        let is_reopened =
+            self.foreign.iter().any(|it| it.family == tail.family && it.finished >= tail.finished);
+        (!is_reopened && self.beyond(copy).is_none()).then_some(tail)
+    }
+}

@@ -1,0 +1,91 @@
+//! The statements of a cutover (SQL Server docs, "Prepare a secondary database for an Always On
+//! availability group", and "Availability database prerequisites and restrictions").
+
+use super::{
+    Batch, Context, RunAs,
+    backup_login::mark,
+    database,
+    distributed::discard::{drop_after, is},
+    name::{ADMIN, FENCE},
+    role::{epoch_not_newer, locked, refuse_unless},
+    session,
+};
+use crate::{
+    decide::step::CutoverStep,
+    model::{DatabaseName, name::literal},
+    sql::error::guard,
+};
+
+/// Recovery also upgrades a database of an older version, and undoes its open transactions.
+const RECOVERY_SECONDS: u64 = 12 * 3_600;
+
+pub(super) fn batches(
+    step: &CutoverStep,
+    database: &DatabaseName,
+    epoch: u64,
+    context: &Context<'_>,
+) -> Vec<Batch> {
+    let group = context.group.name.quoted();
+    let quoted = database.quoted();
+    let epoch = epoch_not_newer(&context.group.name, epoch);
+    let unmark = format!("DELETE {};", mark(database));
+    let is_fenced = format!(
+        "EXISTS (SELECT 1 FROM sys.server_triggers AS t WHERE t.name = {} AND t.is_disabled = 0)",
+        literal(FENCE)
+    );
+    match step {
+        // It takes no lock, because an election must not wait for it.
+        CutoverStep::RecoverRestored { keep_cdc, enable_broker } => {
+            let lines = [
+                epoch,
+                only_restored(database, &format!("d.state = 1 AND {is_fenced}")),
+                session::kill_all(&session::foreign()),
+                database::recover(database, *keep_cdc, *enable_broker),
+            ];
+            vec![Batch::new(RunAs::Admin, lines.join("\n")).within(RECOVERY_SECONDS)]
+        }
+        CutoverStep::AddRestored { backs_up_first } => {
+            // People often set the first two on a source that they are about to leave.
+            let options = [
+                ("user_access", "MULTI_USER"),
+                ("is_read_only", "READ_WRITE"),
+                ("is_auto_close_on", "AUTO_CLOSE OFF"),
+            ];
+            let options = options.map(|(column, option)| {
+                let differs = is(database, &format!("d.{column} <> 0"));
+                format!("IF {differs}\n    ALTER DATABASE {quoted} SET {option} WITH ROLLBACK IMMEDIATE;")
+            });
+            let add = format!("ALTER AVAILABILITY GROUP {group} ADD DATABASE {quoted};");
+            let mut batches = vec![
+                Batch::new(RunAs::Admin, format!("{epoch}\n{}", options.join("\n"))).within(60),
+                Batch::new(RunAs::Admin, database::set_owner(database, ADMIN)).within(60),
+            ];
+            batches.extend(backs_up_first.then(|| database::chain(database)));
+            batches.push(Batch::new(RunAs::Admin, format!("{epoch}\n{add}")).within(60));
+            batches.push(Batch::new(RunAs::Admin, unmark));
+            batches
+        }
+        CutoverStep::JoinRestored => {
+            let join = format!("ALTER DATABASE {quoted} SET HADR AVAILABILITY GROUP = {group};");
+            let lines = [epoch, only_restored(database, "d.state = 1"), join, unmark];
+            vec![locked(RunAs::Admin, &lines).within(30)]
+        }
+        CutoverStep::CheckpointRestored => vec![database::checkpoint(database)],
+        CutoverStep::DropRestored(_) => {
+            let guards =
+                vec![epoch, only_restored(database, &format!("(d.state = 1 OR {is_fenced})"))];
+            vec![drop_after(guards, database), Batch::new(RunAs::Admin, unmark)]
+        }
+    }
+}
+
+fn only_restored(database: &DatabaseName, state: &str) -> String {
+    let is_unchanged = is(database, &format!("d.replica_id IS NULL AND {state}"));
+    let changed = format!("database {database} has changed since it was restored");
+    let foreign = format!("Quorate did not restore this {database}. To fix: drop or rename it");
+    [
+        refuse_unless(&is_unchanged, guard::CHANGED, &changed),
+        refuse_unless(&format!("EXISTS (SELECT 1 {})", mark(database)), guard::TAKEN, &foreign),
+    ]
+    .join("\n")
+}

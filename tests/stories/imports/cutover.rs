@@ -1,0 +1,157 @@
+//! From the last backup to a group that takes writes.
+
+use super::*;
+use crate::recovery::{self, burn, protected};
+
+#[tokio::test(start_paused = true)]
+async fn a_live_database_moves_in_without_seeding_and_survives_a_failover_at_once() {
+    let (stage, source) = prepare(joining(importing(recovery::setup(5701)))).await;
+    for kind in ["FULL", "LOG", "FULL", "LOG", "DIFF", "LOG"] {
+        source.backup(kind).await;
+    }
+    stage.change(|spec| spec["importFrom"]["enableBroker"] = true.into());
+    names(&stage, "Following", "waiting for a tail-log backup").await;
+    source.run("ALTER DATABASE orders ADD FILE (NAME = more, FILENAME = N'E:\\more.ndf')").await;
+    source.backup("FULL").await;
+    has_restored(&stage, &source.backup("LOG").await, 10).await;
+    says(&stage, "Ready", "Importing", 30).await;
+    says(&stage, "Recoverable", "BackupPaused", 0).await;
+    assert!(stage.metrics("operator").contains("quorate_import_lag_seconds{"));
+
+    source.run("ALTER DATABASE orders SET SINGLE_USER WITH ROLLBACK IMMEDIATE").await;
+    source.backup("TAIL").await;
+    let message = says(&stage, "Imported", "Imported", 20).await;
+    stage.check(message.contains("no commit was left behind"), &message);
+    assert!(!source.write().await && !was_seeded(&stage).await);
+    assert_eq!(
+        count(&stage, "orders-0", "sys.databases WHERE name = N'orders' AND is_broker_enabled = 1")
+            .await,
+        1
+    );
+    assert_eq!(count(&stage, "orders-2", "sys.credentials").await, 0);
+    stage.freeze("orders-0");
+    stage.routed_elsewhere("orders-0", seconds(60)).await;
+    stage.thaw("orders-0");
+    stage.writes_rows(1).await;
+    arrives(&stage).await;
+    says(&stage, "Recoverable", "Continuous", 120).await;
+    assert!(stage.events("CopyDropped").is_empty() && stage.events("Imported").len() == 1);
+    stage.change(|spec| drop(spec.as_object_mut().unwrap().remove("importFrom")));
+    stage.rests().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_engine_that_refuses_restored_copies_gets_them_by_seeding_before_any_write() {
+    let (stage, source) = following(importing(Setup::new(5702))).await;
+    source.backup("TAIL").await;
+    names(&stage, "CuttingOver", "seeding takes long").await;
+    assert!(stage.rows_on("orders-0").await.is_err());
+    arrives(&stage).await;
+    assert!(was_seeded(&stage).await && stage.events("CopyDropped").len() == 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rehearsal_says_what_it_lacks_and_its_volumes_are_not_taken_for_an_import() {
+    let (stage, source) = prepare(setup(5703)).await;
+    source.run("ALTER DATABASE orders SET RECOVERY SIMPLE").await;
+    source.backup("FULL").await;
+    stage.apply();
+    names(&stage, "ImportFailed", "SIMPLE recovery").await;
+    stage.change(|spec| spec["importFrom"]["cutover"] = "Now".into());
+    assert!(arrives(&stage).await.contains("later commits on the source are not included"));
+    delete_group(&stage).await;
+    stage.change(|spec| spec["importFrom"]["cutover"] = "TailLog".into());
+    names(&stage, "NothingImported", "rehearsal").await;
+    stage.becomes_ready().await;
+    stage.accounts().await;
+}
+
+async fn delete_group(stage: &Stage) {
+    stage.plane.api.remove("person", "availabilitygroups", "shop", "orders", None);
+    stage.until("gone", seconds(180), |stage| stage.plane.api.all("pods", "shop").is_empty()).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cutover_that_was_given_up_does_not_go_on_when_the_manifest_is_applied_again() {
+    let (stage, source) = following(setup(5704)).await;
+    stage.host.door().refuse("ADD DATABASE");
+    source.backup("TAIL").await;
+    names(&stage, "CuttingOver", "adding orders").await;
+    delete_group(&stage).await;
+    source.run("RESTORE DATABASE orders WITH RECOVERY").await;
+    assert!(source.write().await);
+    stage.host.door().refuse(None);
+    stage.apply();
+    says(&stage, "Stalled", "RestoreFailed", 240).await;
+    names(&stage, "ImportFailed", "unfinished cutover").await;
+    assert!(stage.rows_on("orders-0").await.is_err());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_primary_that_has_recovered_its_copy_and_loses_its_role_is_seeded() {
+    let (stage, source) = following(setup(5705)).await;
+    stage.host.door().refuse("ADD DATABASE");
+    let client = stage.client_of("orders-0", 1, seconds(1));
+    source.backup("TAIL").await;
+    names(&stage, "CuttingOver", "adding orders").await;
+    stage.ask("away", "orders-1");
+    stage.routed_elsewhere("orders-0", seconds(60)).await;
+    stage.host.door().refuse(None);
+    arrives(&stage).await;
+    client.stop().await;
+    let dropped = stage.events("CopyDropped");
+    stage.check(dropped.len() == 1 && dropped[0].contains("orders-0"), &format!("{dropped:?}"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_cutover_waits_for_every_database_and_for_one_secondary_but_not_for_both() {
+    let (stage, source) = prepare(setup(5706)).await;
+    source.create("Billing").await;
+    let billing = async |what: &str, file: &str, options: &str| {
+        source.run(&format!("BACKUP {what} Billing TO DISK = N'{file}' {options}")).await;
+        source.bucket.put(&format!("SQL1$PROD/my files/{file}"), source.bytes(file));
+    };
+    billing("DATABASE", "z", "").await;
+    source.backup("FULL").await;
+    let tail = source.backup("TAIL").await;
+    stage.change(|spec| spec["databases"] = json!([{ "name": "orders" }, { "name": "billing" }]));
+    has_restored(&stage, &tail, 180).await;
+    says(&stage, "Ready", "Importing", 60).await;
+    stage.freeze("orders-1");
+    stage.freeze("orders-2");
+    billing("LOG", "a", "WITH NORECOVERY").await;
+    stage.pass(seconds(45)).await;
+    stage.check(stage.election()["cutover"].is_null(), "one copy is not enough");
+    stage.thaw("orders-1");
+    says(&stage, "Imported", "Imported", 180).await;
+    stage.thaw("orders-2");
+    arrives(&stage).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_update_and_a_new_volume_do_not_end_the_following() {
+    let (stage, source) = following(setup(5707)).await;
+    stage.change(|spec| spec["resources"]["limits"]["memory"] = "3Gi".into());
+    stage.until("updated", seconds(600), |stage| !stage.events("UpdateCompleted").is_empty()).await;
+    stage.loses_its_volume(stage.replicas().iter().find(|it| **it != stage.primary()).unwrap());
+    has_restored(&stage, &source.backup("LOG").await, 180).await;
+    source.backup("TAIL").await;
+    arrives(&stage).await;
+    assert!(!was_seeded(&stage).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn after_a_disaster_all_replicas_are_restored_at_once_and_none_is_seeded() {
+    let (stage, _bucket) = protected(joining(recovery::setup(5708))).await;
+    let (moment, rows) = recovery::write(&stage, 1).await;
+    recovery::write(&stage, 2).await;
+    stage.pass(seconds(60)).await;
+    burn(&stage).await;
+    stage.change(|spec| spec["restoreFrom"] = json!({ "pointInTime": moment }));
+    stage.becomes_ready().await;
+    for pod in stage.replicas() {
+        assert_eq!(stage.rows_of(&pod).await, rows);
+    }
+    stage.check(!was_seeded(&stage).await, "the copies have joined");
+    assert_eq!(stage.group()["status"]["restored"]["pointInTime"], json!(moment));
+}
