@@ -13,6 +13,7 @@
 //! | [`leader`] | which of several operators may act |
 //! | [`controller`] | the reconcile loops: observe, decide, act, report |
 //! | [`backup`] | what runs in the backup pod, and in the Jobs that back up and restore |
+//! | [`assess`] | judges a server before an import, and proposes a manifest; pure |
 //! | [`telemetry`] | log, metrics, health port |
 #![warn(clippy::large_futures)]
 
@@ -21,6 +22,7 @@
 const _: Option<&str> = option_env!("QUORATE_TREE");
 
 pub mod api;
+pub mod assess;
 pub mod backup;
 pub mod cli;
 pub mod controller;

@@ -61,6 +61,7 @@ fn every_module_uses_only_those_below_it() {
         ("sql", &["model", "decide", "text"]),
         ("store", &["model", "decide", "sql"]),
         ("backup", &["model", "decide", "sql", "store", "text"]),
+        ("assess", &["api", "model", "decide", "sql"]),
         ("leader", &[]),
         ("k8s", &["model", "api", "leader"]),
         ("telemetry", &["decide"]),
@@ -72,6 +73,8 @@ fn every_module_uses_only_those_below_it() {
             "cli",
             &[
                 "api",
+                "assess",
+                "text",
                 "backup",
                 "controller",
                 "decide",
@@ -173,7 +176,7 @@ fn pure_modules_know_no_clock_no_chance_and_no_input_or_output() {
         "std::net",
     ];
     let pure = |path: &Path| {
-        matches!(module(path).as_str(), "model" | "decide" | "resources")
+        matches!(module(path).as_str(), "model" | "decide" | "resources" | "assess")
             || path.ends_with("leader/rules.rs")
     };
     let pure: Vec<_> = sources("src").into_iter().filter(|(path, _)| pure(path)).collect();

@@ -1,6 +1,7 @@
 //! The command line: its commands and their exit codes. Commands that run in containers exist on
 //! Unix only.
 
+pub mod assess;
 pub mod change;
 mod cluster;
 pub mod connect;

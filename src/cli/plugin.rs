@@ -1,7 +1,7 @@
 //! The commands of `kubectl quorate`, which people run on their own machine.
 
 use super::{
-    Exit, change,
+    Exit, assess, change,
     cluster::Cluster,
     connect, deprecated,
     exit::{print_answer, print_cluster_answer},
@@ -115,6 +115,11 @@ pub enum PluginCommand {
         #[command(flatten)]
         cluster: Cluster,
     },
+    /// Check whether a server's databases can move here, and print a manifest that imports them
+    ///
+    /// It only reads, and needs no cluster. Exits with 3 if something will not work or could not be
+    /// checked.
+    Assess(assess::AssessArguments),
     /// Approve a step of a staged upgrade
     Approve {
         /// The RollingUpgrade
@@ -202,6 +207,7 @@ impl PluginCommand {
                 false => cluster.with(|session| failover::failover(session, &group, to)),
             }),
             Self::Force { group, to, accept, cluster, .. } => force(&group, to, accept, &cluster),
+            Self::Assess(arguments) => return assess::run(&arguments),
             Self::Card(it) => it.cluster.with(|session| twin::card(session, &it.group)),
             Self::Pause(it) => {
                 paragraph(it.cluster.with(|session| change::pause(session, &it.group, true)))

@@ -299,10 +299,19 @@ impl Session {
         target: &Target,
         answers: &Budget,
     ) -> Result<Self, Error> {
+        Self::open_with(config(target), dialer, target, answers).await
+    }
+
+    pub(super) async fn open_with(
+        config: Config,
+        dialer: &dyn Dial,
+        target: &Target,
+        answers: &Budget,
+    ) -> Result<Self, Error> {
         let wire = dial(dialer, target, answers).await?;
         // The driver's future takes 17 KiB. Without a box, every future that may connect would be
         // as large.
-        let connecting = Box::pin(Client::connect(config(target), wire.clone().compat_write()));
+        let connecting = Box::pin(Client::connect(config, wire.clone().compat_write()));
         let client = connecting.await.map_err(error::while_connecting)?;
         Ok(Self { client, wire, target: target.clone() })
     }
@@ -325,7 +334,7 @@ impl Session {
         Ok(())
     }
 
-    async fn run(&mut self, batch: &str) -> Result<Vec<Vec<Row>>, Error> {
+    pub(super) async fn run(&mut self, batch: &str) -> Result<Vec<Vec<Row>>, Error> {
         self.wire.lock().left = LARGEST_ANSWER;
         let answer = self.read(batch).await;
         self.wire.lock().held.iter_mut().for_each(AnswerSize::end);
@@ -364,12 +373,18 @@ async fn dial(dialer: &dyn Dial, target: &Target, answers: &Budget) -> Result<Sh
     Ok(SharedStream::new(Limited { stream, left: LARGEST_ANSWER, held: Some(answers.held()) }))
 }
 
-fn config(target: &Target) -> Config {
+pub(super) fn config(target: &Target) -> Config {
+    let mut config = without_authorities(target);
+    config.trust_cert_ca_bundle(crate::text::certificates(&target.authorities).into_bytes());
+    config
+}
+
+/// It trusts only the authorities of the operating system.
+pub(super) fn without_authorities(target: &Target) -> Config {
     let mut config = Config::new();
     config.host(&target.host);
     config.port(target.port);
     config.encryption(EncryptionLevel::Required);
-    config.trust_cert_ca_bundle(crate::text::certificates(&target.authorities).into_bytes());
     config.hostname_in_certificate(&target.host);
     config.authentication(AuthMethod::sql_server(&target.login, target.password.reveal()));
     config.application_name(target.program);

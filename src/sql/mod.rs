@@ -2,6 +2,7 @@
 //! checks its own conditions, errors sorted by what the caller may do next, and the runner of
 //! upgrade scripts.
 
+pub mod assess;
 pub mod backup;
 mod catalog;
 pub mod connect;

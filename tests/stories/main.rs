@@ -13,6 +13,7 @@ mod stage;
 mod world;
 
 mod api_server;
+mod assess;
 mod backups;
 mod blocked;
 mod busy;

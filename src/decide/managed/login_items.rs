@@ -38,7 +38,7 @@ fn part(object: &ServerObject) -> Option<String> {
     })
 }
 
-pub(super) fn split(principals: &Principals) -> Items {
+pub fn split(principals: &Principals) -> Items {
     let mut objects = Vec::new();
     for (login, facts) in &principals.logins {
         objects.push(ServerObject::Login(

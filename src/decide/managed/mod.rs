@@ -5,7 +5,7 @@ mod certificate;
 mod difference;
 pub mod job;
 mod login;
-mod login_items;
+pub mod login_items;
 pub mod principal;
 mod routing;
 mod script;

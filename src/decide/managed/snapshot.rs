@@ -200,7 +200,7 @@ fn set(entries: &mut Entries, key: &str, item: Option<&Item>, version: EntryVers
     match item {
         _ if is_alike(wanted(entries, key), item) => {}
         Some(item) => {
-            entries.insert(key.into(), Entry { version, item: item.clone(), is_dropped: false });
+            entries.insert(key.into(), Entry::new(version, item.clone()));
         }
         None => entries.get_mut(key).into_iter().for_each(|entry| entry.drop_at(version)),
     }
@@ -307,7 +307,7 @@ mod tests {
     }
 
     fn entry((serial, state): (u64, Option<bool>)) -> (String, Entry) {
-        ("j".into(), Entry { version: (1, serial), item: job(state), is_dropped: state.is_none() })
+        ("j".into(), Entry { is_dropped: state.is_none(), ..Entry::new((1, serial), job(state)) })
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! What a group knows of its logins or jobs. Every replica with data stores a copy.
 
-use super::{Hidden, LoginFacts, Membership, Permission};
+use super::{Hidden, LoginFacts, Membership, ObjectKind, Permission};
 use crate::model::{LoginName, name::is_same};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -53,6 +53,9 @@ pub struct Entry {
     pub version: EntryVersion,
     pub item: Item,
     pub is_dropped: bool,
+    /// Whether it came from the Secret of an import, so that the next version of that may drop it.
+    #[serde(default)]
+    pub is_imported: bool,
 }
 
 pub type Entries = BTreeMap<String, Entry>;
@@ -70,13 +73,22 @@ pub struct StoredSnapshot {
 }
 
 impl Entry {
+    pub fn new(version: EntryVersion, item: Item) -> Self {
+        Self { version, item, is_dropped: false, is_imported: false }
+    }
+
     pub fn wanted(&self) -> Option<&Item> {
         (!self.is_dropped).then_some(&self.item)
     }
 
     pub fn drop_at(&mut self, version: EntryVersion) {
         if !self.is_dropped {
-            *self = Self { version, item: self.item.object.clone().into(), is_dropped: true };
+            *self = Self {
+                version,
+                item: self.item.object.clone().into(),
+                is_dropped: true,
+                is_imported: false,
+            };
         }
     }
 }
@@ -135,3 +147,6 @@ impl fmt::Display for ServerObject {
         }
     }
 }
+
+/// The logins and the jobs of the server that a group imports from.
+pub type ImportedObjects = BTreeMap<ObjectKind, Items>;

@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 /// Bytes in a snapshot. The rest of its room is for names, versions and dropped jobs.
 const ALL_DEFINITIONS: usize = 1_500_000;
 
-pub(super) fn query() -> String {
+pub fn query() -> String {
     let steps = STEP.join(", s.");
     let schedules = SCHEDULE.join(", s.");
     format!(
@@ -39,7 +39,7 @@ SELECT s.session_id FROM sys.dm_exec_sessions AS s WHERE s.program_name LIKE N'S
     )
 }
 
-pub(super) fn read(answer: &Answer) -> Result<AgentJobs, String> {
+pub fn read(answer: &Answer) -> Result<AgentJobs, String> {
     if answer.len() != 5 {
         return Err("unexpected response".into());
     }

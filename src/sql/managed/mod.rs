@@ -1,7 +1,8 @@
 //! Reads settings, keys, logins, jobs and routing, as the administrator.
 
 pub mod certificate;
-mod job;
+pub mod imported;
+pub(super) mod job;
 pub mod login;
 mod routing;
 mod setting;

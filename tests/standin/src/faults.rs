@@ -237,6 +237,10 @@ pub struct Switches {
     /// Each user database has memory-optimized data of this size. `sys.master_files` shows 0 for
     /// its container (SQL Server docs, that view, column `size`). A restore needs room for it.
     pub container_bytes: i64,
+    /// The catalog shows what a server on Windows can have: an Agent alert, and in each user
+    /// database a FILESTREAM filegroup, an UNSAFE assembly, a queue and full-text indexes (SQL
+    /// Server docs, the pages of those views). Windows logins can be created. None of them works.
+    pub shows_windows_features: bool,
     /// How long the first start with another collation rebuilds the system databases
     /// (microsoft/mssql-docker issue 219).
     pub collation_change_takes: Duration,
@@ -452,6 +456,7 @@ const DEFAULTS: Switches = Switches {
     older_builds_start: true,
     free_bytes: 16 << 30,
     container_bytes: 0,
+    shows_windows_features: false,
     collation_change_takes: Duration::from_secs(10),
     older_builds_suspend: true,
     older_builds_refused: true,

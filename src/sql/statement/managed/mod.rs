@@ -1,7 +1,7 @@
 //! Turns changes of settings, keys, logins, jobs and routing into T-SQL.
 
 pub mod certificate;
-pub(in crate::sql) mod job;
+pub mod job;
 pub(in crate::sql) mod login;
 mod principal;
 mod routing;

@@ -31,34 +31,48 @@ pub struct SnapshotDocument {
     entries: BTreeMap<String, (EntryVersion, ServerObject, Option<String>)>,
     pending: BTreeSet<String>,
     was_primary: bool,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    imported: BTreeSet<String>,
 }
 
 /// No error quotes the document.
 pub(in crate::sql) fn decode(serial: i64, text: &str) -> Result<StoredSnapshot, String> {
     let json = serde_json::from_str(text).unwrap_or_default();
     format::check(&json).map_err(|too_new| format!("their record {too_new}"))?;
-    let SnapshotDocument { entries, pending, was_primary } =
-        serde_json::from_value(json).map_err(|_| {
+    let SnapshotDocument { entries, pending, was_primary, imported } = serde_json::from_value(json)
+        .map_err(|_| {
             "their row in master.dbo.quorate_objects is damaged. To fix: delete it; if this is the \
              primary, first delete that row on the secondaries"
         })?;
     let entries = entries.into_iter().map(|(key, (version, object, secret))| {
         let is_dropped = secret.is_none();
         let item = Item { object, secret: Hidden::new(secret.unwrap_or_default()) };
-        (key, Entry { version, item, is_dropped })
+        let is_imported = imported.contains(&key);
+        (key, Entry { version, item, is_dropped, is_imported })
     });
     Ok(StoredSnapshot { serial, entries: entries.collect(), pending, was_primary })
 }
 
-pub(super) fn store(kind: ObjectKind, snapshot: &StoredSnapshot) -> Result<String, Unbuildable> {
-    let StoredSnapshot { serial, entries, pending, was_primary } = snapshot.clone();
+pub(in crate::sql) fn encode(snapshot: StoredSnapshot) -> String {
+    let StoredSnapshot { entries, pending, was_primary, .. } = snapshot;
+    let imported =
+        entries.iter().filter(|(_, it)| it.is_imported).map(|(key, _)| key.clone()).collect();
     let entries = entries.into_iter().map(|(key, entry)| {
         let secret = entry.wanted().map(|item| item.secret.reveal().into());
         (key, (entry.version, entry.item.object, secret))
     });
-    let document =
-        format::versioned(&SnapshotDocument { entries: entries.collect(), pending, was_primary })
-            .to_string();
+    format::versioned(&SnapshotDocument {
+        entries: entries.collect(),
+        pending,
+        was_primary,
+        imported,
+    })
+    .to_string()
+}
+
+pub(super) fn store(kind: ObjectKind, snapshot: &StoredSnapshot) -> Result<String, Unbuildable> {
+    let serial = snapshot.serial;
+    let document = encode(snapshot.clone());
     if document.encode_utf16().count() > LONGEST {
         return Err(Unbuildable::TooLong("their record, with more than 2 million characters,"));
     }

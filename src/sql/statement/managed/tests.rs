@@ -23,8 +23,12 @@ fn texts(word: &str) -> Vec<String> {
         "schedules": [{ "name": word, "freq_type": 4 }],
         "has_server": true,
     });
-    let entry =
-        Entry { version: (1, 2), item: ServerObject::Role(name()).into(), is_dropped: false };
+    let entry = Entry {
+        version: (1, 2),
+        item: ServerObject::Role(name()).into(),
+        is_dropped: false,
+        is_imported: false,
+    };
     let store = |serial| StoreSnapshot {
         kind: ObjectKind::Logins,
         snapshot: StoredSnapshot {

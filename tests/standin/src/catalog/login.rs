@@ -382,14 +382,30 @@ impl Data {
             if self.login(name).is_some() {
                 continue;
             }
-            let mut sid = vec![1, parts.len() as u8, 0, 0, 0, 0, 0, 5];
-            sid.extend(parts.iter().flat_map(|part| part.to_le_bytes()));
-            let id = self.id();
-            let login = Login { kind, ..Login::new(name, id, sid, self.created) };
-            self.logins.insert(name.to_lowercase(), login);
+            let id = self.add_windows_login(name, kind, parts);
             self.role_members.entry(3).or_default().insert(id);
-            self.permissions.push(super::Permission::new(id, "CONNECT SQL", On::Server));
         }
+    }
+
+    pub fn add_domain_login(&mut self, name: &str) -> SqlResult<()> {
+        if self.login(name).is_some() {
+            let text = format!("The server principal '{name}' already exists.");
+            return Err(Message::new(15_025, 16, text));
+        }
+        let account = self.id().unsigned_abs();
+        self.add_windows_login(name, LoginKind::Windows, &[21, 1, 1, 1, account]);
+        Ok(())
+    }
+
+    /// `parts` are the subauthorities of its SID. Returns its id.
+    fn add_windows_login(&mut self, name: &str, kind: LoginKind, parts: &[u32]) -> i32 {
+        let mut sid = vec![1, parts.len() as u8, 0, 0, 0, 0, 0, 5];
+        sid.extend(parts.iter().flat_map(|part| part.to_le_bytes()));
+        let id = self.id();
+        let login = Login { kind, ..Login::new(name, id, sid, self.created) };
+        self.logins.insert(name.to_lowercase(), login);
+        self.permissions.push(super::Permission::new(id, "CONNECT SQL", On::Server));
+        id
     }
 
     /// Ids of the server roles of a login, including `public`.

@@ -53,6 +53,9 @@ pub struct Schema {
     pub schemas: Vec<(String, i32)>,
     /// The names of its DDL triggers.
     pub triggers: Vec<String>,
+    /// The name and the text of each procedure.
+    pub procedures: Vec<(String, String)>,
+    pub has_master_key: bool,
 }
 
 fn failed(error: rusqlite::Error) -> Message {
@@ -101,16 +104,20 @@ impl Schema {
         }
         if own {
             let mut statement =
-                connection.prepare_cached("SELECT name FROM `~modules` WHERE kind = 'P'")?;
-            let names = statement
-                .query_map([], |row| row.get(0))?
-                .collect::<rusqlite::Result<Vec<String>>>()?;
-            let procedure = |name| ObjectInfo { name, kind: 'P', columns: vec![] };
-            schema.objects.extend(names.into_iter().map(procedure));
-            let mut statement =
-                connection.prepare_cached("SELECT name FROM `~modules` WHERE kind = 'T'")?;
-            schema.triggers =
-                statement.query_map([], |row| row.get(0))?.collect::<rusqlite::Result<_>>()?;
+                connection.prepare_cached("SELECT name, kind, text FROM `~modules`")?;
+            let mut rows = statement.query([])?;
+            while let Some(row) = rows.next()? {
+                let name: String = row.get(0)?;
+                match row.get::<_, String>(1)?.as_str() {
+                    "P" => {
+                        schema.procedures.push((name.clone(), row.get(2)?));
+                        schema.objects.push(ObjectInfo { name, kind: 'P', columns: vec![] });
+                    }
+                    "T" => schema.triggers.push(name),
+                    "K" => schema.has_master_key = true,
+                    _ => {}
+                }
+            }
             let mut statement =
                 connection.prepare_cached("SELECT name, owner FROM `~schemas` ORDER BY name")?;
             let rows = statement.query_map([], |row| Ok((row.get(0)?, row.get(1)?)))?;

@@ -9,6 +9,7 @@ mod backups;
 mod cluster;
 mod connections;
 mod databases;
+mod features;
 mod group_databases;
 mod groups;
 pub mod headers;
@@ -82,6 +83,7 @@ fn all() -> impl Iterator<Item = &'static View> {
         principals::VIEWS,
         server::VIEWS,
         options::VIEWS,
+        features::VIEWS,
         sessions::VIEWS,
         triggers::VIEWS,
         objects::VIEWS,

@@ -30,6 +30,12 @@ pub(super) const VIEWS: &[View] = &[
     View { key: "sys.views", columns: object_columns!(), permission: None, rows: views },
     View { key: "sys.procedures", columns: object_columns!(), permission: None, rows: procedures },
     View {
+        key: "sys.sql_modules",
+        columns: "object_id int, definition nvarchar(max)",
+        permission: None,
+        rows: modules,
+    },
+    View {
         key: "sys.columns",
         columns: "object_id int, name sysname, column_id int, system_type_id tinyint, \
                   user_type_id int, max_length smallint, precision tinyint, scale tinyint, \
@@ -141,6 +147,12 @@ fn views(state: &State, database: &str) -> Rows {
 
 fn procedures(state: &State, database: &str) -> Rows {
     of_kind(state, database, "P")
+}
+
+/// SQL Server docs, "sys.sql_modules". Only procedures are listed, with parameters and body.
+fn modules(state: &State, database: &str) -> Rows {
+    let all = state.described.get(database).into_iter().flat_map(|it| &it.schema.procedures);
+    all.map(|(name, body)| vec![int(object_id(name)), text(body)]).collect()
 }
 
 fn columns(state: &State, database: &str) -> Rows {

@@ -261,12 +261,16 @@ fn certificates(state: &State, database: &str) -> Rows {
 }
 
 fn symmetric_keys(state: &State, database: &str) -> Rows {
-    if database != "master" || !sees_master(state) {
+    if !sees_master(state) {
         return vec![];
     }
+    let has_key = match database {
+        "master" => state.data.master_key,
+        _ => state.described.get(database).is_some_and(|it| it.schema.has_master_key),
+    };
     let names = [
-        ("##MS_DatabaseMasterKey##", 101_i32, state.data.master_key),
-        ("##MS_ServiceMasterKey##", 102, true),
+        ("##MS_DatabaseMasterKey##", 101_i32, has_key),
+        ("##MS_ServiceMasterKey##", 102, database == "master"),
     ];
     let present = names.into_iter().filter(|(_, _, present)| *present);
     present

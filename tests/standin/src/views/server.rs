@@ -28,6 +28,12 @@ pub(super) const VIEWS: &[View] = &[
         rows: servers,
     },
     View {
+        key: "sys.linked_logins",
+        columns: "server_id int, local_principal_id int, uses_self_credential bit",
+        permission: None,
+        rows: linked_logins,
+    },
+    View {
         key: "sys.messages",
         columns: "message_id int, language_id smallint, severity tinyint, is_event_logged bit, \
                   text nvarchar(2048)",
@@ -76,6 +82,12 @@ fn servers(state: &State, _: &str) -> Rows {
         ]
     });
     std::iter::once(own).chain(linked).collect()
+}
+
+/// A new linked server maps every login to itself (SQL Server docs, "sp_addlinkedsrvlogin").
+fn linked_logins(state: &State, _: &str) -> Rows {
+    let ids = 0..=state.data.linked_servers.len() as i64;
+    ids.map(|id| vec![int(id), int(0), Value::Bit(true)]).collect()
 }
 
 fn messages(_: &State, _: &str) -> Rows {

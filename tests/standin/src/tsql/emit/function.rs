@@ -51,6 +51,7 @@ const STATE: &[(&str, Option<SqlType>)] = &[
     ("is_rolemember", Some(SqlType::Int)),
     ("fn_hadr_is_primary_replica", Some(SqlType::Bit)),
     ("host_name", Some(SqlType::NVarChar(128))),
+    ("current_timezone_id", Some(SqlType::VarChar(256))),
     ("app_name", Some(SqlType::NVarChar(128))),
     ("program_name", Some(SqlType::NVarChar(128))),
     ("xact_state", Some(SqlType::SmallInt)),

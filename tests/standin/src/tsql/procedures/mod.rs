@@ -89,7 +89,7 @@ impl Session {
             "sp_reset_connection" | "xp_logevent" => Ok((0, Outputs::new())),
             // Nothing is configured in a registry, so the variable for the value does not change.
             // Management Studio's library reads NULL as "not configured".
-            "xp_instance_regread" => Ok((0, Outputs::new())),
+            "xp_instance_regread" | "xp_regread" => Ok((0, Outputs::new())),
             other if parameters_of(other).is_empty() => {
                 self.own_procedure(name, parameters, out).await
             }

@@ -45,7 +45,12 @@ impl Session {
                 self.check_hash(options)?;
                 catalog.create_login(name, options, now)
             }
-            SecurityStatement::CreateWindowsLogin(name) => Err(login::not_in_directory(name)),
+            SecurityStatement::CreateWindowsLogin(name) => {
+                if !(server.instance.faults().get().shows_windows_features && self.is_sysadmin()) {
+                    return Err(login::not_in_directory(name));
+                }
+                catalog.change(|data| data.add_domain_login(name))
+            }
             SecurityStatement::CreateExternalLogin => Err(login::no_provider(server.major())),
             SecurityStatement::DropServerRole(name) => {
                 self.need_server("ALTER ANY SERVER ROLE", || cannot("drop", "server role", name))?;

@@ -83,6 +83,9 @@ impl State {
                 _ => Lite::Null,
             },
             "host_name" => text(&self.host),
+            // SQL Server docs, "CURRENT_TIMEZONE_ID". What Linux reports for TZ is not verified, so
+            // this is the worse answer.
+            "current_timezone_id" if self.server.major() >= 16 => text("UTC"),
             "app_name" | "program_name" => text(&self.application),
             "xact_state" => Lite::Integer(self.xact_state),
             "scope_identity" => self.identity.map_or(Lite::Null, Lite::Integer),

@@ -117,3 +117,31 @@ async fn a_view_is_made_with_its_permission_and_read_with_one_on_it_alone() {
     run(&mut session, "GRANT CREATE VIEW TO app").await.fine();
     run(&mut app, "CREATE VIEW own AS SELECT id FROM v").await.fine();
 }
+
+#[tokio::test]
+async fn the_catalog_tells_built_in_objects_from_those_of_users() {
+    let (server, mut session) = with_tables().await;
+    run(&mut session, "CREATE PROCEDURE p AS SELECT 42").await.fine();
+    run(&mut session, "CREATE MASTER KEY ENCRYPTION BY PASSWORD = N'Some-word-1'").await.fine();
+    run(&mut session, "EXEC sp_addlinkedserver N'hr'").await.fine();
+    for (rows, usual, on_windows) in [
+        ("sys.sql_modules WHERE definition LIKE N'%42%'", "1", "1"),
+        ("sys.symmetric_keys", "1", "1"),
+        ("sys.linked_logins WHERE server_id = 1 AND uses_self_credential = 1", "1", "1"),
+        ("sys.filegroups", "1", "2"),
+        ("sys.assemblies WHERE permission_set = 3", "1", "2"),
+        ("sys.service_queues", "3", "4"),
+        ("sys.fulltext_indexes", "0", "2"),
+        ("msdb.dbo.sysalerts", "0", "1"),
+    ] {
+        for (is_shown, count) in [(false, usual), (true, on_windows)] {
+            server.instance.faults().set(|it| it.shows_windows_features = is_shown);
+            let query = format!("SELECT COUNT(*) FROM {rows}");
+            assert_eq!(run(&mut session, &query).await.row(), [count], "{rows}");
+        }
+    }
+    assert_eq!(run(&mut session, "SELECT CURRENT_TIMEZONE_ID()").await.row(), ["UTC"]);
+    let read =
+        "DECLARE @v sysname; EXEC xp_regread N'a', N'b', N'c', @v OUTPUT; SELECT ISNULL(@v, N'-')";
+    assert_eq!(run(&mut session, read).await.row(), ["-"]);
+}

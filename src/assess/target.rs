@@ -1,0 +1,151 @@
+//! The group that a server's databases can move to: its name, version, edition and store.
+
+use super::{
+    findings::{
+        Findings,
+        Heading::{Blocked, Manual, Unknown},
+    },
+    location::BackupLocation,
+};
+use crate::{
+    api::{parse::LONGEST_NAME, v1alpha1::availability_group::Edition},
+    sql::assess::{SourceDatabase, SourceServer},
+};
+
+/// The year in an image's tag, with its major version.
+const YEARS: [(&str, u32); 4] = [("2017", 14), ("2019", 15), ("2022", 16), ("2025", 17)];
+/// The limit of `spec.databases`.
+const MOST_DATABASES: usize = 100;
+
+/// What is not chosen follows from the source.
+#[derive(Default)]
+pub struct Choices {
+    pub name: Option<String>,
+    pub namespace: Option<String>,
+    pub image: Option<String>,
+    pub edition: Option<Edition>,
+    pub location: Option<BackupLocation>,
+}
+
+pub struct NewGroup<'a> {
+    pub name: String,
+    pub namespace: Option<String>,
+    pub image: String,
+    pub edition: Edition,
+    pub is_basic: bool,
+    pub location: BackupLocation,
+    pub databases: &'a [SourceDatabase],
+}
+
+impl NewGroup<'_> {
+    pub fn has(&self, database: &str) -> bool {
+        self.databases.iter().any(|it| it.name == database)
+    }
+}
+
+pub fn choose<'a>(
+    source: &'a SourceServer,
+    choices: &Choices,
+    findings: &mut Findings,
+) -> NewGroup<'a> {
+    let edition = choices.edition.unwrap_or_else(|| edition(source, findings));
+    let is_basic = matches!(edition, Edition::Standard | Edition::StandardDeveloper);
+    let (most, limit) = match is_basic {
+        true => (1, "A group of edition Standard holds one database"),
+        false => (MOST_DATABASES, "A group holds 100 databases"),
+    };
+    let (databases, others) = source.databases.split_at(most.min(source.databases.len()));
+    findings.about(
+        Blocked,
+        &format!("{limit}, so the manifest lacks"),
+        others.iter().map(|it| &it.name),
+        "make several groups, and run this with --database for each",
+    );
+    let location =
+        choices.location.clone().or_else(|| BackupLocation::of_history(source, databases));
+    let location = location.unwrap_or_else(|| {
+        findings.add(
+            Manual,
+            "The backups are not known to be in one bucket, so importFrom.store is only an \
+             example. To fix: back up or copy them to a bucket, and pass it as --store",
+        );
+        BackupLocation::example(source.major() < 16)
+    });
+    let tag = match source.major() {
+        15 if location.is_azure => "2019-CU32-ubuntu-20.04",
+        ..=16 => "2022-CU22-ubuntu-22.04",
+        _ => "2025-CU1-ubuntu-24.04",
+    };
+    let image =
+        choices.image.clone().unwrap_or_else(|| format!("mcr.microsoft.com/mssql/server:{tag}"));
+    check_version(source, &image, findings);
+    let name = choices.name.clone().unwrap_or_else(|| match databases {
+        [only] => object_name(&only.name),
+        _ => object_name(&source.name),
+    });
+    NewGroup {
+        name,
+        namespace: choices.namespace.clone(),
+        image,
+        edition,
+        is_basic,
+        location,
+        databases,
+    }
+}
+
+/// The nearest name that Kubernetes accepts.
+pub fn object_name(text: &str) -> String {
+    let words = text.split(|c: char| !c.is_ascii_alphanumeric()).filter(|it| !it.is_empty());
+    let name = Vec::from_iter(words).join("-").to_lowercase();
+    let prefix = if name.starts_with(|c: char| c.is_ascii_alphabetic()) { "" } else { "db-" };
+    let name = format!("{prefix}{name}");
+    format!("{name:.LONGEST_NAME$}").trim_end_matches('-').into()
+}
+
+fn edition(source: &SourceServer, findings: &mut Findings) -> Edition {
+    let known = [
+        ("Standard Developer", Edition::StandardDeveloper),
+        ("Developer", Edition::Developer),
+        ("Evaluation", Edition::Evaluation),
+        ("Standard", Edition::Standard),
+        ("Core-based", Edition::EnterpriseCore),
+        ("Enterprise", Edition::Enterprise),
+    ];
+    if let Some((_, edition)) = known.iter().find(|(word, _)| source.edition.contains(word)) {
+        return *edition;
+    }
+    findings.about(
+        Manual,
+        "A group cannot have this edition, so the manifest says Standard",
+        [&source.edition],
+        "check your licence, or pass --edition",
+    );
+    Edition::Standard
+}
+
+fn check_version(source: &SourceServer, image: &str, findings: &mut Findings) {
+    let name = image.split('@').next().and_then(|it| it.rsplit('/').next()).unwrap_or_default();
+    let (_, tag) = name.split_once(':').unwrap_or_default();
+    let major = YEARS.iter().find(|(year, _)| tag.split(['-', '.', '_']).next() == Some(year));
+    // Azure SQL reports version 12, whatever its files have.
+    let (heading, fact, remedy) = match major.filter(|_| !source.edition.contains("Azure")) {
+        None => (
+            Unknown,
+            "The versions of source and image cannot be compared",
+            "make sure that the image can restore the source's backups",
+        ),
+        Some((_, major)) if *major < source.major() => (
+            Blocked,
+            "The source is newer than the image, which cannot restore its backups",
+            "pass a newer --image",
+        ),
+        Some((_, major)) if *major > source.major() => (
+            Manual,
+            "The cutover upgrades the databases, and the source cannot restore them again",
+            "rehearse with cutover Now, and test your applications",
+        ),
+        Some(_) => return,
+    };
+    findings.about(heading, fact, [format!("{} and {image}", source.version)], remedy);
+}

@@ -1,0 +1,169 @@
+//! What is asked of a server. Each topic is a batch of its own, so that one that a version or a
+//! login cannot answer costs no other. The syntax is that of SQL Server 2008.
+
+use crate::model::name::{bracket, literal};
+
+/// Its text follows "could not read".
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::Display, strum::VariantArray,
+)]
+pub enum Topic {
+    #[strum(to_string = "the time zone")]
+    TimeZone,
+    #[strum(to_string = "processors and memory")]
+    Hardware,
+    #[strum(to_string = "server options")]
+    Options,
+    #[strum(to_string = "linked servers")]
+    LinkedServers,
+    #[strum(to_string = "Windows logins")]
+    DirectoryLogins,
+    #[strum(to_string = "job steps")]
+    JobSteps,
+    #[strum(to_string = "Agent alerts")]
+    Alerts,
+    #[strum(to_string = "open transactions")]
+    DistributedTransactions,
+    #[strum(to_string = "objects in master")]
+    ObjectsInMaster,
+    #[strum(to_string = "file sizes")]
+    Sizes,
+    #[strum(to_string = "encryption")]
+    Encryptors,
+    #[strum(to_string = "backup history")]
+    LastBackup,
+    #[strum(to_string = "FILESTREAM")]
+    Filestream,
+    #[strum(to_string = "CLR assemblies")]
+    Assemblies,
+    #[strum(to_string = "uses of xp_cmdshell")]
+    CommandShell,
+    #[strum(to_string = "uses of distributed transactions")]
+    DistributedCode,
+    #[strum(to_string = "encrypted modules")]
+    HiddenCode,
+    #[strum(to_string = "full-text indexes")]
+    FullText,
+    #[strum(to_string = "the master key")]
+    MasterKey,
+    #[strum(to_string = "Service Broker queues")]
+    Queues,
+}
+
+pub(super) const SERVER: &str = "\
+SELECT CAST(SERVERPROPERTY('ServerName') AS nvarchar(128)) AS name, CAST(SERVERPROPERTY('ProductVersion') AS nvarchar(128)) AS version,
+    CAST(SERVERPROPERTY('Edition') AS nvarchar(128)) AS edition, CAST(SERVERPROPERTY('Collation') AS nvarchar(128)) AS collation_name,
+    IS_SRVROLEMEMBER(N'sysadmin') AS is_sysadmin, DATEDIFF(second, GETUTCDATE(), GETDATE()) AS ahead;
+SELECT d.name, d.state_desc, d.recovery_model_desc, d.is_trustworthy_on, d.is_published, d.is_merge_published, d.is_cdc_enabled, d.is_broker_enabled, d.is_read_only
+FROM sys.databases AS d WHERE d.database_id > 4 AND d.source_database_id IS NULL AND d.is_distributor = 0 ORDER BY d.name;";
+
+impl Topic {
+    /// Whether it is asked once for each database.
+    pub fn is_of_database(self) -> bool {
+        self >= Self::Encryptors
+    }
+
+    pub(super) fn needs_open_database(self) -> bool {
+        self >= Self::Filestream
+    }
+
+    pub(super) fn query(self, major: u32, database: &str) -> String {
+        let db = bracket(database);
+        let name = literal(database);
+        let modules = |condition: &str| {
+            format!("\
+SELECT ISNULL(o.name, N'a DDL trigger') AS name FROM {db}.sys.sql_modules AS m LEFT JOIN {db}.sys.objects AS o ON o.object_id = m.object_id
+WHERE ISNULL(o.is_ms_shipped, 0) = 0 AND m.definition {condition};")
+        };
+        let containing =
+            |words| modules(&format!("COLLATE Latin1_General_CI_AS LIKE N'%{words}%'"));
+        match self {
+            Self::TimeZone if major >= 16 => "SELECT CURRENT_TIMEZONE_ID() AS name;".into(),
+            Self::TimeZone => TIME_ZONE.into(),
+            Self::Hardware => HARDWARE.into(),
+            Self::Options => OPTIONS.into(),
+            Self::LinkedServers => LINKED_SERVERS.into(),
+            Self::DirectoryLogins => DIRECTORY_LOGINS.into(),
+            Self::JobSteps => JOB_STEPS.into(),
+            Self::Alerts => "SELECT a.name FROM msdb.dbo.sysalerts AS a WHERE a.enabled = 1;".into(),
+            Self::DistributedTransactions => DISTRIBUTED.into(),
+            Self::ObjectsInMaster => IN_MASTER.into(),
+            Self::Sizes => SIZES.into(),
+            Self::Encryptors => format!("\
+SELECT c.name FROM sys.dm_database_encryption_keys AS k LEFT JOIN master.sys.certificates AS c ON c.thumbprint = k.encryptor_thumbprint
+WHERE k.database_id = DB_ID({name});"),
+            // Backups can be encrypted since SQL Server 2014.
+            Self::LastBackup => format!("\
+SELECT TOP 1 f.physical_device_name, {} AS certificate
+FROM msdb.dbo.backupset AS b JOIN msdb.dbo.backupmediafamily AS f ON f.media_set_id = b.media_set_id
+WHERE b.database_name = {name} AND b.type = 'D' AND b.is_copy_only = 0 ORDER BY b.backup_set_id DESC;", if major >= 12 { BACKUP_CERTIFICATE } else { "N''" }),
+            // A FileTable needs such a filegroup. That of memory-optimized data has type FX.
+            Self::Filestream => format!("SELECT g.name FROM {db}.sys.filegroups AS g WHERE g.type = 'FD';"),
+            Self::Assemblies => format!("\
+SELECT a.name, a.permission_set FROM {db}.sys.assemblies AS a WHERE a.is_user_defined = 1;"),
+            Self::CommandShell => containing("xp[_]cmdshell"),
+            Self::DistributedCode => containing("BEGIN%DISTRIBUTED%TRAN"),
+            Self::HiddenCode => modules("IS NULL"),
+            Self::FullText => format!("\
+SELECT o.name FROM {db}.sys.fulltext_indexes AS i JOIN {db}.sys.objects AS o ON o.object_id = i.object_id;"),
+            Self::MasterKey => format!("\
+SELECT k.name FROM {db}.sys.symmetric_keys AS k WHERE k.name = N'##MS_DatabaseMasterKey##';"),
+            Self::Queues => format!("SELECT q.name FROM {db}.sys.service_queues AS q WHERE q.is_ms_shipped = 0;"),
+        }
+    }
+}
+
+const TIME_ZONE: &str = r"DECLARE @name nvarchar(128);
+EXEC master.dbo.xp_regread N'HKEY_LOCAL_MACHINE', N'SYSTEM\CurrentControlSet\Control\TimeZoneInformation', N'TimeZoneKeyName', @name OUTPUT;
+SELECT @name AS name;";
+
+/// SQL Server 2008 lacks the second column.
+const HARDWARE: &str = "SELECT i.cpu_count, i.committed_target_kb FROM sys.dm_os_sys_info AS i;";
+
+const OPTIONS: &str =
+    "SELECT c.name, CAST(c.value_in_use AS bigint) AS in_use FROM sys.configurations AS c;";
+
+const LINKED_SERVERS: &str = "\
+SELECT s.name, s.provider, (SELECT COUNT(*) FROM sys.linked_logins AS l WHERE l.server_id = s.server_id AND l.uses_self_credential = 1) AS as_caller
+FROM sys.servers AS s WHERE s.is_linked = 1;";
+
+const DIRECTORY_LOGINS: &str = "\
+SELECT p.name FROM sys.server_principals AS p
+WHERE p.type IN ('U', 'G', 'E', 'X') AND p.name NOT LIKE N'NT %' AND p.name NOT LIKE N'BUILTIN%';";
+
+const JOB_STEPS: &str = "\
+SELECT j.name, s.subsystem, s.command FROM msdb.dbo.sysjobs AS j JOIN msdb.dbo.sysjobsteps AS s ON s.job_id = j.job_id
+WHERE j.name <> N'syspolicy_purge_history';";
+
+const DISTRIBUTED: &str = "\
+SELECT t.transaction_id FROM sys.dm_tran_active_transactions AS t WHERE t.transaction_type = 4;";
+
+const IN_MASTER: &str = "\
+SELECT o.name FROM master.sys.objects AS o
+WHERE o.is_ms_shipped = 0 AND o.parent_object_id = 0 AND o.name NOT LIKE N'quorate[_]%';";
+
+/// In pages of 8 KiB.
+const SIZES: &str = "\
+SELECT d.name, SUM(CAST(f.size AS bigint)) AS pages FROM sys.master_files AS f
+JOIN sys.databases AS d ON d.database_id = f.database_id GROUP BY d.name;";
+
+const BACKUP_CERTIFICATE: &str = "\
+(SELECT c.name FROM master.sys.certificates AS c WHERE c.thumbprint = b.encryptor_thumbprint)";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use strum::VariantArray as _;
+
+    #[test]
+    fn each_topic_has_its_query() {
+        let mut texts = vec![format!("-- the server\n{SERVER}")];
+        for topic in Topic::VARIANTS {
+            texts.extend(
+                [10, 16].map(|major| format!("-- {topic}\n{}", topic.query(major, "o'r]s"))),
+            );
+        }
+        texts.dedup();
+        insta::assert_snapshot!(texts.join("\n"));
+    }
+}
