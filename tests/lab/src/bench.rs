@@ -2,6 +2,7 @@
 
 mod failovers;
 mod floor;
+mod imports;
 mod placement;
 mod upgrades;
 pub(crate) mod writes;
@@ -40,7 +41,13 @@ pub(crate) struct Bench {
     /// commit
     #[arg(long, value_name = "FILE")]
     operator: Option<PathBuf>,
-    /// Runs of each event and of each kind of upgrade
+    /// Sizes of the database that is imported and restored
+    #[arg(long, value_delimiter = ',', default_values_t = [10, 1_000], value_parser = clap::value_parser!(u16).range(1..=1_000))]
+    megabytes: Vec<u16>,
+    /// Old backup files in the folder that an import follows
+    #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(..=1_000_000))]
+    files: u32,
+    /// Runs of each event and of each kind of upgrade, and new logs in that folder
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..))]
     runs: u16,
 }
@@ -53,6 +60,8 @@ enum Part {
     Failovers,
     /// Seconds for which a staged upgrade makes production read-only
     Upgrades,
+    /// Seconds for a cutover and for a restore, and the cost of following a large folder
+    Imports,
     /// The operator's resource use by group count, without a cluster
     Groups,
 }
@@ -88,6 +97,10 @@ pub(crate) fn run(layout: &Layout, options: &Bench, progress: Progress) -> Resul
                     )
                 };
                 json!({"upgrades": options.regions.iter().map(measure).collect::<Result<Vec<_>>>()?})
+            }
+            Part::Imports => {
+                let Bench { megabytes, files, runs, .. } = options;
+                json!({"imports": imports::measure(layout, megabytes, *files, *runs, progress)?})
             }
             Part::Groups => {
                 cluster::down(layout, false, progress)?;

@@ -20,9 +20,9 @@ use crate::shop::{Shop, Visitor};
 use crate::wan::Wan;
 use crate::writer::Writer;
 use crate::{
-    bench, cargo, client, cluster, components, delay, demo, demo_disaster, demo_region,
-    demo_update, demo_upgrade, faults, images, kubectl, lock, mutants, network, node_init, peer,
-    power, product, quirk, release, shell, storage, store, test, wan, writer,
+    bench, cargo, client, cluster, components, delay, demo, demo_disaster, demo_import,
+    demo_region, demo_update, demo_upgrade, faults, images, kubectl, lock, mutants, network,
+    node_init, peer, power, product, quirk, release, shell, storage, store, test, wan, writer,
 };
 
 #[derive(Debug, Parser)]
@@ -78,8 +78,8 @@ enum Command {
         #[arg(short, long)]
         follow: bool,
     },
-    /// Run a demo: loss of a primary, all volumes or a region; a rolling update; or a staged
-    /// upgrade
+    /// Run a demo: loss of a primary, all volumes or a region; a rolling update; a staged
+    /// upgrade; or an import
     Demo {
         #[arg(default_value = "failover")]
         story: Story,
@@ -192,6 +192,7 @@ enum Story {
     Upgrade,
     Disaster,
     Region,
+    Import,
 }
 
 #[derive(Debug, Subcommand)]
@@ -307,6 +308,7 @@ fn show(layout: &Layout, story: Story, progress: Progress) -> Result<()> {
     match story {
         Story::Failover => demo::run(layout, progress),
         Story::Disaster => demo_disaster::run(layout, progress),
+        Story::Import => demo_import::run(layout, progress),
         Story::Region => demo_region::run(layout, progress),
         Story::Update => demo_update::run(layout, progress),
         Story::Upgrade => demo_upgrade::run(layout, progress),

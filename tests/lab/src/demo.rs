@@ -166,7 +166,17 @@ pub(crate) fn write(
     progress: Progress,
     happens: impl FnOnce(&dyn Fn() -> Result<()>) -> Result<()>,
 ) -> Result<()> {
-    let mut command = writer(layout, group)?;
+    write_with(layout, client(layout, "writer", group, None)?, progress, happens)
+}
+
+/// The same with any `lab writer`.
+pub(crate) fn write_with(
+    layout: &Layout,
+    client: Command,
+    progress: Progress,
+    happens: impl FnOnce(&dyn Fn() -> Result<()>) -> Result<()>,
+) -> Result<()> {
+    let mut command = with_ledger(layout, client);
     let child = command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn();
     let child =
         child.map_err(|error| Error::refused(format!("cannot start the writer: {error}")))?;
@@ -185,14 +195,13 @@ pub(crate) fn write(
     outcome
 }
 
-fn ledger(layout: &Layout) -> PathBuf {
+pub(crate) fn ledger(layout: &Layout) -> PathBuf {
     layout.lab().join("demo-ledger")
 }
 
-fn writer(layout: &Layout, group: &str) -> Result<Command> {
-    let mut command = client(layout, "writer", group, None)?;
-    command.args(["--table", "demo", "--ledger"]).arg(ledger(layout));
-    Ok(command)
+fn with_ledger(layout: &Layout, mut writer: Command) -> Command {
+    writer.args(["--table", "demo", "--ledger"]).arg(ledger(layout));
+    writer
 }
 
 /// `lab writer` or `lab sql`, as `sa` through a group's Service for writers. With its `address`, no
@@ -242,7 +251,8 @@ fn password(layout: &Layout, group: &str) -> Result<String> {
 
 /// Compares the table with the ledger.
 pub(crate) fn check(layout: &Layout, group: &str) -> Result<Value> {
-    let text = shell::output(writer(layout, group)?.arg("--check"))?;
+    let mut writer = with_ledger(layout, client(layout, "writer", group, None)?);
+    let text = shell::output(writer.arg("--check"))?;
     serde_json::from_str(&text)
         .map_err(|source| Error::Json { what: "the writer".to_owned(), source })
 }

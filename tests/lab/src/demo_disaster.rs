@@ -102,7 +102,7 @@ fn wait_for_log_backup(layout: &Layout) -> Result<()> {
     })
 }
 
-fn destroy(layout: &Layout, progress: Progress) -> Result<()> {
+pub(crate) fn destroy(layout: &Layout, progress: Progress) -> Result<()> {
     progress.say(format!(
         "the disaster: namespace {SHOP} is deleted, with the group, its Secrets and every volume"
     ));

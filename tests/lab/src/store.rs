@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use serde_json::json;
 
-use crate::error::{AtPath as _, Result};
+use crate::error::{AtPath as _, Error, Result};
 use crate::layout::Layout;
 use crate::progress::Progress;
 use crate::shell::{self, Look};
@@ -58,4 +58,26 @@ pub(crate) fn offer(layout: &Layout, namespace: &str, progress: Progress) -> Res
     )?;
     secret(namespace, SECRET, &["ca.crt"])?;
     Ok(format!("{{endpoint: \"{HOST}:9000\", bucket: backups, secretName: {SECRET}}}"))
+}
+
+/// The bucket, as BACKUP names it.
+pub(crate) fn url() -> String {
+    format!("s3://{HOST}:9000/backups")
+}
+
+/// The statement that lets a SQL Server use the bucket.
+pub(crate) fn credential() -> String {
+    let key = KEY.map(|(_, text)| text).join(":");
+    format!("CREATE CREDENTIAL [{}] WITH IDENTITY = N'S3 Access Key', SECRET = N'{key}'", url())
+}
+
+/// The folder on this machine that holds the bucket's files.
+pub(crate) fn folder(layout: &Layout) -> Result<PathBuf> {
+    let uid = kubectl::output(
+        layout,
+        &["get", "pod/s3", "-n", NAMESPACE, "-o=jsonpath={.metadata.uid}"],
+    )?;
+    let path = format!("kubelet/pods/{uid}/volumes/kubernetes.io~empty-dir/data/buckets/backups");
+    let mut folders = layout.region().nodes().map(|node| layout.node(node).join(&path));
+    folders.find(|it| it.exists()).ok_or_else(|| Error::refused("no node has the bucket"))
 }

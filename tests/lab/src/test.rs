@@ -18,8 +18,8 @@ use crate::progress::Progress;
 use crate::release::Release;
 use crate::results::{Tally, finished_in, story};
 use crate::{
-    cgroups, cli, cluster, history, images, kubectl, lint, mutants, packages, platforms, product,
-    python, release, shell, store,
+    cgroups, cli, cluster, demo_import, history, images, kubectl, lint, mutants, packages,
+    platforms, product, python, release, shell, store,
 };
 
 /// The database driver reads the trust store of the machine for every connection. No test needs the
@@ -135,6 +135,9 @@ pub(crate) fn run(
         }?;
         if long {
             run.try_platforms(&images)?;
+            run.on_a_new_lab(cluster::up, &images, |run| {
+                run.step("demo of an import", |run| demo_import::run(run.layout, run.progress))
+            })?;
             run.try_versions(&images)?;
             run.try_cargo_install(&images)?;
         }
