@@ -93,10 +93,10 @@ fn databases(source: &SourceServer, findings: &mut Findings) {
          Now",
     );
     findings.about(
-        Blocked,
-        "A read-only database cannot join an availability group",
+        Manual,
+        "A read-only database becomes writable in an availability group",
         those(|it| it.is_read_only),
-        "set it to READ_WRITE before the last backup",
+        "deny its users the right to write",
     );
     findings.about(
         Blocked,

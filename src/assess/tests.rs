@@ -92,7 +92,7 @@ fn each_feature_is_found_under_its_heading_and_only_where_it_is_used() {
         (server(|it| it.edition = "Express Edition".into()), Manual, "says Standard"),
         (two("Standard Edition (64-bit)"), Blocked, "the manifest lacks: billing"),
         (database(|it| it.recovery = "SIMPLE".into()), Blocked, "recovery model: orders"),
-        (database(|it| it.is_read_only = true), Blocked, "read-only"),
+        (database(|it| it.is_read_only = true), Manual, "read-only"),
         (row(Encryptors, ""), Blocked, "no visible certificate: orders"),
         (row(DirectoryLogins, "SHOP\\ann"), Manual, "do not move: SHOP\\ann"),
         (row(FullText, "product"), Manual, "full-text search: product in orders"),

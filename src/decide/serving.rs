@@ -51,7 +51,8 @@ pub fn maintain(view: &View<'_>) -> Plan {
         steps.extend(commit_quorum::set(view, &mut record));
         let is_refused = commit_quorum::refused_in_words(view).is_some();
         let quorum = if is_refused { 0 } else { commit_quorum::wanted(view) };
-        steps.extend(cutover::advance(view, &mut record, quorum));
+        let has_logins = managed::awaited_by_import(view).is_none();
+        steps.extend(cutover::advance(view, &mut record, quorum, has_logins));
         steps.extend(session_timeout::steps(view));
     }
     steps.extend(rejoin::steps(view, databases::may_be_followed(view)));
@@ -126,6 +127,7 @@ fn left_sessions(view: &View<'_>) -> Vec<Step> {
 /// named beside it.
 fn with_cutover(view: &View<'_>, (reason, message): (Reason, String)) -> (Reason, String) {
     let Some((own, step)) = cutover::state(view.observation) else { return (reason, message) };
+    let step = managed::awaited_by_import(view).map(|it| format!("{it}; {step}")).unwrap_or(step);
     let is_joining = view.observation.running_cutover().is_some_and(|it| !it.unjoined.is_empty());
     match reason {
         Reason::Healthy | Reason::LoginMissing => (own, step),

@@ -13,8 +13,8 @@ use quorate::{
     },
     cli::assess::{AssessArguments, report},
 };
-use quorate_standin::sim::SimNet;
 use serde_json::{Value, json};
+use standin::sim::SimNet;
 use std::{fs, os::unix::fs::PermissionsExt as _};
 
 /// Runs the command, with the password in a file as Notepad saves it.

@@ -43,6 +43,13 @@ pub(super) fn managed(validator: &mut Validator, spec: &AvailabilityGroupSpec) -
         "is not one of spec.encryption.certificates",
         "add its Secret there",
     );
+    validator.require(
+        spec.import_from.as_ref().is_none_or(|it| it.server_objects_secret.is_none())
+            || objects.is_some_and(|it| it.logins == Some(Synchronization::Synchronize)),
+        "spec.importFrom.serverObjectsSecret",
+        "needs synchronized logins",
+        "set spec.serverObjects.logins to Synchronize, and agentJobs for its jobs",
+    );
     let master_keys = spec.databases.iter().enumerate().filter_map(|(i, database)| {
         let secret = database.master_key_password_secret.as_ref()?;
         let field = format!("spec.databases[{i}].masterKeyPasswordSecret");

@@ -35,8 +35,8 @@ const SETTLES: Duration = Duration::from_secs(1);
 pub struct ManagedObserver {
     instances: BTreeMap<ReplicaName, InstanceObserver>,
     secrets: Background<ManagedSecrets>,
-    /// The epoch, the generation and the kinds to which the answers belong.
-    scope: (u64, i64, Vec<ObjectKind>),
+    /// The epoch, the generation, the kinds and the [`import_phase`] to which the answers belong.
+    scope: (u64, i64, Vec<ObjectKind>, Option<bool>),
     /// All replicas are read at once, so that none is set back to what the primary had earlier.
     read_at: Option<Instant>,
 }
@@ -111,7 +111,8 @@ impl ManagedObserver {
             *self = Self::default();
             return self.show(observation);
         };
-        let scope = (view.record.epoch, observation.group.generation, kinds);
+        let scope =
+            (view.record.epoch, observation.group.generation, kinds, import_phase(observation));
         if self.scope != scope {
             *self = Self { scope, ..Self::default() };
         }
@@ -149,7 +150,8 @@ impl ManagedObserver {
             let kube = shared.kube.clone();
             let group = instances.group.clone();
             let wall = shared.wall();
-            async move { secrets::read(&kube, &group, wall).await }
+            let of_import = managed::imported::secret(observation).cloned();
+            async move { secrets::read(&kube, &group, of_import, wall).await }
         });
         tokio::join!(answers, secrets);
         self.show(observation);
@@ -157,9 +159,10 @@ impl ManagedObserver {
 
     /// Adds what was read last, unless there was an election or a new spec since.
     pub fn show(&mut self, observation: &mut Observation) {
-        let (epoch, generation, _) = self.scope;
+        let (epoch, generation, _, phase) = self.scope;
         if observation.record.as_ref().is_none_or(|it| it.epoch != epoch)
             || observation.group.generation != generation
+            || import_phase(observation) != phase
         {
             *self = Self::default();
         }
@@ -175,6 +178,11 @@ impl ManagedObserver {
         });
         observation.managed.instances = read.collect();
     }
+}
+
+/// It changes when a cutover begins, so that a Secret that was replaced just before counts.
+fn import_phase(observation: &Observation) -> Option<bool> {
+    managed::imported::secret(observation).map(|_| observation.running_cutover().is_some())
 }
 
 /// A text that changes when an instance has to be read at once: when it has restarted, has other

@@ -1,4 +1,4 @@
-//! Reads the Secrets with certificates, scripts and passwords of master keys.
+//! Reads the Secrets with certificates, scripts, passwords of master keys, and imported objects.
 
 use crate::{
     controller::connect::{access::named, tls},
@@ -8,13 +8,22 @@ use crate::{
         managed::{CERTIFICATE_KEYS, Hidden, ManagedSecrets, RouteTo, ServerScript, Versioned},
     },
     resources,
-    sql::{hex, managed::certificate, script},
+    sql::{
+        hex,
+        managed::{certificate, imported},
+        script,
+    },
 };
 use jiff::Timestamp;
 use sha2::{Digest as _, Sha256};
 
 /// `None`: the API server does not answer. That is reported for the other Secrets of the group.
-pub async fn read(kube: &Kube, group: &Group, wall: Timestamp) -> Option<ManagedSecrets> {
+pub async fn read(
+    kube: &Kube,
+    group: &Group,
+    of_import: Option<String>,
+    wall: Timestamp,
+) -> Option<ManagedSecrets> {
     let spec = &group.managed;
     let mut all = ManagedSecrets::default();
     for name in &spec.certificates {
@@ -43,6 +52,14 @@ pub async fn read(kube: &Kube, group: &Group, wall: Timestamp) -> Option<Managed
         };
         all.address =
             Some(one(kube, group, &resources::server_secret_name(group), &[], check).await?);
+    }
+    if let Some(name) = of_import {
+        all.imported = Some(match named(kube, group, &name, &[]).await.ok()? {
+            Ok((data, _)) => {
+                imported::decode(&data).map_err(|why| format!("in Secret {name}, {why}"))
+            }
+            Err(why) => Err(format!("{why}. To fix: {}", imported::REMEDY)),
+        });
     }
     Some(all)
 }

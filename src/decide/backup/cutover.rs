@@ -96,8 +96,8 @@ fn begin(view: &View<'_>) -> Option<Cutover> {
 }
 
 /// Moves the cutover on in `record`, and returns its steps. `quorum` is the commit quorum that the
-/// group can get.
-pub fn advance(view: &View<'_>, record: &mut Election, quorum: u32) -> Vec<Step> {
+/// group can get. No writer is let in before the group `has_logins`.
+pub fn advance(view: &View<'_>, record: &mut Election, quorum: u32, has_logins: bool) -> Vec<Step> {
     if let Some(first) = begin(view) {
         record.cutover = Some(Box::new(first));
         return vec![];
@@ -121,7 +121,7 @@ pub fn advance(view: &View<'_>, record: &mut Election, quorum: u32) -> Vec<Step>
     let mut steps = on_secondaries(view, cutover);
     if cutover.opened.is_none() {
         steps.extend(on_primary(view, cutover));
-        if may_open(view, cutover, quorum) {
+        if has_logins && may_open(view, cutover, quorum) {
             next.opened = Some(observation.at);
             next.owner.clone_from(&observation.group.uid);
         }

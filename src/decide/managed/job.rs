@@ -6,7 +6,7 @@ use super::{
     snapshot::{self, ReplicaItems},
 };
 use crate::{
-    decide::{Reason, diagnose::View},
+    decide::{Reason, desired, diagnose::View},
     model::{
         ReplicaName,
         managed::{
@@ -48,6 +48,7 @@ pub(super) fn compare(view: &View<'_>) -> Vec<Difference> {
                 }
             })
             .collect();
+        let goal = goal.filter(|_| !awaits_databases(view, replica));
         let copies =
             goal.into_iter().flat_map(|goal| changes(&goal.items, &goal.replica.live, jobs));
         differences.extend(
@@ -62,6 +63,12 @@ pub(super) fn compare(view: &View<'_>) -> Vec<Difference> {
         differences.extend(own.filter_map(|(name, job)| not_copied(name, job)));
     }
     differences
+}
+
+/// Agent refuses a step whose database an import has not begun to restore.
+fn awaits_databases(view: &View<'_>, replica: &ReplicaName) -> bool {
+    let is_there = |name| view.facts(replica).is_some_and(|it| it.databases.contains_key(name));
+    view.observation.is_importing() && !desired::managed(view.observation).all(is_there)
 }
 
 /// The changes that give an instance of a stage the jobs of production's primary. A job that

@@ -2,6 +2,7 @@
 
 use super::{
     difference::{Difference, read},
+    imported,
     login_items::{join, split},
     principal::{LoginComparison, has_database},
     snapshot::{self, Goal, ReplicaItems},
@@ -45,7 +46,7 @@ pub(super) fn compare(view: &View<'_>) -> Vec<Difference> {
         Some(ReplicaItems { name, stored, live })
     });
     let all: Vec<_> = with_snapshot.collect();
-    let mut differences = Vec::new();
+    let mut differences = Vec::from_iter(imported::unused_jobs(observation));
     let goals = snapshot::synchronize(view, ObjectKind::Logins, &all, &mut differences);
     for (name, here) in found {
         let behind = goals
@@ -77,6 +78,20 @@ fn apply(view: &View<'_>, goal: &Goal<'_>, instance: &Principals) -> Vec<Differe
     let source = join(&items, instance, live);
     let here = join(live, instance, live);
     let mut changes = comparison(view, name, &source, &here, true).changes();
+    // A login of the spec is created with its own password, and with the source's SID.
+    if imported::secret(view.observation).is_some() {
+        let lacking = view
+            .observation
+            .group
+            .logins
+            .iter()
+            .map(|it| &it.name)
+            .filter(|it| !has_name(instance.logins.keys(), it));
+        changes.retain(|change| match change {
+            ObjectChange::CarryLogin { login, .. } => !has_name(lacking.clone(), login),
+            _ => true,
+        });
+    }
     changes.extend(
         of_replicas(&source, &here)
             .into_iter()

@@ -3,6 +3,7 @@
 
 mod certificate;
 mod difference;
+pub mod imported;
 pub mod job;
 mod login;
 pub mod login_items;
@@ -134,4 +135,24 @@ pub fn lacking(view: &View<'_>, replica: &ReplicaName) -> Option<Difference> {
     wanted
         .flat_map(|kind| compare(view, kind))
         .find(|it| it.replica.as_ref() == Some(replica) && !it.reason.has(Effect::Advisory))
+}
+
+/// Why an import may not let writers in yet. Its Secret is ignored from then on, so the snapshot has
+/// to hold all of it. An object that SQL Server refuses holds up nothing.
+pub fn awaited_by_import(view: &View<'_>) -> Option<String> {
+    let observation = view.observation;
+    let secret = imported::secret(observation)?;
+    let primary = view.record.primary();
+    let mut kinds = observation.group.managed.copied.keys();
+    let unstored = kinds.find_map(|kind| snapshot::awaits_import(view, *kind));
+    let logins = || {
+        let is_next = |it: &Difference| {
+            it.replica.as_ref() == Some(primary)
+                && it.reason == Reason::Applying
+                && (!it.steps.is_empty() || !observation.managed.is_fresh(primary))
+        };
+        login::compare(view).into_iter().find(is_next).or_else(|| spec_login::awaits_sid(view))
+    };
+    let why = unstored.or_else(logins)?.in_words();
+    Some(format!("writers wait for the logins and jobs of Secret {secret}: {why}"))
 }

@@ -12,6 +12,7 @@ pub fn may_run_jobs(observation: &Observation) -> bool {
     fence::writers(observation) == Writers::Primary
         && own.is_some_and(|own| !own.databases.is_empty())
         && !restore::is_new(observation)
+        && !observation.is_importing()
         && !is_stage(observation)
 }
 

@@ -5,6 +5,7 @@
 
 use super::{
     difference::Difference,
+    imported,
     principal::has_database,
     serving::{is_stage, may_run_jobs},
 };
@@ -56,7 +57,11 @@ pub(super) fn synchronize<'a>(
         all.len() == observation.replicas.values().filter(|it| it.mode.holds_data()).count();
     let mut known = newest(all, is_complete);
     known.retain(|_, it| !observation.group.managed.excludes(kind, it.item.object.name()));
-    let leaders = leaders(observation, kind).map_err(|unknown| differences.push(unknown)).ok();
+    let leaders = match imported::secret(observation) {
+        Some(_) => imported::entries(observation, kind, &known),
+        None => leaders(observation, kind),
+    };
+    let leaders = leaders.map_err(|unknown| differences.push(unknown)).ok();
     let next = leaders
         .as_ref()
         .map_or_else(|| known.clone(), |leaders| changed(view, &known, leaders, all));
@@ -90,6 +95,30 @@ pub(super) fn synchronize<'a>(
         });
     }
     goals
+}
+
+/// What is missing until the primary and a secondary have stored the Secret of an import.
+pub(super) fn awaits_import(view: &View<'_>, kind: ObjectKind) -> Option<Difference> {
+    let observation = view.observation;
+    let missing = |name: &ReplicaName| {
+        let Some(stored) = observation.managed.found(name).and_then(|it| it.snapshot(kind)) else {
+            return Some(Difference::on(
+                name,
+                Reason::NotRead,
+                format!("its {kind} are not known"),
+            ));
+        };
+        let is_stored =
+            |(key, it): (&String, &Entry)| is_alike(wanted(&stored.entries, key), it.wanted());
+        match imported::entries(observation, kind, &stored.entries) {
+            Ok(entries) if entries.iter().all(is_stored) => None,
+            Ok(_) => Some(Difference::on(name, Reason::Applying, format!("recording the {kind}"))),
+            Err(why) => Some(why),
+        }
+    };
+    let primary = view.record.primary();
+    let others = observation.managed.instances.keys().filter(|name| *name != primary);
+    missing(primary).or_else(|| others.map(missing).collect::<Option<Vec<_>>>()?.pop())
 }
 
 /// What an instance has once it has applied what is pending there.
@@ -158,6 +187,10 @@ fn changed(
     let mut next = known.clone();
     for (key, entry) in leaders {
         set(&mut next, key, entry.wanted(), version);
+    }
+    if imported::secret(view.observation).is_some() {
+        let new = next.iter_mut().filter(|(_, it)| it.version == version && !it.is_dropped);
+        new.for_each(|(_, it)| it.is_imported = true);
     }
     let (primary, others): (Vec<_>, Vec<_>) =
         all.iter().partition(|it| it.name == view.record.primary());

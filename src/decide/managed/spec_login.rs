@@ -1,7 +1,7 @@
 //! The logins of `spec.logins`, and their users. Condition Ready depends on them, so the probe
 //! reads them, and a pass waits for their steps.
 
-use super::difference::Difference;
+use super::{difference::Difference, imported};
 use crate::{
     decide::{
         Observation, Reason, Step,
@@ -51,6 +51,16 @@ pub fn first(view: &View<'_>, reason: Reason) -> Option<String> {
     compare(view).into_iter().find(|it| it.reason == reason).map(|it| it.message)
 }
 
+/// A login that the primary has yet to get with the SID from the Secret of an import.
+pub(super) fn awaits_sid(view: &View<'_>) -> Option<Difference> {
+    let facts = view.primary_facts()?;
+    let logins = view.observation.group.logins.iter();
+    let absent = logins.filter(|it| !facts.logins.contains_key(&it.name));
+    absent
+        .filter(|it| imported::sid(view.observation, &it.name).is_some())
+        .find_map(|it| missing(view, facts, it))
+}
+
 /// The SID on the primary counts. If the primary does not have the login, the SID of the first
 /// replica that has it counts.
 fn missing(view: &View<'_>, on_primary: &Facts, login: &Login) -> Option<Difference> {
@@ -62,7 +72,14 @@ fn missing(view: &View<'_>, on_primary: &Facts, login: &Login) -> Option<Differe
     };
     let anywhere =
         view.observation.members().find_map(|(_, facts, _)| facts.logins.get(&login.name));
-    let steps = match on_primary.logins.get(&login.name) {
+    // The next version of an import's Secret may bring the login, so it gets no new SID before.
+    let is_imported =
+        imported::secret(view.observation).is_some() && login.name.as_str() != backup::LOGIN;
+    let sid = match is_imported {
+        true => Some(imported::sid(view.observation, &login.name)?),
+        false => on_primary.logins.get(&login.name),
+    };
+    let steps = match sid {
         Some(sid) => lacking(view, login).map(|name| ensure(name, Some(sid))).collect(),
         None => vec![ensure(view.record.primary(), anywhere)],
     };

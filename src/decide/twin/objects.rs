@@ -39,9 +39,7 @@ pub(super) fn snapshots(pair: &Pair<'_>) -> BTreeMap<String, Option<String>> {
 }
 
 fn entries<'a>(pair: &Pair<'a>, kind: ObjectKind) -> Option<&'a Entries> {
-    let found = pair.observation.managed.found(pair.primary())?;
-    let stored = if kind == ObjectKind::Jobs { &found.job_snapshot } else { &found.login_snapshot };
-    Some(&stored.as_ref()?.entries)
+    Some(&pair.observation.managed.found(pair.primary())?.snapshot(kind)?.entries)
 }
 
 pub(super) fn stored_snapshots(pair: &Pair<'_>) -> BTreeMap<String, String> {

@@ -1,6 +1,6 @@
 //! What an instance has.
 
-use super::{Hidden, Principals, StoredSnapshot};
+use super::{Hidden, ObjectKind, Principals, StoredSnapshot};
 use crate::model::{DatabaseName, ReplicaName};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,6 +20,14 @@ pub struct FoundObjects {
     /// The version of each script that has run to its end.
     pub scripts: Option<BTreeMap<String, Hidden>>,
     pub routing: Option<FoundRouting>,
+}
+
+impl FoundObjects {
+    pub fn snapshot(&self, kind: ObjectKind) -> Option<&StoredSnapshot> {
+        let stored =
+            if kind == ObjectKind::Jobs { &self.job_snapshot } else { &self.login_snapshot };
+        stored.as_ref()
+    }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -1,6 +1,6 @@
 //! What a group knows of its logins or jobs. Every replica with data stores a copy.
 
-use super::{Hidden, LoginFacts, Membership, ObjectKind, Permission};
+use super::{Hidden, LoginFacts, Membership, Permission};
 use crate::model::{LoginName, name::is_same};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -147,6 +147,3 @@ impl fmt::Display for ServerObject {
         }
     }
 }
-
-/// The logins and the jobs of the server that a group imports from.
-pub type ImportedObjects = BTreeMap<ObjectKind, Items>;

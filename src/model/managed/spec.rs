@@ -1,6 +1,6 @@
 //! What the spec asks for, and what its Secrets hold.
 
-use super::Hidden;
+use super::{Hidden, Items};
 use crate::model::{DatabaseName, name::is_same};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -88,6 +88,9 @@ pub struct Versioned<T> {
 /// The batches of a script.
 pub type ServerScript = Versioned<Vec<Hidden>>;
 
+/// The logins and the jobs of the server that a group imports from.
+pub type ImportedObjects = BTreeMap<ObjectKind, Items>;
+
 /// An error is a sentence with the remedy.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct ManagedSecrets {
@@ -96,4 +99,6 @@ pub struct ManagedSecrets {
     pub scripts: BTreeMap<String, Result<ServerScript, String>>,
     /// Whether the server certificate fits [`RouteTo::Address`].
     pub address: Option<Result<(), String>>,
+    /// Only during an import.
+    pub imported: Option<Result<ImportedObjects, String>>,
 }

@@ -3,7 +3,9 @@
 use crate::{
     model::{
         format,
-        managed::{Entry, ImportedObjects, Item, Items, ObjectKind, ServerObject, StoredSnapshot},
+        managed::{
+            Entry, ImportedObjects, Item, Items, ObjectKind, PART, ServerObject, StoredSnapshot,
+        },
     },
     sql::statement::managed::{job::JobDefinition, tables},
     text,
@@ -36,7 +38,12 @@ pub fn decode(data: &BTreeMap<String, Vec<u8>>) -> Result<ImportedObjects, Strin
         format::check(&serde_json::from_str(&text).unwrap_or_default())
             .map_err(|too_new| format!("key {key} {too_new}"))?;
         let entries = tables::decode(0, &text).map_err(|_| wrong("damaged"))?.entries;
-        if entries.iter().any(|(key, it)| it.is_dropped || !fits(kind, key, &it.item)) {
+        let is_orphan =
+            |key: &str| key.split_once(PART).is_some_and(|(owner, _)| !entries.contains_key(owner));
+        if entries
+            .iter()
+            .any(|(key, it)| it.is_dropped || is_orphan(key) || !fits(kind, key, &it.item))
+        {
             return Err(wrong("damaged"));
         }
         objects.insert(kind, entries.into_iter().map(|(key, it)| (key, it.item)).collect());

@@ -3,6 +3,7 @@
 mod cutover;
 mod files;
 mod kills;
+mod objects;
 pub mod source;
 
 use crate::{

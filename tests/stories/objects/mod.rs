@@ -13,8 +13,8 @@ use crate::{
 };
 use serde_json::json;
 
-const OBJECTS: &str = "ServerObjectsSynchronized";
-const PASSWORD: &str = "Some-word-1";
+pub const OBJECTS: &str = "ServerObjectsSynchronized";
+pub const PASSWORD: &str = "Some-word-1";
 
 pub fn setup(seed: u64) -> Setup {
     Setup::new(seed).spec(|spec| {
@@ -57,7 +57,7 @@ pub async fn warning(stage: &Stage, reason: &str) -> String {
 }
 
 /// Runs T-SQL as a DBA. Returns the first column of all rows.
-async fn run(stage: &Stage, pod: &str, sql: &str) -> Vec<String> {
+pub async fn run(stage: &Stage, pod: &str, sql: &str) -> Vec<String> {
     let connection = stage.connection(&format!("dba-{}", stage.name()), &direct(pod)).in_master();
     let answer = connection
         .run(sql)
@@ -66,7 +66,7 @@ async fn run(stage: &Stage, pod: &str, sql: &str) -> Vec<String> {
     answer.iter().flatten().map(|row| row.get::<&str, _>(0).unwrap().to_owned()).collect()
 }
 
-async fn gets_in(stage: &Stage, pod: &str, login: &str, password: &str) -> bool {
+pub async fn gets_in(stage: &Stage, pod: &str, login: &str, password: &str) -> bool {
     let from = format!("person-{}", stage.name());
     stage
         .connection_as(&from, &direct(pod), login, password)
@@ -76,7 +76,7 @@ async fn gets_in(stage: &Stage, pod: &str, login: &str, password: &str) -> bool 
         .is_ok()
 }
 
-fn add_login(name: &str) -> String {
+pub fn add_login(name: &str) -> String {
     format!("CREATE LOGIN {name} WITH PASSWORD = N'{PASSWORD}';")
 }
 
@@ -99,12 +99,12 @@ fn enable_job(name: &str, is_on: bool) -> String {
     format!("EXEC msdb.dbo.sp_update_job @job_name = N'{name}', @enabled = {};", u8::from(is_on))
 }
 
-fn delete_job(name: &str) -> String {
+pub fn delete_job(name: &str) -> String {
     format!("EXEC msdb.dbo.sp_delete_job @job_name = N'{name}';")
 }
 
 /// "nightly 1" is an enabled one.
-async fn jobs_on(stage: &Stage, pod: &str) -> Vec<String> {
+pub async fn jobs_on(stage: &Stage, pod: &str) -> Vec<String> {
     run(stage, pod, "SELECT CONCAT(name, N' ', enabled) FROM msdb.dbo.sysjobs ORDER BY name").await
 }
 
@@ -115,7 +115,7 @@ async fn switch_to(stage: &Stage, pod: &str) {
 }
 
 /// Checks the status, the events and the log. The history also has what instances were sent.
-fn never_shows(stage: &Stage, secrets: &[&str]) {
+pub fn never_shows(stage: &Stage, secrets: &[&str]) {
     let shown = format!(
         "{} {:?} {}",
         stage.group(),
