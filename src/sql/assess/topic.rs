@@ -68,11 +68,18 @@ impl Topic {
     }
 
     pub(super) fn query(self, major: u32, database: &str) -> String {
-        let db = bracket(database);
+        let select = self.select(major, database);
+        match self.needs_open_database() {
+            true => format!("USE {};\n{select}", bracket(database)),
+            false => select,
+        }
+    }
+
+    fn select(self, major: u32, database: &str) -> String {
         let name = literal(database);
         let modules = |condition: &str| {
             format!("\
-SELECT ISNULL(o.name, N'a DDL trigger') AS name FROM {db}.sys.sql_modules AS m LEFT JOIN {db}.sys.objects AS o ON o.object_id = m.object_id
+SELECT ISNULL(o.name, N'a DDL trigger') AS name FROM sys.sql_modules AS m LEFT JOIN sys.objects AS o ON o.object_id = m.object_id
 WHERE ISNULL(o.is_ms_shipped, 0) = 0 AND m.definition {condition};")
         };
         let containing =
@@ -98,17 +105,17 @@ SELECT TOP 1 f.physical_device_name, {} AS certificate
 FROM msdb.dbo.backupset AS b JOIN msdb.dbo.backupmediafamily AS f ON f.media_set_id = b.media_set_id
 WHERE b.database_name = {name} AND b.type = 'D' AND b.is_copy_only = 0 ORDER BY b.backup_set_id DESC;", if major >= 12 { BACKUP_CERTIFICATE } else { "N''" }),
             // A FileTable needs such a filegroup. That of memory-optimized data has type FX.
-            Self::Filestream => format!("SELECT g.name FROM {db}.sys.filegroups AS g WHERE g.type = 'FD';"),
-            Self::Assemblies => format!("\
-SELECT a.name, a.permission_set FROM {db}.sys.assemblies AS a WHERE a.is_user_defined = 1;"),
+            Self::Filestream => "SELECT g.name FROM sys.filegroups AS g WHERE g.type = 'FD';".into(),
+            Self::Assemblies => "\
+SELECT a.name, a.permission_set FROM sys.assemblies AS a WHERE a.is_user_defined = 1;".into(),
             Self::CommandShell => containing("xp[_]cmdshell"),
             Self::DistributedCode => containing("BEGIN%DISTRIBUTED%TRAN"),
             Self::HiddenCode => modules("IS NULL"),
-            Self::FullText => format!("\
-SELECT o.name FROM {db}.sys.fulltext_indexes AS i JOIN {db}.sys.objects AS o ON o.object_id = i.object_id;"),
-            Self::MasterKey => format!("\
-SELECT k.name FROM {db}.sys.symmetric_keys AS k WHERE k.name = N'##MS_DatabaseMasterKey##';"),
-            Self::Queues => format!("SELECT q.name FROM {db}.sys.service_queues AS q WHERE q.is_ms_shipped = 0;"),
+            Self::FullText => "\
+SELECT o.name FROM sys.fulltext_indexes AS i JOIN sys.objects AS o ON o.object_id = i.object_id;".into(),
+            Self::MasterKey => "\
+SELECT k.name FROM sys.symmetric_keys AS k WHERE k.name = N'##MS_DatabaseMasterKey##';".into(),
+            Self::Queues => "SELECT q.name FROM sys.service_queues AS q WHERE q.is_ms_shipped = 0;".into(),
         }
     }
 }
