@@ -172,6 +172,20 @@ pub fn screen(group: &AvailabilityGroup, now: Timestamp) -> String {
             ),
         );
     }
+    if let Some(found) = condition(status, ConditionType::Imported) {
+        line("Import", &format!("{}: {}", found.reason, found.message));
+    }
+    for database in &status.databases {
+        let Some(import) = &database.import else { continue };
+        if let Some(last) = &import.last_backup {
+            let replicas = import.replicas.join(", ");
+            line(
+                "Imported",
+                &format!("{} as of {}, on {replicas}", database.name, ago(last.0, now)),
+            );
+        }
+        import.unused_files.iter().for_each(|file| line("Not imported", file));
+    }
     if let Some(found) = condition(status, ConditionType::Recoverable) {
         line("Backups", &backups(status, found));
     }

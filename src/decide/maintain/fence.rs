@@ -182,7 +182,11 @@ pub fn work(view: &View<'_>) -> FenceSteps {
     if observation.upgrade.is_none() && wanted.is_none() {
         return orphans(view);
     }
-    let databases = databases(view);
+    // A database that is in no group yet has no role to ask for.
+    let databases = match observation.running_cutover() {
+        Some(_) => Some(BTreeSet::new()),
+        None => Some(databases(view)).filter(|all| !all.is_empty()),
+    };
     for (name, facts) in replicas(view) {
         let step = match of_stage(observation, name) {
             Some(fence)
@@ -191,12 +195,12 @@ pub fn work(view: &View<'_>) -> FenceSteps {
                 continue;
             }
             Some(fence) => Step::SetStageFence { replica: name.clone(), fence: fence.clone() },
-            None if !differs(facts, wanted, &databases) => continue,
+            None if !differs(facts, wanted, databases.as_ref()) => continue,
             None => Step::SetFence {
                 replica: name.clone(),
                 fence: wanted.cloned(),
                 open: wanted.is_some_and(|fence| !fence.is_closed(observation.at / 1_000)),
-                databases: databases.clone(),
+                databases: databases.clone().unwrap_or_default(),
             },
         };
         match (name == primary, is_closed(observation)) {
@@ -273,19 +277,20 @@ fn replicas<'a>(view: &View<'a>) -> Vec<(&'a ReplicaName, &'a Facts)> {
 /// The databases of the group, as its primary knows them, or else its newest member. A trigger
 /// recognizes the primary by its role for them.
 fn databases(view: &View<'_>) -> BTreeSet<DatabaseName> {
-    if let Some(cutover) = view.observation.running_cutover() {
-        return cutover.databases.keys().cloned().collect();
-    }
     let any = view.primary().or_else(|| view.observation.newest_member());
     any.into_iter().flat_map(|own| own.databases.keys().cloned()).collect()
 }
 
-fn differs(facts: &Facts, wanted: Option<&Fence>, databases: &BTreeSet<DatabaseName>) -> bool {
-    match (wanted, &facts.fence) {
-        (None, there) => there.is_some(),
-        (Some(_), _) if databases.is_empty() => false,
-        (Some(_), None) => true,
-        (Some(fence), Some(there)) => {
+fn differs(
+    facts: &Facts,
+    wanted: Option<&Fence>,
+    databases: Option<&BTreeSet<DatabaseName>>,
+) -> bool {
+    match (wanted, &facts.fence, databases) {
+        (None, there, _) => there.is_some(),
+        (Some(_), _, None) => false,
+        (Some(_), None, _) => true,
+        (Some(fence), Some(there), Some(databases)) => {
             let enabled = fence.state != FenceState::Prepared;
             there.mark != fence.mark(databases) || there.enabled != enabled
         }

@@ -205,7 +205,8 @@ pub enum Step {
         fence: Option<Fence>,
         /// Whether the trigger lets every login in at this moment. `quorate explain` shows it.
         open: bool,
-        /// The trigger recognizes the primary by its role for these databases.
+        /// The trigger recognizes the primary by its role for these databases. Without any, it
+        /// refuses clients in every role.
         databases: BTreeSet<DatabaseName>,
     },
     /// Create or change the logon trigger of a stage.

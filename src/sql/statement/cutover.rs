@@ -68,7 +68,10 @@ pub(super) fn batches(
         CutoverStep::JoinRestored => {
             let join = format!("ALTER DATABASE {quoted} SET HADR AVAILABILITY GROUP = {group};");
             let lines = [epoch, only_restored(database, "d.state = 1"), join, unmark];
-            vec![locked(RunAs::Admin, &lines).within(30)]
+            // A session from before the fence could write here after a promotion.
+            let end_sessions =
+                session::kill_all(&format!("{} AND {is_fenced}", session::foreign()));
+            vec![Batch::new(RunAs::Admin, end_sessions), locked(RunAs::Admin, &lines).within(30)]
         }
         CutoverStep::CheckpointRestored => vec![database::checkpoint(database)],
         CutoverStep::DropRestored(_) => {

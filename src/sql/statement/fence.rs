@@ -99,7 +99,7 @@ END;",
         MARK.1,
         literal(&moment(fence.opens())),
         is_unlisted(&fence.allowed, context),
-        primary.join("\n                OR "),
+        if primary.is_empty() { "1 = 1".into() } else { primary.join("\n                OR ") },
     )
 }
 

@@ -20,7 +20,7 @@ use std::{cell::Cell, sync::Arc};
 
 pub struct Source {
     pub bucket: Bucket,
-    pub faults: Faults,
+
     disk: Disk,
     servers: Servers,
     target: Target,
@@ -48,7 +48,7 @@ impl Source {
         let options = ServerOptions {
             config,
             network,
-            faults: faults.clone(),
+            faults,
             sa_password: PASSWORD.into(),
             uptime: 600_000,
             wall: stage.plane.clock.now().as_microsecond(),
@@ -82,7 +82,6 @@ impl Source {
         let servers = Servers::new(Arc::new(Wire(stage.net.host("dba"))));
         let source = Self {
             bucket: bucket.clone(),
-            faults,
             disk,
             servers,
             target,
