@@ -44,6 +44,7 @@ pub fn write(
     );
     findings.add(Carried, format!("Collation {}, which cannot be changed later", source.collation));
     findings.add(Carried, "No backups of the new group. Add spec.backup, or its log grows");
+    let time_zone = time_zone(source, now, findings);
     let mut manifest = json!({
         "apiVersion": "quorate.dev/v1alpha1",
         "kind": "AvailabilityGroup",
@@ -58,9 +59,13 @@ pub fn write(
             "databases": databases(source, group, findings),
             "storage": {"size": storage(source, group, findings)},
             "resources": resources(source, findings),
-            "pod": time_zone(source, now, findings).map(|it| json!({"env": [{"name": "TZ", "value": it}]})),
+            "pod": time_zone.map(|it| json!({"env": [{"name": "TZ", "value": it}]})),
             "configuration": {"sqlagent.enabled": true},
-            "serverObjects": {"logins": "Synchronize", "agentJobs": "Synchronize", "settings": settings(source)},
+            "serverObjects": {
+                "logins": "Synchronize",
+                "agentJobs": "Synchronize",
+                "settings": settings(source),
+            },
             "encryption": encryption(source, group, findings),
             "importFrom": import_from(source, group, objects, findings),
         },

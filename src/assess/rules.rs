@@ -1,5 +1,6 @@
 //! What a server uses that does not move by itself. The limits of Linux are from SQL Server's docs,
-//! "Editions and supported features of SQL Server 2025 on Linux" and "Availability groups on Linux".
+//! "Editions and supported features of SQL Server 2025 on Linux" and "Availability groups on
+//! Linux".
 
 use super::findings::{
     Findings,

@@ -55,6 +55,7 @@ async fn what_cannot_move_is_named_and_manifest_and_secret_apply() {
     let owned = |job, owner| add_job(job).replace("N'sa'", &format!("N'SHOP\\{owner}'"));
     let batches = [
         "CREATE PROCEDURE export AS EXEC XP_CMDSHELL 'dir'",
+        "CREATE PROCEDURE pay AS EXEC (N'begin distributed\ntran')",
         "CREATE MASTER KEY ENCRYPTION BY PASSWORD = N'Some-word-1'; EXEC sys.sp_cdc_enable_db",
         "USE master; ALTER DATABASE [o'ld] SET RECOVERY SIMPLE; CREATE TABLE CommandLog (id int);
         CREATE MASTER KEY ENCRYPTION BY PASSWORD = N'Some-word-1';
@@ -81,6 +82,7 @@ async fn what_cannot_move_is_named_and_manifest_and_secret_apply() {
             "FileTable: documents in o'ld, documents in orders.",
             "UNSAFE: Utilities in o'ld, Utilities in orders.",
             "xp_cmdshell: export in orders.",
+            "transactions: pay in orders.",
             "model: o'ld.",
             "products: erp.",
             "login: hr.",

@@ -46,6 +46,14 @@ fn the_smallest_spec_becomes_a_group_with_every_default() {
 }
 
 #[test]
+fn the_logins_of_an_import_need_synchronization() {
+    let store = json!({"endpoint": "s3.example", "bucket": "old", "secretName": "old"});
+    let refused =
+        fields(with("/spec/importFrom", json!({"store": store, "serverObjectsSecret": "a"})));
+    assert!(refused.contains(&"spec.importFrom.serverObjectsSecret".into()), "{refused:?}");
+}
+
+#[test]
 fn each_mode_has_names_of_its_own() {
     let mut manifest = manifest();
     manifest["spec"]["synchronous"]["replicas"] = json!(2);

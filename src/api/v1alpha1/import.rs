@@ -33,8 +33,8 @@ pub struct ImportFrom {
     pub keep_cdc: Option<bool>,
     /// Whether Service Broker is turned on (ENABLE_BROKER). Default: false.
     pub enable_broker: Option<bool>,
-    /// Secret with the source's logins and Agent jobs, as `kubectl quorate assess` writes it.
-    /// Default: none.
+    /// Secret with the source's logins and Agent jobs, as `kubectl quorate assess` writes it. It is
+    /// read until the cutover, and needs `serverObjects.logins`. Default: none.
     #[schemars(length(min = 1, max = 253))]
     pub server_objects_secret: Option<String>,
 }

@@ -137,8 +137,8 @@ pub fn lacking(view: &View<'_>, replica: &ReplicaName) -> Option<Difference> {
         .find(|it| it.replica.as_ref() == Some(replica) && !it.reason.has(Effect::Advisory))
 }
 
-/// Why an import may not let writers in yet. Its Secret is ignored from then on, so the snapshot has
-/// to hold all of it. An object that SQL Server refuses holds up nothing.
+/// Why an import may not let writers in yet. Its Secret is ignored from then on, so the snapshot
+/// has to hold all of it. An object that SQL Server refuses holds up nothing.
 pub fn awaited_by_import(view: &View<'_>) -> Option<String> {
     let observation = view.observation;
     let secret = imported::secret(observation)?;

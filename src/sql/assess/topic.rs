@@ -92,7 +92,7 @@ WHERE ISNULL(o.is_ms_shipped, 0) = 0 AND m.definition {condition};")
             Self::LinkedServers => LINKED_SERVERS.into(),
             Self::DirectoryLogins => DIRECTORY_LOGINS.into(),
             Self::JobSteps => JOB_STEPS.into(),
-            Self::Alerts => "SELECT a.name FROM msdb.dbo.sysalerts AS a WHERE a.enabled = 1;".into(),
+            Self::Alerts => ALERTS.into(),
             Self::DistributedTransactions => DISTRIBUTED.into(),
             Self::ObjectsInMaster => IN_MASTER.into(),
             Self::Sizes => SIZES.into(),
@@ -105,17 +105,14 @@ SELECT TOP 1 f.physical_device_name, {} AS certificate
 FROM msdb.dbo.backupset AS b JOIN msdb.dbo.backupmediafamily AS f ON f.media_set_id = b.media_set_id
 WHERE b.database_name = {name} AND b.type = 'D' AND b.is_copy_only = 0 ORDER BY b.backup_set_id DESC;", if major >= 12 { BACKUP_CERTIFICATE } else { "N''" }),
             // A FileTable needs such a filegroup. That of memory-optimized data has type FX.
-            Self::Filestream => "SELECT g.name FROM sys.filegroups AS g WHERE g.type = 'FD';".into(),
-            Self::Assemblies => "\
-SELECT a.name, a.permission_set FROM sys.assemblies AS a WHERE a.is_user_defined = 1;".into(),
+            Self::Filestream => FILESTREAM.into(),
+            Self::Assemblies => ASSEMBLIES.into(),
             Self::CommandShell => containing("xp[_]cmdshell"),
-            Self::DistributedCode => containing("BEGIN%DISTRIBUTED%TRAN"),
+            Self::DistributedCode => containing("BEGIN%DISTRIBUTED[^A-Z]%TRAN"),
             Self::HiddenCode => modules("IS NULL"),
-            Self::FullText => "\
-SELECT o.name FROM sys.fulltext_indexes AS i JOIN sys.objects AS o ON o.object_id = i.object_id;".into(),
-            Self::MasterKey => "\
-SELECT k.name FROM sys.symmetric_keys AS k WHERE k.name = N'##MS_DatabaseMasterKey##';".into(),
-            Self::Queues => "SELECT q.name FROM sys.service_queues AS q WHERE q.is_ms_shipped = 0;".into(),
+            Self::FullText => FULL_TEXT.into(),
+            Self::MasterKey => MASTER_KEY.into(),
+            Self::Queues => QUEUES.into(),
         }
     }
 }
@@ -156,6 +153,21 @@ JOIN sys.databases AS d ON d.database_id = f.database_id GROUP BY d.name;";
 
 const BACKUP_CERTIFICATE: &str = "\
 (SELECT c.name FROM master.sys.certificates AS c WHERE c.thumbprint = b.encryptor_thumbprint)";
+
+const ALERTS: &str = "SELECT a.name FROM msdb.dbo.sysalerts AS a WHERE a.enabled = 1;";
+
+const FILESTREAM: &str = "SELECT g.name FROM sys.filegroups AS g WHERE g.type = 'FD';";
+
+const ASSEMBLIES: &str = "\
+SELECT a.name, a.permission_set FROM sys.assemblies AS a WHERE a.is_user_defined = 1;";
+
+const FULL_TEXT: &str = "\
+SELECT o.name FROM sys.fulltext_indexes AS i JOIN sys.objects AS o ON o.object_id = i.object_id;";
+
+const MASTER_KEY: &str = "\
+SELECT k.name FROM sys.symmetric_keys AS k WHERE k.name = N'##MS_DatabaseMasterKey##';";
+
+const QUEUES: &str = "SELECT q.name FROM sys.service_queues AS q WHERE q.is_ms_shipped = 0;";
 
 #[cfg(test)]
 mod tests {
