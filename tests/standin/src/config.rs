@@ -164,6 +164,8 @@ fn on_or_off(switches: &mut Switches) -> [(&'static str, &mut bool); 69] {
         ("STANDIN_URL_NEEDS_SYSADMIN", &mut switches.url_needs_sysadmin),
         ("STANDIN_KEYS_ARE_ALPHANUMERIC", &mut switches.keys_are_alphanumeric),
         ("STANDIN_MISSING_CREDENTIAL_IS_86", &mut switches.missing_credential_is_86),
+        ("STANDIN_AZURE_ERRORS_ARE_3201", &mut switches.azure_errors_are_3201),
+        ("STANDIN_RESTORES_WITHOUT_LEASE", &mut switches.restores_without_lease),
         ("STANDIN_LEAVING_CANCELS", &mut switches.leaving_cancels),
         ("STANDIN_ALTER_TRIGGER_ENABLES", &mut switches.alter_trigger_enables),
         ("STANDIN_LOGON_TRIGGERS_FIRE_FOR_POOLS", &mut switches.logon_triggers_fire_for_pools),

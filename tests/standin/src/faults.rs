@@ -209,12 +209,19 @@ pub struct Switches {
     /// A URL without a credential fails with error 86 of the operating system, as users report.
     /// Otherwise it fails with 50, as the documentation says.
     pub missing_credential_is_86: bool,
-    /// Bytes of a backup that fit into one S3 object. `None`: 10,000 parts, as the documentation
-    /// says.
+    /// A blob that cannot be opened gives 3201 with an error of the operating system, as on Windows.
+    /// Otherwise 3271 without a cause (SQL Server docs, "Backup to URL best practices and
+    /// troubleshooting").
+    pub azure_errors_are_3201: bool,
+    /// RESTORE reads a blob without leasing it, so a token that may only read is enough. The
+    /// documentation names the id of a restore's lease.
+    pub restores_without_lease: bool,
+    /// Bytes of a backup that fit into one object or blob. `None`: 10,000 parts or 50,000 blocks, as
+    /// the documentation says.
     pub object_holds: Option<usize>,
     /// A backup that does not fit fails with 3236 or 3238, whose texts say so. Otherwise with 3202
     /// and system error 87 (SQL Server docs, "Back up to URL for S3: best practices and
-    /// troubleshooting").
+    /// troubleshooting"). For a blob, these are 3063 and system error 1117.
     pub too_large_is_3236: bool,
     /// The scripts fail (912), and the instance ends at every start. Seen (N):
     /// microsoft/mssql-docker issue 267.
@@ -448,6 +455,8 @@ const DEFAULTS: Switches = Switches {
     url_needs_sysadmin: false,
     keys_are_alphanumeric: false,
     missing_credential_is_86: false,
+    azure_errors_are_3201: false,
+    restores_without_lease: false,
     object_holds: None,
     too_large_is_3236: false,
     upgrade_fails: false,

@@ -2,6 +2,7 @@
 //! and backup sets").
 
 use super::{
+    blob::Blob,
     file::{Header, Label, MediaSet, checksum},
     https::OsError,
     s3::{Moved, Object},
@@ -23,6 +24,7 @@ pub enum Place {
     Nowhere,
     File(Disk, String),
     Url(Box<Object>),
+    Blob(Box<Blob>),
 }
 
 pub struct Device {
@@ -78,6 +80,14 @@ impl Device {
                 .read_part(file, 0..BEGINNING)
                 .map_err(|error| of_disk(&error))?
                 .map(|(size, bytes)| (size, bytes.into())),
+            Place::Blob(blob) => match blob.size().await? {
+                None => None,
+                Some(0) => Some((0, Bytes::new())),
+                Some(size) => {
+                    blob.open().await?;
+                    Some((size, blob.read(0..size.min(BEGINNING)).await?))
+                }
+            },
             Place::Url(object) => match object.size().await? {
                 None => None,
                 Some(0) => Some((0, Bytes::new())),
@@ -95,6 +105,7 @@ impl Device {
                 .read_part(file, range)
                 .map(|part| part.unwrap_or_default().1.into())
                 .map_err(|error| of_disk(&error)),
+            Place::Blob(blob) => blob.read(range).await,
             Place::Url(object) => object.read(range).await,
         };
         part.map_err(|error| self.cannot_read(error))
@@ -147,15 +158,23 @@ impl Device {
         let failed = |error| cannot_open(name, error);
         let mut media = None;
         let (mut position, mut before, mut upload) = (1, Bytes::new(), String::new());
-        if let Place::Url(object) = &self.place {
-            if object.size().await.map_err(failed)?.is_some() && !format {
-                let text = format!(
-                    "The file {name} exists on the remote endpoint, and WITH FORMAT was not \
-                     specified. Backup cannot proceed."
-                );
-                return Err(Message::new(3296, 16, text));
+        let may_write = |size: Result<Option<usize>, OsError>| {
+            let text = format!(
+                "The file {name} exists on the remote endpoint, and WITH FORMAT was not specified. \
+                 Backup cannot proceed."
+            );
+            if size.map_err(failed)?.is_none() || format {
+                Ok(())
+            } else {
+                Err(Message::new(3296, 16, text))
             }
+        };
+        if let Place::Url(object) = &self.place {
+            may_write(object.size().await)?;
             upload = object.begin().await.map_err(failed)?;
+        } else if let Place::Blob(blob) = &self.place {
+            may_write(blob.size().await)?;
+            upload = blob.begin().await.map_err(failed)?;
         } else if !format && let Some((size, known)) = self.beginning().await.map_err(failed)? {
             let stripes = self.stripes(&known, size).await?;
             if let Some((label, _)) = stripes.first().filter(|(label, _)| label.stripes != count) {
@@ -202,6 +221,9 @@ impl Writer {
             Place::File(disk, file) => disk
                 .write_parts(file, &[&self.before, &label, &content])
                 .map_err(|error| failed(of_disk(&error))),
+            Place::Blob(blob) => {
+                blob.upload(&self.upload, [label, content], part, moved).await.map_err(failed)
+            }
             Place::Url(object) => {
                 object.upload(&self.upload, [label, content], part, moved).await.map_err(failed)
             }

@@ -1,5 +1,6 @@
 //! Backups: what a database remembers of them, their files, and the devices that hold the files.
 
+pub mod blob;
 pub mod chain;
 pub mod device;
 pub mod file;

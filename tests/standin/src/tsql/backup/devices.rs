@@ -4,6 +4,7 @@
 use super::{Job, invalid};
 use crate::{
     backup::{
+        blob::Blob,
         device::{Device, Place, cannot_open},
         https::{Https, OsError},
         s3::Object,
@@ -11,7 +12,6 @@ use crate::{
     catalog::On,
     errors::{Message, SqlResult},
     instance::{DATA, Disk},
-    tsql::parse::not_supported,
 };
 use std::path::Path;
 
@@ -42,7 +42,7 @@ impl Job<'_> {
             let place = if urls.is_empty() {
                 self.file(&name).ok_or_else(|| cannot_open(&name, OsError::NOT_FOUND))?
             } else {
-                Place::Url(Box::new(self.object(&name)?))
+                self.remote(&name)?
             };
             Ok(Device { name, place })
         };
@@ -68,16 +68,12 @@ impl Job<'_> {
 
     /// The documentation names no errors for a version, an edition, a login or a key that does not
     /// do. Those are guesses.
-    fn object(&self, url: &str) -> SqlResult<Object> {
+    fn remote(&self, url: &str) -> SqlResult<Place> {
         let (session, server) = (self.session, &self.session.server);
         let switches = server.instance.faults().get();
-        if url.starts_with("https://") {
-            return Err(not_supported("A backup in Azure Blob Storage"));
-        }
-        if !url.starts_with("s3://")
-            || server.major() < 16
-            || server.instance.config().engine_edition == 4
-        {
+        let has_s3 = server.major() >= 16 && server.instance.config().engine_edition != 4;
+        let is_blob = url.starts_with("https://");
+        if !(is_blob || has_s3 && url.starts_with("s3://")) {
             let text = format!(
                 "The file name \"{url}\" is invalid as a backup device name for the specified \
                  device type. Reissue the BACKUP statement with a valid file name and device type."
@@ -92,6 +88,18 @@ impl Job<'_> {
         } else {
             OsError::NOT_SUPPORTED
         };
+        let https = Https::new(server.instance.shared().network.clone(), server.authorities());
+        if is_blob {
+            // Only the name of the container counts, and Linux has no account keys.
+            let container = url.split('/').take(4).collect::<Vec<_>>().join("/").to_lowercase();
+            let credential = catalog
+                .credentials
+                .get(&container)
+                .filter(|it| allowed && it.identity.eq_ignore_ascii_case("SHARED ACCESS SIGNATURE"))
+                .ok_or_else(|| cannot_open(url, missing))?;
+            let blob = Blob::new(url, &credential.secret, https, !switches.restores_without_lease);
+            return Ok(Place::Blob(Box::new(blob.map_err(|error| cannot_open(url, error))?)));
+        }
         let credential = catalog
             .credential_for(url)
             .filter(|_| allowed)
@@ -112,13 +120,42 @@ impl Job<'_> {
         let key = key
             .filter(|_| switches.clock_ahead.abs() <= SKEW)
             .ok_or_else(|| cannot_open(url, OsError::DENIED))?;
-        let https = Https::new(server.instance.shared().network.clone(), server.authorities());
+
         let literal = match switches.s3_urls_are_literal {
             true => url.into(),
             false if url.contains('$') => return Err(cannot_open(url, OsError::DENIED)),
             false => url.replace("%24", "$").replace("%20", " "),
         };
-        Object::new(&literal, key, &self.region()?, https).map_err(|error| cannot_open(url, error))
+        Object::new(&literal, key, &self.region()?, https)
+            .map(|object| Place::Url(Box::new(object)))
+            .map_err(|error| cannot_open(url, error))
+    }
+
+    pub(super) fn is_in_azure(&self) -> bool {
+        self.media.urls.iter().any(|url| self.session.given(url).starts_with("https://"))
+    }
+
+    pub(super) fn is_in_s3(&self) -> bool {
+        !self.media.urls.is_empty() && !self.is_in_azure()
+    }
+
+    /// See the switch `azure_errors_are_3201`.
+    pub(super) fn as_reported(&self, error: Message) -> Message {
+        let is_plain = self.session.server.instance.faults().get().azure_errors_are_3201;
+        let Some(url) = self
+            .media
+            .urls
+            .first()
+            .filter(|_| error.number == 3201 && self.is_in_azure() && !is_plain)
+        else {
+            return error;
+        };
+        let text = format!(
+            "A nonrecoverable I/O error occurred on file \"{}:\" Error could not be gathered from \
+             Remote Endpoint.",
+            self.session.given(url)
+        );
+        Message::new(3271, 16, text)
     }
 
     fn region(&self) -> SqlResult<String> {

@@ -13,7 +13,7 @@ use super::{
     shown,
 };
 use crate::{
-    backup::device::PART,
+    backup::{blob::BLOCK, device::PART},
     catalog::{On, database::DatabaseSecurity},
     ddl::{BackupStatement, Given, Media},
     errors::{Message, SqlResult},
@@ -61,7 +61,7 @@ impl Session {
         };
         let Err(error) = job.run(statement).await else { return Ok(()) };
         let planning = [3156, 3176, 3257].contains(&error.number);
-        job.progress.say(error);
+        job.progress.say(job.as_reported(error));
         if planning {
             let text = "Problems were identified while planning for the RESTORE statement. \
                         Previous messages provide details.";
@@ -134,6 +134,10 @@ impl Job<'_> {
 
     fn check_options(&self) -> SqlResult<()> {
         for option in self.options.keys() {
+            // They came with S3 in 2022. That a blob refuses them is the worse case.
+            if option.ends_with("_OPTIONS") && self.is_in_azure() {
+                return Err(invalid(option));
+            }
             let opposite = option.strip_prefix("NO").map(|rest| rest.trim_start_matches('_'));
             if let Some(opposite) = opposite.filter(|opposite| self.has(opposite)) {
                 let text = format!(
@@ -147,11 +151,12 @@ impl Job<'_> {
     }
 
     /// The size of a part of an object. MAXTRANSFERSIZE is 5 to 20 MB for S3, and up to 4 MB for a
-    /// disk.
+    /// disk or a blob.
     fn part(&self) -> SqlResult<usize> {
-        let Some(size) = self.number("MAXTRANSFERSIZE")? else { return Ok(PART) };
-        let allowed =
-            if self.media.urls.is_empty() { 64 << 10..=4 << 20 } else { 5 << 20..=20 << 20 };
+        let Some(size) = self.number("MAXTRANSFERSIZE")? else {
+            return Ok(if self.is_in_azure() { BLOCK } else { PART });
+        };
+        let allowed = if self.is_in_s3() { 5 << 20..=20 << 20 } else { 64 << 10..=4 << 20 };
         let text =
             format!("The value '{size}' is not within range for the MAXTRANSFERSIZE parameter.");
         if allowed.contains(&size) { Ok(size) } else { Err(Message::new(3250, 16, text)) }

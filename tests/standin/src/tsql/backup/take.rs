@@ -3,6 +3,7 @@
 use super::{Job, invalid};
 use crate::{
     backup::{
+        blob::BLOCKS,
         device::{Device, Place, Writer},
         file::{Encryptor, Header, Kind, Label, MediaSet, Order, checksum},
         history::Taken,
@@ -83,7 +84,7 @@ impl Job<'_> {
         };
         // For S3 the documentation allows the one only with the other. The number of the error is a
         // guess.
-        if !self.media.urls.is_empty() && self.has("MAXTRANSFERSIZE") && !self.has("COMPRESSION") {
+        if self.is_in_s3() && self.has("MAXTRANSFERSIZE") && !self.has("COMPRESSION") {
             return Err(invalid("MAXTRANSFERSIZE"));
         }
         if !log && self.has("NORECOVERY") {
@@ -200,12 +201,21 @@ impl Job<'_> {
             .faults()
             .get()
             .object_holds
-            .unwrap_or(PARTS * self.part()?);
+            .unwrap_or(self.part()? * if self.is_in_azure() { BLOCKS } else { PARTS });
         if size <= most || self.media.urls.is_empty() {
             return Ok(());
         }
         if !self.session.server.instance.faults().get().too_large_is_3236 {
-            return Err(device.cannot_write(OsError::WRONG_PARAMETER));
+            let error = if self.is_in_azure() { OsError::DEVICE } else { OsError::WRONG_PARAMETER };
+            return Err(device.cannot_write(error));
+        }
+        if self.is_in_azure() {
+            let text = format!(
+                "Write to backup block blob device {} failed. Device has reached its limit of \
+                 allowed blocks.",
+                device.name
+            );
+            return Err(Message::new(3063, 16, text));
         }
         if self.has("COMPRESSION") {
             let text = format!(
