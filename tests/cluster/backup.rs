@@ -25,10 +25,15 @@ fn what_the_bucket_has_comes_back_in_another_namespace_after_a_failover_and_the_
 /// Backs up a database of this size while a client writes, destroys it, and restores it to two
 /// moments.
 pub(crate) fn disaster(megabytes: u64) {
+    disaster_with(&["store"], store, megabytes);
+}
+
+/// `offer` is the command of the lab that starts the store.
+pub(crate) fn disaster_with(offer: &[&str], store: fn(Option<&str>) -> Value, megabytes: u64) {
     let limit = 180 + megabytes;
     let _namespaces = ["store", NAMESPACE, RESCUE].map(Namespace::new);
-    lab(&["store", NAMESPACE]);
-    lab(&["store", RESCUE]);
+    lab(&[offer, &[NAMESPACE]].concat());
+    lab(&[offer, &[RESCUE]].concat());
     apply(&format!(
         "{}  backup: {}",
         manifest(),

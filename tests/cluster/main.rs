@@ -7,6 +7,7 @@
 #![allow(clippy::indexing_slicing, clippy::panic, clippy::unwrap_used)]
 
 mod applications;
+mod azure;
 mod backup;
 mod clones;
 mod gitops;

@@ -12,6 +12,7 @@
 
 mod admission;
 mod agent;
+mod azure;
 mod backups;
 #[path = "../stories/world/bucket.rs"]
 #[allow(unused_imports)]
@@ -82,6 +83,11 @@ async fn answers(given: Option<&Given>, words: &[String], older: bool) -> bool {
     if has_older_build != Ok(true) {
         questions.splice(0..0, [first::FIRST, imports::ABOUT_IMPORTS]);
         questions.extend([encryption::ABOUT_KEYS, routing::ABOUT_ROUTING, agent::ABOUT_AGENT]);
+    }
+    if azure::Container::given().is_none() {
+        println!("The questions about Azure are left out, because no container is given.\n");
+    } else if has_older_build != Ok(true) {
+        questions.push(azure::ABOUT_AZURE);
     }
     if given.is_some() && env::var_os(sickness::PROGRAM).is_none() {
         println!(

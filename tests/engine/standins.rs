@@ -65,7 +65,7 @@ pub async fn on_ports() -> Given {
 pub fn network() -> SimNet {
     let net = SimNet::new(7);
     net.set_resolver(|name| {
-        if name == Bucket::ENDPOINT {
+        if name.ends_with(".test") {
             return Some(name.into());
         }
         let host = name.split('.').next().filter(|_| !name.ends_with(".invalid"))?;
@@ -98,6 +98,7 @@ pub async fn start(
     assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
     let read = |file: String| fs::read(files.path().join(file)).unwrap();
     let bucket = Bucket::start(net, jiff::Timestamp::now());
+    crate::azure::serve(&bucket);
     let clock = Clock::new(standin::server::wall(), Faults::default());
     for i in 0..4 {
         let (bucket, clock) = (bucket.clone(), clock.clone());

@@ -106,7 +106,12 @@ enum Command {
     Install,
     /// Start an S3 server for backups, give a namespace its Secret, and print the `store` for a
     /// spec
-    Store { namespace: String },
+    Store {
+        namespace: String,
+        /// Start Azurite instead
+        #[arg(long)]
+        azure: bool,
+    },
     /// Benchmark the lab, failovers and the operator's resource use; deletes an existing lab and
     /// its data
     Bench(bench::Bench),
@@ -251,8 +256,9 @@ pub(crate) fn run(cli: Cli) -> Result<i32> {
             let _lock = locked("bench")?;
             bench::run(&layout, &options, progress)?;
         }
-        Command::Store { namespace } => {
-            println!("store: {}", store::offer(&layout, &namespace, progress)?)
+        Command::Store { namespace, azure } => {
+            let offer = if azure { store::offer_azure } else { store::offer };
+            println!("store: {}", offer(&layout, &namespace, progress)?)
         }
         Command::Status => cluster::status(&layout)?,
         Command::Kubectl { arguments } => {

@@ -1,4 +1,4 @@
-//! Builds the clients in `tests/drivers`, each in a copy in the cache.
+//! Builds the clients in `tests/drivers`, and `tests/azurite`, each in a copy in the cache.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -37,6 +37,11 @@ pub(crate) fn commands(drivers: &[Driver], progress: Progress) -> Result<String>
         commands.insert(driver.name().into(), command);
     }
     Ok(Value::Object(commands).to_string())
+}
+
+/// Installs Azurite, unless it is there, and returns its folder.
+pub(crate) fn azurite(progress: Progress) -> Result<PathBuf> {
+    Driver::Tedious.build_in("tests", "azurite", progress)
 }
 
 impl Driver {
@@ -82,9 +87,14 @@ impl Driver {
     }
 
     fn built(self, progress: Progress) -> Result<PathBuf> {
+        self.build_in("tests/drivers", self.name(), progress)
+    }
+
+    /// Builds the folder `name` with the tools and steps of this driver.
+    fn build_in(self, parent: &str, name: &str, progress: Progress) -> Result<PathBuf> {
         packages::install(&self.missing_packages(), progress)?;
-        let name = self.name();
-        let source = files(&binaries::workspace()?.join("tests/drivers").join(name))?;
+
+        let source = files(&binaries::workspace()?.join(parent).join(name))?;
         let steps = format!("{:?}", self.steps());
         let parts = source.iter().map(|(file, bytes)| (file.as_str(), bytes.as_slice()));
         let hash = binaries::fingerprint(parts.chain([("steps", steps.as_bytes())]));
@@ -97,7 +107,7 @@ impl Driver {
         for (file, bytes) in &source {
             fs::write(folder.join(file), bytes).at(&folder)?;
         }
-        let what = format!("building the client for {name}, once");
+        let what = format!("building {parent}/{name}, once");
         for (program, arguments) in self.steps() {
             let mut command = Command::new(program);
             command.args(*arguments).current_dir(&folder).envs(GO_SETTINGS);

@@ -81,20 +81,46 @@ pub(crate) fn store(program: &Path) -> Result<PathBuf> {
 pub(crate) fn exporter(progress: Progress) -> Result<PathBuf> {
     let name = "prometheus-sql-exporter";
     let programs = packages::unpacked(&binaries::cache()?, &[name], &[name], progress)?;
-    with_libraries("lab.local/sql-exporter:1", &programs.join(name), "sql_exporter")
+    with_libraries("lab.local/sql-exporter:1", &programs.join(name), "sql_exporter", &[])
+}
+
+/// The archive of an image with this machine's Node.js, and the scripts in Azurite's folder.
+pub(crate) fn azurite(folder: &Path) -> Result<PathBuf> {
+    let scripts = |folder: &Path| {
+        let filter = ["-type", "f", "-regex", r".*\.[cm]?js\(on\)?", "-printf", r"%P\n"];
+        shell::output(Command::new("find").arg("-L").arg(folder).args(filter))
+    };
+    let mut files = BTreeMap::new();
+    // Debian keeps parts of Node.js itself in the second one.
+    for (from, to) in [(folder, "azurite"), (Path::new("/usr/share/nodejs"), "usr/share/nodejs")] {
+        if from.exists() {
+            files.extend(
+                scripts(from)?.lines().map(|file| (format!("{to}/{file}"), from.join(file))),
+            );
+        }
+    }
+    let files: Vec<_> = files.iter().map(|(to, from)| (to.as_str(), from.clone())).collect();
+    let node = shell::output(Command::new("node").args(["--print", "process.execPath"]))?;
+    with_libraries("lab.local/azurite:1", Path::new(node.trim()), "node", &files)
 }
 
 /// The archive of the image `quorate:TAG` with another build of the operator.
 pub(crate) fn other_operator(tag: &str, program: &Path) -> Result<PathBuf> {
-    with_libraries(&format!("quorate:{tag}"), program, "usr/local/bin/quorate")
+    with_libraries(&format!("quorate:{tag}"), program, "usr/local/bin/quorate", &[])
 }
 
 /// The archive of an image with a program at `path`, and the shared libraries that it needs.
-fn with_libraries(name: &str, program: &Path, path: &str) -> Result<PathBuf> {
+fn with_libraries(
+    name: &str,
+    program: &Path,
+    path: &str,
+    files: &[(&str, PathBuf)],
+) -> Result<PathBuf> {
     let needed = shell::output(Command::new("ldd").arg(program))?;
     let libraries: Vec<_> = needed
         .split_whitespace()
         .filter_map(|word| Some((word.strip_prefix('/')?, PathBuf::from(word))))
+        .chain(files.iter().cloned())
         .collect();
     archive(&Recipe { tools: &libraries, ..Recipe::new(name, program, path) }, &binaries::cache()?)
 }

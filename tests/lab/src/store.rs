@@ -1,8 +1,8 @@
-//! An S3 server for backups: versitygw in a pod, with a private certificate authority.
+//! Servers for backups: versitygw (S3) or Azurite in a pod, with a private certificate authority.
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde_json::json;
 
@@ -10,10 +10,11 @@ use crate::error::{AtPath as _, Error, Result};
 use crate::layout::Layout;
 use crate::progress::Progress;
 use crate::shell::{self, Look};
-use crate::{binaries, cluster, images, kubectl, pki};
+use crate::{binaries, cluster, drivers, images, kubectl, pki};
 
 pub(crate) const NAMESPACE: &str = "store";
 const HOST: &str = "s3.store.svc";
+const AZURE_HOST: &str = "shop.store.svc";
 const SECRET: &str = "shop-backups";
 /// Keys of Amazon have `/` and `+`, too.
 const KEY: [(&str, &str); 2] =
@@ -29,35 +30,70 @@ pub(crate) fn program(progress: Progress) -> Result<PathBuf> {
 pub(crate) fn offer(layout: &Layout, namespace: &str, progress: Progress) -> Result<String> {
     let directory = layout.pki().join("store");
     pki::make_private(&directory, HOST)?;
-    let secret = |namespace: &str, name: &str, files: &[&str]| {
-        let mut data = BTreeMap::from(KEY.map(|(name, text)| (name, text.to_owned())));
-        for file in files {
-            data.insert(file, fs::read_to_string(directory.join(file)).at(&directory)?);
-        }
-        let metadata = json!({"name": name, "namespace": namespace});
-        let secret =
-            json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": data});
-        let namespace =
-            json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}});
-        kubectl::apply(layout, &format!("{namespace}\n{secret}"))
-    };
-    if kubectl::output(layout, &["get", "pod/s3", "--namespace", NAMESPACE, "--ignore-not-found"])?
+    secret(layout, (NAMESPACE, "s3"), &KEY, &directory, &["tls.crt", "tls.key"])?;
+    let image = || images::store(&program(progress)?);
+    start(layout, "pod/s3", image, include_str!("../config/store.yaml"), progress)?;
+    secret(layout, (namespace, SECRET), &KEY, &directory, &["ca.crt"])?;
+    Ok(format!("{{endpoint: \"{HOST}:9000\", bucket: backups, secretName: {SECRET}}}"))
+}
+
+/// The same with Azurite.
+pub(crate) fn offer_azure(layout: &Layout, namespace: &str, progress: Progress) -> Result<String> {
+    let directory = layout.pki().join("azurite");
+    pki::make_private(&directory, AZURE_HOST)?;
+    secret(layout, (NAMESPACE, "azurite"), &[], &directory, &["tls.crt", "tls.key"])?;
+    let image = || images::azurite(&drivers::azurite(progress)?);
+    start(layout, "pod/azurite", image, include_str!("../config/azurite.yaml"), progress)?;
+    let log = kubectl::output(layout, &["logs", "pod/azurite", "--namespace", NAMESPACE])?;
+    let token = log.split_whitespace().find(|word| word.contains("sig="));
+    let token = token.ok_or_else(|| Error::refused(format!("Azurite printed no token: {log}")))?;
+    secret(layout, (namespace, "shop-sas"), &[("sasToken", token)], &directory, &["ca.crt"])?;
+    Ok(format!(
+        "{{provider: AzureBlob, endpoint: {AZURE_HOST}, bucket: backups, secretName: shop-sas}}"
+    ))
+}
+
+/// Applies a Secret and its namespace.
+fn secret(
+    layout: &Layout,
+    (namespace, name): (&str, &str),
+    values: &[(&str, &str)],
+    directory: &Path,
+    files: &[&str],
+) -> Result<()> {
+    let mut data: BTreeMap<_, _> =
+        values.iter().map(|&(key, text)| (key, text.to_owned())).collect();
+    for file in files {
+        data.insert(file, fs::read_to_string(directory.join(file)).at(directory)?);
+    }
+    let metadata = json!({"name": name, "namespace": namespace});
+    let secret =
+        json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": data});
+    let namespace =
+        json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}});
+    kubectl::apply(layout, &format!("{namespace}\n{secret}"))?;
+    Ok(())
+}
+
+fn start(
+    layout: &Layout,
+    pod: &str,
+    image: impl FnOnce() -> Result<PathBuf>,
+    manifest: &str,
+    progress: Progress,
+) -> Result<()> {
+    if kubectl::output(layout, &["get", pod, "--namespace", NAMESPACE, "--ignore-not-found"])?
         .is_empty()
     {
-        secret(NAMESPACE, "s3", &["tls.crt", "tls.key"])?;
-        cluster::load(layout, &images::store(&program(progress)?)?, progress)?;
+        cluster::load(layout, &image()?, progress)?;
         // A new namespace takes no pod until it has its service account.
-        shell::wait_until(30, "the pod of the S3 server to be accepted", || {
-            let applied = kubectl::apply(layout, include_str!("../config/store.yaml"));
+        shell::wait_until(30, &format!("{pod} to be accepted"), || {
+            let applied = kubectl::apply(layout, manifest);
             Ok(Look::when(applied.is_ok(), format!("{applied:?}")))
         })?;
     }
-    kubectl::output(
-        layout,
-        &["wait", "pod/s3", "--namespace", NAMESPACE, "--for=condition=Ready", "--timeout=90s"],
-    )?;
-    secret(namespace, SECRET, &["ca.crt"])?;
-    Ok(format!("{{endpoint: \"{HOST}:9000\", bucket: backups, secretName: {SECRET}}}"))
+    let ready = ["wait", pod, "--namespace", NAMESPACE, "--for=condition=Ready", "--timeout=90s"];
+    kubectl::output(layout, &ready).map(drop)
 }
 
 /// The bucket, as BACKUP names it.

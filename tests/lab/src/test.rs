@@ -76,6 +76,8 @@ pub(crate) enum Part {
     Platforms,
     /// Try four database drivers, sqlcmd, a sidecar and hibernation
     Drivers,
+    /// Back up to Azurite in a cluster, and restore after a disaster
+    Azure,
     /// Lint the Python, Go and shell files
     Lint,
 }
@@ -103,6 +105,7 @@ pub(crate) fn run(
     counted(layout, long, progress, |run| {
         let cache = binaries::cache()?;
         run.settings.push(("QUORATE_PYTHON", python::interpreter(&cache, progress)?.into()));
+        run.settings.push(("QUORATE_AZURITE", drivers::azurite(progress)?.into()));
         run.settings.push(("QUORATE_PROMTOOL", packages::promtool(&cache, progress)?.into()));
         let release = run.trial_release();
         // The Rust compiler leaves a processor idle for minutes while it waits for single crates.
@@ -134,6 +137,7 @@ pub(crate) fn run(
             None => run.stories(long, None).and_then(|()| in_real_time(run)),
         }?;
         if long {
+            run.try_azure(&images)?;
             run.try_platforms(&images)?;
             run.on_a_new_lab(cluster::up, &images, |run| {
                 run.step("demo of an import", |run| demo_import::run(run.layout, run.progress))
@@ -160,6 +164,7 @@ pub(crate) fn only(layout: &Layout, part: Part, progress: Progress) -> Result<i3
                 run.try_release(&release, &images)
             }
             Part::CargoInstall => run.try_cargo_install(&images),
+            Part::Azure => run.try_azure(&images),
             Part::Drivers => run.try_drivers(&images),
             Part::Platforms => run.try_platforms(&images),
             Part::Versions => run.try_versions(&images),
@@ -374,6 +379,16 @@ impl Run<'_> {
             product::install(run.layout, run.progress)?;
             run.step("tests of applications", |run| {
                 run.cluster_tests(Region::East, "applications", &["applications::"])
+            })
+        })
+    }
+
+    fn try_azure(&mut self, images: &[PathBuf]) -> Result<()> {
+        drivers::azurite(self.progress)?;
+        self.on_a_new_lab(cluster::up, images, |run| {
+            product::install(run.layout, run.progress)?;
+            run.step("tests with Azurite", |run| {
+                run.cluster_tests(Region::East, "azure", &["azure::"])
             })
         })
     }

@@ -5,6 +5,8 @@
 #![allow(dead_code)]
 
 // With their paths, they are also found when this file is included by its path.
+#[path = "bucket/azurite.rs"]
+mod azurite;
 #[path = "bucket/operations.rs"]
 mod operations;
 #[path = "bucket/serve.rs"]
@@ -12,6 +14,7 @@ mod serve;
 #[path = "bucket/state.rs"]
 mod state;
 
+pub use azurite::Azurite;
 use bytes::Bytes;
 use jiff::{SignedDuration, Timestamp};
 use standin::sim::SimNet;
@@ -39,7 +42,7 @@ impl Bucket {
 
     /// Starts the server. Its wall clock shows `now`, and goes on with tokio's.
     pub fn start(net: &SimNet, now: Timestamp) -> Self {
-        let (ca, tls) = serve::certificates(Self::ENDPOINT);
+        let (ca, tls) = serve::certificates([Self::ENDPOINT, Azurite::ENDPOINT]);
         let bucket =
             Self { net: net.clone(), state: State::shared(now, Self::KEY_ID, Self::KEY), tls, ca };
         bucket.listen();

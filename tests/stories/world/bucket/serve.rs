@@ -19,15 +19,15 @@ use std::{io, sync::Arc};
 use tokio_rustls::TlsAcceptor;
 use tracing::{instrument::WithSubscriber, subscriber::NoSubscriber};
 
-/// Makes a CA, and with it a certificate for `host`. Returns the CA as PEM.
-pub fn certificates(host: &str) -> (String, TlsAcceptor) {
+/// Makes a CA, and with it a certificate for `hosts`. Returns the CA as PEM.
+pub fn certificates(hosts: [&str; 2]) -> (String, TlsAcceptor) {
     let make = || -> Result<_, Box<dyn std::error::Error>> {
         let mut ca = CertificateParams::default();
         ca.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         ca.distinguished_name.push(DnType::CommonName, "CA of the bucket");
         let ca = CertifiedIssuer::self_signed(ca, KeyPair::generate()?)?;
         let key = KeyPair::generate()?;
-        let certificate = CertificateParams::new([host.to_owned()])?.signed_by(&key, &ca)?;
+        let certificate = CertificateParams::new(hosts.map(String::from))?.signed_by(&key, &ca)?;
         let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
             .with_safe_default_protocol_versions()?
             .with_no_client_auth()
