@@ -8,7 +8,7 @@
 //! | [`decide`] | the policy: turns an observation into a plan; pure |
 //! | [`resources`] | builds the Kubernetes objects of a group; pure |
 //! | [`sql`] | all access to SQL Server |
-//! | [`store`] | all access to the S3 store of backups |
+//! | [`store`] | all access to the object store of backups |
 //! | [`k8s`] | all access to Kubernetes |
 //! | [`leader`] | which of several operators may act |
 //! | [`controller`] | the reconcile loops: observe, decide, act, report |

@@ -59,7 +59,7 @@ fn every_module_uses_only_those_below_it() {
         ("api", &["model"]),
         ("text", &[]),
         ("sql", &["model", "decide", "text"]),
-        ("store", &["model", "decide", "sql"]),
+        ("store", &["model", "decide", "sql", "text"]),
         ("backup", &["model", "decide", "sql", "store", "text"]),
         ("assess", &["api", "model", "decide", "sql"]),
         ("leader", &[]),

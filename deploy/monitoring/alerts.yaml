@@ -110,6 +110,12 @@ spec:
           labels: {severity: critical}
           annotations:
             summary: The latest restore point of group {{ $labels.namespace }}/{{ $labels.group }} is over two hours old.
+        - alert: QuorateStoreKeyExpires
+          expr: min by (namespace, group) (quorate_backup_key_end_timestamp_seconds > 0) - time() < 3 * 86400
+          for: 10m
+          labels: {severity: critical}
+          annotations:
+            summary: The key for the backups of group {{ $labels.namespace }}/{{ $labels.group }} has less than three days left.
         - alert: QuorateNotRecoverable
           expr: max by (namespace, group) (quorate_group_condition{type="Recoverable", reason!~"BackupPaused|FirstBackup"}) == 0
           for: 10m

@@ -21,6 +21,7 @@ use crate::{
         line::Inventory,
     },
     sql::backup::probe,
+    store,
 };
 use futures::{StreamExt, stream::FuturesUnordered};
 use parking_lot::Mutex;
@@ -389,7 +390,16 @@ impl<'a> DatabaseLoops<'a> {
             Err(first) => retire(&self.folder.list().await.map_err(|_| first)?, days),
         };
         for object in &over {
-            match pod.bucket()?.delete(path, object).await {
+            // A file has no receipt by now. SQL Server leases no receipts, so such a lease stays.
+            let deleted = match object.ends_with(".json") {
+                true => pod.bucket()?.delete(path, object).await,
+                false => pod.bucket()?.delete_leftover(path, object).await,
+            };
+            match deleted {
+                Err(store::Error::Leased) => {
+                    let message = format!("{path}/{object} is leased. To fix: release the lease");
+                    return Err(BackupError::new(BackupFault::RetentionFailed, message));
+                }
                 Err(error) if error.cause() == BackupFault::StoreRefused => {
                     let remedy = "give the key delete permission, or raise retentionDays above \
                                   the bucket's lock period";

@@ -1,13 +1,17 @@
 //! Errors of SQL Server and of the store, sorted by what a person has to do about them.
 
 use crate::{
-    model::backup::{BackupFault, Problem, Store},
+    model::backup::{BackupFault, Problem, Provider, Store},
     sql::{self, error::guard},
     store,
 };
 
 /// Another backup of the database runs.
 pub(super) const BUSY: i32 = 3023;
+/// Azure has failed or refused a request.
+const REMOTE_FAILURE: i32 = 3271;
+/// So many bytes fit into the 50,000 blocks of a blob, however small SQL Server makes them.
+const FITS_ANY_BLOB: u64 = 50_000 * 65_536;
 
 /// Errors that pass: a failover, a login or a user that the operator is about to make, another
 /// backup of the database. 911, 916: no such database, or no user in it. 35250: its replica changes
@@ -85,14 +89,22 @@ impl BackupError {
             || error.is_right_missing();
         let remedy = match cause {
             Some(cause) => remedy(cause, store),
-            None if is_wrong_parameter(refusal.number, &refusal.message) => {
+            None if store.provider == Provider::AzureBlob && refusal.number == REMOTE_FAILURE => {
+                remedy(BackupFault::StoreRefused, store)
+            }
+            None if store.provider.is_s3()
+                && is_wrong_parameter(refusal.number, &refusal.message) =>
+            {
                 ". To fix: use a bucket without Object Lock, which SQL Server does not support; \
                  if it has none, the backup exceeds the object store's part limit"
                     .into()
             }
             None => String::new(),
         };
-        let message = format!("{}{remedy}", refusal.to_string().trim_end_matches('.'));
+        let message = format!(
+            "{}{remedy}",
+            store::without_signatures(&refusal.to_string()).trim_end_matches('.')
+        );
         Self { cause, passes, number: Some(refusal.number), message }
     }
 
@@ -100,10 +112,20 @@ impl BackupError {
         self.number.is_some_and(|number| numbers.contains(&number))
     }
 
-    /// Whether a file may have had more parts than S3 allows.
-    pub fn is_too_large(&self) -> bool {
-        self.is(&[3236, 3238])
-            || self.number.is_some_and(|number| is_wrong_parameter(number, &self.message))
+    /// Whether a file of about `bytes` may have had more parts than the store allows. For Azure,
+    /// the client may only get the error that it also gets in an outage (SQL Server docs, "Backup
+    /// to URL best practices and troubleshooting").
+    pub fn is_too_large(&self, provider: Provider, bytes: u64) -> bool {
+        match provider {
+            Provider::S3 => {
+                self.is(&[3236, 3238])
+                    || self.number.is_some_and(|number| is_wrong_parameter(number, &self.message))
+            }
+            Provider::AzureBlob => {
+                self.is(&[3063])
+                    || self.is(&[3202]) && self.message.contains(" 1117(") && bytes > FITS_ANY_BLOB
+            }
+        }
     }
 
     /// Says what was tried.
@@ -140,8 +162,12 @@ fn cause_of(number: i32, message: &str) -> Option<BackupFault> {
     }
 }
 
-fn remedy(cause: BackupFault, Store { secret, endpoint, .. }: &Store) -> String {
+fn remedy(cause: BackupFault, Store { provider, secret, endpoint, .. }: &Store) -> String {
     let remedy = match cause {
+        BackupFault::StoreRefused if *provider == Provider::AzureBlob => format!(
+            "check that the container exists, that the sasToken in Secret {secret} is valid for it \
+             and may read, write, delete and list, and that the account's firewall admits the pods"
+        ),
         BackupFault::StoreRefused => format!(
             "check that the bucket exists in this region, that the key in Secret {secret} may \
              list, get, put and delete in it, and that node and object store clocks agree"
@@ -164,4 +190,17 @@ fn remedy(cause: BackupFault, Store { secret, endpoint, .. }: &Store) -> String 
         _ => return String::new(),
     };
     format!(". To fix: {remedy}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_device_error_asks_for_more_stripes_only_if_a_blob_can_be_full() {
+        let error = BackupError { number: Some(3202), ..BackupError::passing("failed: 1117(I/O)") };
+        assert!(error.is_too_large(Provider::AzureBlob, 4_000_000_000));
+        assert!(!error.is_too_large(Provider::AzureBlob, 3_000_000_000));
+        assert!(!error.is_too_large(Provider::S3, 4_000_000_000));
+    }
 }

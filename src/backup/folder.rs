@@ -8,7 +8,7 @@ use super::{
 use crate::{
     decide::backup::{
         due::{self, BackupHistory, Primary},
-        receipt::{self, Catalogue, EPOCHS, Files, Header, MOST_STRIPES, Receipt},
+        receipt::{self, Catalogue, EPOCHS, Files, Header, MOST_STRIPES, Orphan, Receipt},
     },
     model::{
         DatabaseName,
@@ -111,7 +111,11 @@ impl<'a> Folder<'a> {
                     ));
                     return Ok((Receipt::new(files, &header), header));
                 }
-                Err(trouble) if trouble.is_too_large() && stripes < MOST_STRIPES => {
+                Err(trouble)
+                    if trouble
+                        .is_too_large(pod.order.store.provider, bytes / u64::from(stripes))
+                        && stripes < MOST_STRIPES =>
+                {
                     stripes = MOST_STRIPES.min(stripes * 2)
                 }
                 // Without the name of the file, the next try fails with the same words.
@@ -151,22 +155,37 @@ impl<'a> Folder<'a> {
         Ok(Catalogue::new(&self.pod.stored(self.pod.bucket()?.list(&self.path, |_| true).await)?))
     }
 
+    /// An object in S3 appears when it is complete. A blob is there from the start, and a backup
+    /// that fails may leave a part of it, with a good header.
+    async fn header_of_complete(
+        &self,
+        at: &SqlAddress,
+        files: &Files,
+    ) -> Result<Header, BackupError> {
+        let pod = self.pod;
+        let media = self.media(files);
+        if !pod.order.store.provider.is_s3() {
+            Box::pin(pod.long(at, &self.path, &take::verify(&media), STALL, &|_| ())).await?;
+        }
+        let answer = pod.send(&pod.target(at, &self.path)?, &take::header(&media), HEADER).await?;
+        take::read_header(&answer).map_err(BackupError::unreadable)
+    }
+
     /// Lists the folder. Whole files that a failover or a killed pod left without a receipt get
     /// one.
     pub async fn refresh(&self, at: &SqlAddress) -> Result<Catalogue, BackupError> {
         let pod = self.pod;
         let catalogue = self.list().await?;
         let mut changed = false;
-        for files in
-            catalogue.orphans.iter().filter(|orphan| orphan.whole).map(|orphan| &orphan.files)
-        {
+        // A blob has to be read to its end, which for data takes as long as a new backup.
+        let may_count = |orphan: &&Orphan| {
+            orphan.whole
+                && (pod.order.store.provider.is_s3()
+                    || orphan.files.kind == BackupKind::Log && orphan.bytes > 0)
+        };
+        for Orphan { files, .. } in catalogue.orphans.iter().filter(may_count) {
             pod.set_credential(at, &self.credential).await?;
-            let answer = pod
-                .send(&pod.target(at, &self.path)?, &take::header(&self.media(files)), HEADER)
-                .await;
-            match answer
-                .and_then(|answer| take::read_header(&answer).map_err(BackupError::unreadable))
-            {
+            match self.header_of_complete(at, files).await {
                 Ok(header) => {
                     self.confirm(&Receipt::new(files.clone(), &header), Some(&header)).await?;
                     pod.say(format!(

@@ -15,6 +15,7 @@ pub(super) struct Figures {
     pub unprotected: Duration,
     /// Seconds.
     pub window: u64,
+    pub key_expires: Option<jiff::Timestamp>,
     /// Seconds and bytes of the last backups, by kind.
     pub last: BTreeMap<BackupKind, (u64, u64)>,
 }
@@ -55,6 +56,12 @@ impl BackupMetrics {
                 "window_seconds",
                 "Length of the point-in-time restore window",
                 vec![(None, figures.window)],
+            );
+            let expiry = figures.key_expires.and_then(|end| end.as_second().try_into().ok());
+            gauge(
+                "key_end_timestamp_seconds",
+                "When the key of the object store expires; 0 if it does not say",
+                vec![(None, expiry.unwrap_or_default())],
             );
             let by_kind = figures
                 .last

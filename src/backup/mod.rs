@@ -18,12 +18,14 @@ mod line;
 mod metrics;
 mod once;
 mod pod;
+mod printed;
 mod replay;
 mod restore;
 mod stream;
 
 pub use metrics::BackupMetrics;
 pub use pod::World;
+pub use printed::restore_script;
 
 use crate::model::backup::{BackupFault, JobOutcome, PodOrder, PodTask};
 use pod::BackupPod;

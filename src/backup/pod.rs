@@ -6,7 +6,7 @@ use crate::{
     decide::backup::due::{BackupHistory, Primary},
     model::{
         DatabaseName,
-        backup::{BackupFault, PodOrder, STORE_FOLDER, SqlAddress, Store},
+        backup::{BackupFault, PodOrder, Problem, SAS_TOKEN, STORE_FOLDER, SqlAddress, Store},
     },
     sql::{
         Answer, Dial, Secret, Servers, Target,
@@ -15,7 +15,7 @@ use crate::{
     store::{self, Bucket, StoreCredentials},
 };
 use futures::future::join_all;
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use parking_lot::Mutex;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep, timeout};
@@ -32,6 +32,9 @@ const UNOBSERVED: Duration = Duration::from_mins(2);
 /// How long a Job waits for troubles to pass, and the pause between its tries.
 const PATIENCE: Duration = Duration::from_mins(5);
 const PAUSE: Duration = Duration::from_secs(3);
+
+/// How long before its end the key of a store is warned of.
+const KEY_NOTICE: SignedDuration = SignedDuration::from_hours(14 * 24);
 
 type ReadFile = dyn Fn(&str) -> Result<Vec<u8>, String> + Send + Sync;
 
@@ -71,7 +74,7 @@ impl BackupPod {
         (self.world.say)(line.as_ref());
     }
 
-    pub fn access(&self) -> Result<StoreCredentials, BackupError> {
+    fn access(&self) -> Result<StoreCredentials, BackupError> {
         let file =
             |key: &str| (self.world.read)(&format!("{STORE_FOLDER}/{key}")).unwrap_or_default();
         let Store { provider, secret, .. } = &self.order.store;
@@ -95,8 +98,31 @@ impl BackupPod {
         Ok(bucket)
     }
 
+    pub fn key_expires(&self) -> Option<Timestamp> {
+        self.access().ok()?.expires()
+    }
+
+    /// Whether the key ends soon, or has ended. It is tried anyway: the store's clock decides.
+    pub fn key_problem(&self) -> Option<Problem> {
+        let end = self.key_expires()?;
+        let (cause, verb) = match end.duration_since((self.world.now)()) {
+            left if left > KEY_NOTICE => return None,
+            left if left.is_positive() => (BackupFault::StoreKeyExpires, "expires"),
+            _ => (BackupFault::StoreRefused, "expired"),
+        };
+        let secret = &self.order.store.secret;
+        let message =
+            format!("the {SAS_TOKEN} in Secret {secret} {verb} at {end:.0}. To fix: replace it");
+        Some(Problem { cause, message })
+    }
+
     pub fn stored<T>(&self, answer: Result<T, store::Error>) -> Result<T, BackupError> {
-        answer.map_err(|error| BackupError::of_store(&error, &self.order.store))
+        answer.map_err(|error| match self.key_problem() {
+            Some(Problem { cause, message }) if cause == error.cause() => {
+                BackupError::new(cause, message)
+            }
+            _ => BackupError::of_store(&error, &self.order.store),
+        })
     }
 
     /// Batches of one `lane` share a session, and wait for each other.

@@ -17,7 +17,7 @@ use crate::{
     },
     model::{
         DatabaseName,
-        backup::{BackupReport, Coverage, Policy},
+        backup::{BackupFault, BackupReport, Coverage, Policy},
     },
     sql::backup::{probe, reports},
 };
@@ -204,6 +204,8 @@ impl BackupLoop<'_> {
     fn report(&mut self, observed: &PrimaryProbe, all: bool) -> String {
         let mut batch = Vec::from_iter(all.then(|| reports::keep_only(observed.databases.keys())));
         let mut inventory = self.shared.inventory.lock().clone();
+        let mut expiry =
+            self.pod.key_problem().filter(|it| it.cause == BackupFault::StoreKeyExpires);
         for ((name, running), database) in self.running.iter_mut().zip(observed.databases.values())
         {
             let inventory = inventory.take();
@@ -241,7 +243,8 @@ impl BackupLoop<'_> {
                 own_now: (self.pod.world.now)(),
             };
             let deleted = known.deleted.clone().or_else(|| running.report.deleted.clone());
-            let report = Coverage { line, inventory, deleted, ..situation.coverage() };
+            let mut report = Coverage { line, inventory, deleted, ..situation.coverage() };
+            report.warnings.extend(expiry.take());
             for new in report.warnings.iter().filter(|it| !running.report.warnings.contains(it)) {
                 self.pod.say(&new.message);
             }
@@ -260,8 +263,11 @@ impl BackupLoop<'_> {
         let windows = self.running.values().map(|it| {
             it.report.from.zip(it.report.to).map_or(0, |(from, to)| between(from, to).as_secs())
         });
-        let mut figures =
-            Figures { window: windows.min().unwrap_or_default(), ..Figures::default() };
+        let mut figures = Figures {
+            key_expires: self.pod.key_expires(),
+            window: windows.min().unwrap_or_default(),
+            ..Figures::default()
+        };
         for Running { loops, since, report, .. } in self.running.values() {
             let unprotected = report.to.map_or(since.elapsed(), |to| {
                 between(to, observed.primary.now) + observed.began.elapsed()

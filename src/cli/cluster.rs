@@ -57,6 +57,11 @@ impl Cluster {
         self.namespace.is_some() || !self.options().is_empty()
     }
 
+    /// The namespace on the command line.
+    pub fn named_namespace(&self) -> Option<&str> {
+        self.namespace.as_deref()
+    }
+
     /// Does some work in the namespace. An error names the context.
     pub fn with<T, F: Future<Output = Result<T, String>>>(
         &self,

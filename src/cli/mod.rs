@@ -20,6 +20,7 @@ mod plugin;
 mod pod;
 #[cfg(unix)]
 mod prepare;
+pub mod print_sql;
 pub mod recovery;
 pub mod report;
 #[cfg(unix)]

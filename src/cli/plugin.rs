@@ -5,7 +5,7 @@ use super::{
     cluster::Cluster,
     connect, deprecated,
     exit::{print_answer, print_cluster_answer},
-    explain, failover, force, recovery, report,
+    explain, failover, force, print_sql, recovery, report,
     screen::wrapped,
     sql, status, twin, why,
 };
@@ -105,6 +105,8 @@ pub enum PluginCommand {
     Restore {
         #[command(flatten)]
         wanted: recovery::Wanted,
+        #[command(flatten)]
+        print: print_sql::PrintArguments,
         #[command(flatten)]
         cluster: Cluster,
     },
@@ -227,7 +229,10 @@ impl PluginCommand {
             Self::Backup { group, keep_days, cluster } => {
                 paragraph(cluster.with(|session| recovery::backup(session, &group, keep_days)))
             }
-            Self::Restore { wanted, cluster } => {
+            Self::Restore { wanted, print, cluster } if print.print_sql => {
+                print_sql::run(&wanted, &print, &cluster)
+            }
+            Self::Restore { wanted, cluster, .. } => {
                 cluster.with(|session| recovery::restore(session, wanted))
             }
             Self::Lines { group, cluster } => {

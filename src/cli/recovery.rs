@@ -40,8 +40,8 @@ pub struct Wanted {
     #[arg(long, value_name = "NAME")]
     pub database: Option<String>,
     /// Name of the new database, or of the new group
-    #[arg(long, value_name = "NAME")]
-    pub into: String,
+    #[arg(long, value_name = "NAME", required_unless_present = "print_sql")]
+    pub into: Option<String>,
     /// Point in time to restore to, such as 2026-03-01T02:10:00Z; defaults to the latest
     #[arg(long, value_name = "TIME", value_parser = crate::model::moment::parse)]
     pub at: Option<Timestamp>,
@@ -147,6 +147,7 @@ pub async fn lines(session: KubeSession, name: &str) -> Result<String, String> {
 /// of a restored group.
 pub async fn restore(session: KubeSession, wanted: Wanted) -> Result<String, String> {
     let Wanted { group: name, database, into, at, line } = wanted;
+    let into = into.ok_or("--into is missing")?;
     let namespace = &session.namespace;
     let gone = |why| {
         format!(

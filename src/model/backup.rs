@@ -349,6 +349,7 @@ pub enum BackupFault {
     RetentionFailed,
     BackupVanished,
     BackupExpired,
+    StoreKeyExpires,
 }
 
 /// How the pod of a Job ended.

@@ -181,7 +181,8 @@ impl Bucket {
         if answer == Err(Error::Gone) { Ok(()) } else { answer }
     }
 
-    /// Deletes what a failed backup has left, which in Azure may still have SQL Server's lease.
+    /// Deletes a file without a receipt. In Azure, a backup or restore that was killed leaves its
+    /// lease (SQL Server docs, "Delete backup blob files with active leases").
     pub async fn delete_leftover(&self, folder: &str, name: &str) -> Result<(), Error> {
         match (self.delete(folder, name).await, &self.client) {
             (Err(Error::Leased), StoreClient::Azure(container)) => {

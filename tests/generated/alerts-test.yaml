@@ -159,12 +159,20 @@ tests:
     input_series:
       - {series: 'quorate_backup_unprotected_seconds{namespace="shop", group="orders"}', values: '0+60x130'}
       - {series: 'quorate_backup_unprotected_seconds{namespace="shop", group="stock"}', values: '300x130'}
+      - {series: 'quorate_backup_key_end_timestamp_seconds{namespace="shop", group="orders"}', values: '262800x130'}
+      - {series: 'quorate_backup_key_end_timestamp_seconds{namespace="shop", group="stock"}', values: '0x130'}
       - {series: 'quorate_group_condition{namespace="shop", group="orders", type="Recoverable", reason="StoreUnreachable"}', values: '0x130'}
       - {series: 'quorate_group_condition{namespace="shop", group="orders", type="Proven", reason="DrillFailed"}', values: '0x130'}
       - {series: 'quorate_group_condition{namespace="shop", group="stage", type="Recoverable", reason="BackupPaused"}', values: '0x130'}
       - {series: 'quorate_group_condition{namespace="shop", group="stage", type="Proven", reason="FirstDrill"}', values: '0x130'}
       - {series: 'quorate_group_condition{namespace="shop", group="stock", type="Recoverable", reason="Continuous"}', values: '1x130'}
     alert_rule_test:
+      - {eval_time: 60m, alertname: QuorateStoreKeyExpires}
+      - eval_time: 75m
+        alertname: QuorateStoreKeyExpires
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: shop, group: orders}
+            exp_annotations: {summary: "The key for the backups of group shop/orders has less than three days left."}
       - {eval_time: 120m, alertname: QuorateUnprotected}
       - eval_time: 123m
         alertname: QuorateUnprotected

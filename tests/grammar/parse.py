@@ -82,7 +82,7 @@ def script_dom(parser):
     def faults(texts):
         for text in texts:
             # It knows no URL as the device of a backup. The newer one does.
-            text = re.sub(r"\bURL = N's3://", "DISK = N's3://", text)
+            text = re.sub(r"\bURL(?= = N'(?:s3|https)://)", "DISK", text)
             _, errors = parser.Parse(StringReader(without_unknown(text)), None)
             yield [(error.Line, error.Message) for error in errors]
 

@@ -21,6 +21,7 @@ fn fields() -> Vec<(&'static str, Value, &'static str)> {
         ("adminSecret", json!({ "name": "not-found", "key": "password" }), "not-found"),
         ("adminSecret", json!({ "name": "app", "key": "pasword" }), "pasword"),
         ("backup.store.endpoint", json!("store:99999"), "spec.backup.store.endpoint"),
+        ("backup.store.provider", json!("AzureBlob"), "sasToken"),
         ("backup.store.secretName", json!("not-found"), "not-found"),
         ("backup.schedule", json!("0 25 * * *"), "spec.backup.schedule"),
         ("restoreFrom.group", json!(""), "spec.restoreFrom.group"),

@@ -1,6 +1,7 @@
 //! Backups as users meet them: from manifests to statuses and events (docs/guides/backup.md). What
 //! the backup pod does by itself is in `stream`.
 
+pub mod azure;
 mod lines;
 mod restores;
 mod upgrades;

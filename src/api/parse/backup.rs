@@ -1,6 +1,10 @@
 //! `spec.backup`, `spec.restoreFrom`, and `restoreFrom` of databases.
 
-use super::{names, upgrade::verifications, validator::Validator};
+use super::{
+    names,
+    upgrade::verifications,
+    validator::{FieldErrors, Validator},
+};
 use crate::{
     api::{AvailabilityGroup, v1alpha1::backup as spec},
     model::{
@@ -79,7 +83,9 @@ pub(super) fn backups(
             (source, own.or_else(|| Some(backup.as_ref()?.store.clone()))?),
         ))
     });
-    BackupSettings { sources: sources.collect(), backup, restore_from, import_from }
+    let settings = BackupSettings { sources: sources.collect(), backup, restore_from, import_from };
+    one_secret_per_container(validator, &settings);
+    settings
 }
 
 fn import_from(
@@ -203,6 +209,14 @@ fn store(validator: &mut Validator, field: &str, spec: &spec::Store, namespace: 
     }
 }
 
+/// `spec.backup.store`, whatever is wrong with the rest of its group.
+pub fn store_alone(spec: &spec::Store, namespace: &str) -> Result<Store, FieldErrors> {
+    let mut validator = Validator::default();
+    let store = store(&mut validator, "spec.backup.store", spec, namespace);
+    let errors = FieldErrors(validator.0);
+    if errors.0.is_empty() { Ok(store) } else { Err(errors) }
+}
+
 fn azure_host<'a>(validator: &mut Validator, field: &str, endpoint: &'a str) -> &'a str {
     let host = endpoint.trim_end_matches(":443");
     validator.require(
@@ -213,4 +227,33 @@ fn azure_host<'a>(validator: &mut Validator, field: &str, endpoint: &'a str) -> 
         "set the storage account's host, such as shop.blob.core.windows.net",
     );
     host
+}
+
+/// A restore with another token would replace the one that backups are using.
+fn one_secret_per_container(validator: &mut Validator, settings: &BackupSettings) {
+    let mut pairs = settings.stores().flat_map(|a| settings.stores().map(move |b| (a, b)));
+    let Some((a, b)) = pairs.find(|(a, b)| a.shares_credential_with(b) && a.secret != b.secret)
+    else {
+        return;
+    };
+    // Either may be the one that was changed, so both parts of the spec have to wait.
+    for (store, other) in [(a, b), (b, a)] {
+        let part = if settings.backup.as_ref().is_some_and(|it| it.store == *store) {
+            "backup"
+        } else if settings.restore_from.as_ref().is_some_and(|it| it.store == *store) {
+            "restoreFrom"
+        } else if settings.sources.values().any(|(_, own)| own == store) {
+            "databases[].restoreFrom"
+        } else {
+            "importFrom"
+        };
+        validator.reject(
+            format!("spec.{part}.store.secretName"),
+            format!(
+                "is not {}, which another store has for container {}",
+                other.secret, store.bucket
+            ),
+            "use one Secret, as SQL Server has one credential per container",
+        );
+    }
 }

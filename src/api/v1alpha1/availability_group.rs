@@ -272,8 +272,8 @@ pub struct AvailabilityGroupSpec {
     pub failover: Option<FailoverPolicy>,
     /// How a new image or other pod settings are rolled out.
     pub update: Option<UpdatePolicy>,
-    /// Backups to an S3 bucket, for point-in-time restore. Default: none, so transaction logs grow
-    /// until you back them up yourself.
+    /// Backups to S3 or Azure Blob Storage, for point-in-time restore. Default: none, so transaction
+    /// logs grow until you back them up yourself.
     pub backup: Option<BackupPolicy>,
     /// Restores a new group's databases from backups. Can be removed after the restore, but not
     /// added or changed later, except for `line`. Default: empty databases.

@@ -22,10 +22,14 @@ reasons! {
         "Retries. The log keeps growing.",
         "Check that the replicas and the backup pod can reach `store.endpoint`.";
     StoreRefused: Warning [],
-        "The Secret lacks a key, or the object store denies access: wrong key, missing \
-         permission, no such bucket, or 15 minutes of clock skew.",
+        "The Secret lacks a key, or the object store denies access: wrong or expired key, \
+         missing permission, no such bucket, or 15 minutes of clock skew.",
         "Retries. The log keeps growing.",
         "Correct the key, permission, bucket or clock. A changed Secret needs no restart.";
+    StoreKeyExpires: Warning [],
+        "The shared access signature of `spec.backup.store` expires within 14 days.",
+        "Continues until then. Afterwards the reason is `StoreRefused`.",
+        "Put a new `sasToken` into the Secret. It needs no restart.";
     StoreNotTrusted: Warning [],
         "SQL Server or the backup pod does not trust the object store's CA.",
         "Restarts the replicas one by one when the Secret's `ca.crt` changes.",
@@ -56,7 +60,7 @@ reasons! {
     Unsupported: Warning [],
         "This group cannot be backed up, or a `Backup` names a group without `spec.backup`.",
         "Nothing.",
-        "Use SQL Server 2022 or later, shorten the path, or set `spec.backup`.";
+        "For S3, use SQL Server 2022 or later; shorten the path, or set `spec.backup`.";
     LogGrowing: Warning [],
         "Log backups are failing, and the log volume is over half full.",
         "Never discards log.",
@@ -173,6 +177,7 @@ impl From<BackupFault> for Reason {
             BackupFault::FirstBackup => Self::FirstBackup,
             BackupFault::WaitingForFile => Self::WaitingForFile,
             BackupFault::LogGrowing => Self::LogGrowing,
+            BackupFault::StoreKeyExpires => Self::StoreKeyExpires,
             BackupFault::ClocksDiffer => Self::ClocksDiffer,
             BackupFault::KeyNotInBackup => Self::KeyNotInBackup,
             BackupFault::RetentionFailed => Self::RetentionFailed,

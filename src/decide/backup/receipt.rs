@@ -254,6 +254,7 @@ pub struct Orphan {
     pub files: Files,
     /// Whether every stripe is there.
     pub whole: bool,
+    pub bytes: u64,
     pub stored: Timestamp,
 }
 
@@ -287,6 +288,7 @@ impl Catalogue {
         for (files, stripes) in found.into_iter().filter(|(files, _)| !named.contains(files)) {
             let stored = stripes.iter().map(|stripe| stripe.stored).max().unwrap_or_default();
             catalogue.orphans.push(Orphan {
+                bytes: stripes.iter().map(|stripe| stripe.bytes).sum(),
                 whole: stripes.len() == files.stripes as usize,
                 files,
                 stored,

@@ -110,10 +110,12 @@ pub fn condition(observation: &Observation) -> Option<(Reason, String)> {
     let backup = observation.backup_spec()?;
     let facts = &observation.backups;
     let version = observation.primary().map(|own| &own.server.version);
+    let version = version.filter(|_| backup.store.provider.is_s3());
     if let Some(old) = version.filter(|version| major(version).is_some_and(|major| major < WITH_S3))
     {
         let message = format!(
-            "SQL Server {old} cannot back up to S3. To fix: set spec.image to 2022 or later"
+            "SQL Server {old} cannot back up to S3. To fix: set spec.image to 2022 or later, or use \
+             Azure Blob Storage"
         );
         return Some((Reason::Unsupported, message));
     }

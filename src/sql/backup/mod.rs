@@ -2,11 +2,12 @@
 //! function that reads its answer.
 //!
 //! No batch takes the lock of the operator's batches, because an election must not wait for a
-//! backup. None uses TRY: inside of it, a BACKUP or RESTORE that fails reports only that it failed
+//! backup. None catches errors: CATCH sees of a BACKUP or RESTORE only that it failed
 //! (3013), and not why.
 
 pub(super) mod cells;
 pub mod header;
+pub mod printed;
 pub mod probe;
 pub mod reports;
 pub mod restore;

@@ -73,6 +73,11 @@ pub fn read_backup(answer: &Answer) -> Result<Header, String> {
     described(&row, row.timestamp("began")?, row.timestamp("ended")?, ahead(&row)?)
 }
 
+/// Reads all of a backup of Quorate.
+pub fn verify(media: &Media) -> String {
+    format!("RESTORE VERIFYONLY FROM {}{};", media.devices(), media.with(media.own_options()))
+}
+
 pub fn header(media: &Media) -> String {
     format!(
         "RESTORE HEADERONLY FROM {}{};\nSELECT {AHEAD};",

@@ -46,6 +46,12 @@ impl Media {
         if options.is_empty() { String::new() } else { format!(" WITH {}", options.join(", ")) }
     }
 
+    /// The options for reading what Quorate has written. The block size avoids error 3284.
+    pub(super) fn own_options(&self) -> Vec<String> {
+        let blocks = (self.provider == Provider::AzureBlob).then_some("BLOCKSIZE = 65536");
+        ["CHECKSUM"].into_iter().chain(blocks).map(String::from).collect()
+    }
+
     /// What the provider needs in a BACKUP of about `bytes`.
     pub(super) fn backup_options(&self, bytes: u64) -> String {
         match self.provider {
@@ -114,12 +120,16 @@ pub fn reading_credential(store: &Store, own: &GroupName, read: &GroupName) -> S
     if name == own { parent(name) } else { name }.into()
 }
 
-/// Creates a credential, or gives it the key of today. The text contains the key.
-pub fn set_credential(provider: Provider, name: &str, key: &Secret) -> String {
-    let identity = match provider {
+pub(super) fn identity(provider: Provider) -> &'static str {
+    match provider {
         Provider::S3 => "S3 Access Key",
         Provider::AzureBlob => "SHARED ACCESS SIGNATURE",
-    };
+    }
+}
+
+/// Creates a credential, or gives it the key of today. The text contains the key.
+pub fn set_credential(provider: Provider, name: &str, key: &Secret) -> String {
+    let identity = identity(provider);
     let rest = format!(
         "CREDENTIAL {} WITH IDENTITY = N'{identity}', SECRET = {};",
         bracket(name),

@@ -4,10 +4,17 @@ use super::*;
 use crate::{
     recovery::{self, burn, protected},
     stage::upgrade::SCRIPT,
+    stream::site::Wire,
     twins::regions::Regions,
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
+use quorate::cli::{
+    KubeSession,
+    print_sql::{GroupLocation, PrintArguments, script},
+    recovery::Wanted,
+};
 use serde_json::Value;
+use std::sync::Arc;
 
 const KEYS: &str = "KeysAvailable";
 const KEY_PASSWORD: &str = "Key-1-password";
@@ -72,6 +79,7 @@ async fn an_encrypted_database_survives_the_loss_of_one_volume_and_of_all() {
         "SELECT current_state FROM sys.dm_hadr_automatic_seeding WHERE current_state = N'FAILED'";
     assert_eq!(run(&stage, "orders-0", failed).await, [""; 0]);
     stage.writes_rows(1).await;
+    let encrypted = stage.plane.clock.now();
     stage.pass(seconds(60)).await;
     stage.change(|spec| spec["backup"]["drill"] = json!({ "schedule": "0 3 * * 0" }));
     says(&stage, "Proven", "DrillSucceeded", 200).await;
@@ -81,6 +89,19 @@ async fn an_encrypted_database_survives_the_loss_of_one_volume_and_of_all() {
         spec["encryption"] = listed(&["one"]);
     });
     assert!(warning(&stage, "CertificateStillNeeded").await.contains(&thumbprint("two")));
+    // The script for another server names both certificates, with the key from the Secret.
+    let wanted = Wanted {
+        group: "orders".into(),
+        database: None,
+        into: None,
+        at: Some(encrypted),
+        line: None,
+    };
+    let session = KubeSession { client: stage.plane.api.client("user"), namespace: "shop".into() };
+    let dialer = Arc::new(Wire(stage.net.host("laptop")));
+    let from = PrintArguments::default();
+    let printed = script(&wanted, &from, GroupLocation::Cluster(session), dialer).await.unwrap();
+    assert!(["one", "two"].iter().all(|it| printed.contains(&thumbprint(it))), "{printed}");
     burn(&stage).await;
     stage.ledger.begins_again();
     stage.change(|spec| spec["restoreFrom"] = json!({}));

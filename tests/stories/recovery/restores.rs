@@ -39,7 +39,7 @@ async fn a_lost_table_comes_back_beside_the_living_database() {
         line: None,
         group: "orders".into(),
         database: Some("orders".into()),
-        into: into.into(),
+        into: Some(into.into()),
         at: Some(moment),
     };
     let ask = |into| restore(person(&stage), wanted(into));
@@ -224,7 +224,7 @@ async fn backups_on_demand_are_taken_one_after_another_and_a_printed_manifest_re
         line: None,
         group: "orders".into(),
         database: None,
-        into: "copy".into(),
+        into: Some("copy".into()),
         at: serde_json::from_value(point).unwrap(),
     };
     let manifest = restore(person(&stage), wanted).await.unwrap();
@@ -311,7 +311,7 @@ async fn a_printed_manifest_has_nothing_that_ties_it_to_the_twin_or_the_addresse
     let wanted = Wanted {
         group: "orders".into(),
         database: None,
-        into: "copy".into(),
+        into: Some("copy".into()),
         at: None,
         line: None,
     };

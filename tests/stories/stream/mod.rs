@@ -1,10 +1,13 @@
 //! The backup pod and the Jobs with stand-ins and a bucket, but without the operator and without
 //! Kubernetes.
 
+mod azure;
 mod failovers;
 mod faults;
 mod histories;
 mod kills;
+mod listings;
+mod printed;
 mod restores;
 mod retention;
 mod routine;

@@ -2,7 +2,7 @@
 //! acknowledged.
 
 use super::site::{MEMBERS, PASSWORD, SPARE, Site, VERSION, Wire, name, pass, until};
-use crate::world::bucket::Bucket;
+use crate::world::bucket::{Azurite, Bucket};
 use jiff::{SignedDuration, Timestamp};
 use quorate::{
     backup::{self, BackupMetrics, World},
@@ -23,6 +23,7 @@ use std::{
 };
 use tokio::task::JoinHandle;
 
+pub const VERSION_2019: &str = "15.0.4430.1";
 pub const INTERVAL: u64 = 30;
 /// A schedule of which no story sees a moment.
 pub const NEVER: &str = "7 7 29 2 *";
@@ -31,6 +32,7 @@ pub struct Shop {
     site: Site,
     pub world: World,
     pub path: &'static str,
+    pub provider: Provider,
     files: Arc<Mutex<BTreeMap<String, String>>>,
     said: Arc<Mutex<Vec<String>>>,
     /// For each row of `shop`, the moment at which it was acknowledged.
@@ -111,7 +113,9 @@ impl Shop {
             now: Arc::new(move || clock.now()),
             say: Arc::new(move |line| {
                 println!("{} {line}", clock.now());
-                assert!(!line.contains(Bucket::KEY) && !line.contains(PASSWORD));
+                assert!(
+                    ![Bucket::KEY, PASSWORD, "sig="].iter().any(|secret| line.contains(secret))
+                );
                 heard.lock().unwrap().push(line.into());
             }),
             metrics: BackupMetrics::default(),
@@ -120,6 +124,7 @@ impl Shop {
             site,
             world,
             path: "prod",
+            provider: Provider::S3,
             files,
             said,
             ledger: RefCell::default(),
@@ -131,6 +136,15 @@ impl Shop {
         shop.set_file("/store/secretAccessKey", Bucket::KEY);
         shop.set_file("/store/ca.crt", shop.bucket.ca_pem());
         shop
+    }
+
+    /// On SQL Server 2019, with Azurite as its store. `None`: that is not installed.
+    pub async fn in_azure() -> Option<(Self, Azurite)> {
+        let mut shop = Self::new(1, VERSION_2019).await;
+        let azurite = Azurite::beside(&shop.bucket)?;
+        shop.provider = Provider::AzureBlob;
+        shop.set_file("/store/sasToken", &format!("?{}\n", azurite.token));
+        Some((shop, azurite))
     }
 
     /// With a row, and a backup pod that has taken its first backups.
@@ -152,8 +166,9 @@ impl Shop {
             PodTask::Restore(_) | PodTask::Import(_) => ("quorate_admin", &MEMBERS),
             PodTask::Drill { .. } => ("sa", &[SPARE]),
         };
+        let host = if self.provider.is_s3() { Bucket::ENDPOINT } else { Azurite::ENDPOINT };
         let [endpoint, bucket, region, path, secret] =
-            [Bucket::ENDPOINT, Bucket::NAME, Bucket::REGION, self.path, "key"].map(String::from);
+            [host, Bucket::NAME, Bucket::REGION, self.path, "key"].map(String::from);
         let instance = |host: &&str| SqlAddress {
             host: (*host).into(),
             address: None,
@@ -162,10 +177,10 @@ impl Shop {
         PodOrder {
             certificates: vec![],
             encrypts_with: None,
-            keeps_credential: false,
+            keeps_credential: !self.provider.is_s3(),
             group: GroupName::new("orders").unwrap(),
             owner: Some(Owner { namespace: "shop".into(), uid: "1".into() }),
-            store: Store { provider: Provider::S3, endpoint, bucket, region, path, secret },
+            store: Store { provider: self.provider, endpoint, bucket, region, path, secret },
             instances: hosts.iter().map(instance).collect(),
             login: login.into(),
             authorities_file: "/ca.crt".into(),

@@ -85,7 +85,7 @@ impl Site {
     pub async fn new(seed: u64, version: &str) -> Self {
         let (net, clock) = (SimNet::new(seed), Clock::start());
         net.set_resolver(|name| {
-            Some(if name == Bucket::ENDPOINT { name } else { name.split('.').next()? }.into())
+            Some(if name.ends_with(".test") { name } else { name.split('.').next()? }.into())
         });
         let all = MEMBERS.into_iter().chain([SPARE]);
         let pair =

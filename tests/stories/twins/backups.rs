@@ -2,9 +2,9 @@
 
 use super::regions::*;
 use crate::{
-    recovery::{give_secret, open_bucket, setup},
+    recovery::{azure, give_secret, open_bucket, setup},
     stage::{Setup, Stage, clients::direct, seconds},
-    world::bucket::Bucket,
+    world::bucket::{Azurite, Bucket},
 };
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -118,6 +118,33 @@ async fn restored(setup: Setup) -> (Regions, Bucket) {
     regions.introduce().await;
     regions.follows(&regions.west).await;
     (regions, bucket)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_begins_from_its_leaders_backups_in_azure_and_takes_its_own_in_s3() {
+    let regions = Regions::empty(setup(1_364), "Asynchronous");
+    let Regions { east, west, .. } = &regions;
+    let bucket = open_bucket(west);
+    let Some(azurite) = Azurite::beside(&bucket) else { return };
+    for side in [east, west] {
+        azure::give_token(side, &azurite.token, &bucket);
+    }
+    east.change(|spec| spec["backup"]["store"] = azure::store("azure"));
+    west.change(|spec| {
+        spec["restoreFrom"] = json!({ "group": EAST, "store": azure::store("azure") })
+    });
+    regions.start();
+    regions.introduce().await;
+    regions.follows(west).await;
+    regions.check(!seeded_over_the_link(east).await && bucket.keys().is_empty(), "not from Azure");
+    regions.hand_over(east, "away");
+    regions
+        .until("the west takes the backups", 300, || has(west, "Recoverable", "True", "Continuous"))
+        .await;
+    regions.check(!bucket.keys().is_empty() && azurite.names(WEST).is_empty(), "not to S3");
+    let person = west.connection("person-orders-west", &direct(&west.primary())).in_master();
+    let kept = person.run("SELECT name FROM sys.credentials WHERE name LIKE N'https:%'").await;
+    regions.check(kept.unwrap().iter().all(Vec::is_empty), "the leader's token has stayed");
 }
 
 /// Cuts the path until the leader drops the link, and waits until the follower has restored what it

@@ -1,0 +1,209 @@
+//! `kubectl quorate restore --print-sql`. It reads the store from where it runs, with a key that the
+//! user may read. With a manifest and the key in files, it needs no cluster.
+
+use super::{KubeSession, cluster::Cluster, exit::print_progress, recovery::Wanted};
+use crate::{
+    api::{self, AvailabilityGroup},
+    backup::{self, BackupMetrics, World},
+    model::{
+        DatabaseName, GroupName,
+        backup::{BackupFault, Problem, STORE_AUTHORITIES, STORE_FOLDER, Source, Store},
+        line::Owner,
+    },
+    sql::{Dial, Tcp},
+    text,
+};
+use jiff::Timestamp;
+use k8s_openapi::api::core::v1::Secret;
+use serde_json::Value;
+use std::{
+    collections::BTreeMap,
+    fs,
+    io::{self, Read as _},
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+#[derive(Debug, Default, clap::Args)]
+pub struct PrintArguments {
+    /// Change nothing, and print T-SQL that restores the backups on any SQL Server
+    #[arg(long)]
+    pub print_sql: bool,
+    /// With --print-sql: read the group from this manifest; `-` reads standard input
+    #[arg(long, value_name = "FILE", requires = "print_sql")]
+    pub file: Option<PathBuf>,
+    /// With --print-sql: read the store's key from files named like the keys of its Secret
+    #[arg(long, value_name = "FOLDER", requires = "print_sql")]
+    pub keys: Option<PathBuf>,
+}
+
+/// Where the group is, or was.
+pub enum GroupLocation<'a> {
+    Cluster(KubeSession),
+    /// With the namespace on the command line.
+    Offline(Option<&'a str>),
+}
+
+impl GroupLocation<'_> {
+    async fn find<K: api::Kind>(&self, name: &str, otherwise: &str) -> Result<K, String> {
+        match self {
+            Self::Cluster(session) => session.find(name).await,
+            Self::Offline(_) => Err("there is no cluster".into()),
+        }
+        .map_err(|why| format!("{why}. To fix: pass {otherwise}"))
+    }
+}
+
+pub(super) fn run(
+    wanted: &Wanted,
+    from: &PrintArguments,
+    cluster: &Cluster,
+) -> Result<String, String> {
+    let work = |location| script(wanted, from, location, Arc::new(Tcp));
+    if from.file.is_none() || from.keys.is_none() {
+        return cluster.with(|session| work(GroupLocation::Cluster(session)));
+    }
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    runtime
+        .map_err(|error| error.to_string())?
+        .block_on(work(GroupLocation::Offline(cluster.named_namespace())))
+}
+
+pub async fn script(
+    wanted: &Wanted,
+    from: &PrintArguments,
+    location: GroupLocation<'_>,
+    dialer: Arc<dyn Dial>,
+) -> Result<String, String> {
+    let name = &wanted.group;
+    let group = match &from.file {
+        Some(file) => in_file(file, name).map_err(|why| format!("{}: {why}", file.display()))?,
+        None => location.find(name, "the group's manifest with --file").await?,
+    };
+    let namespace = group.metadata.namespace.as_deref().or(match &location {
+        GroupLocation::Cluster(session) => Some(session.namespace.as_str()),
+        GroupLocation::Offline(named) => *named,
+    });
+    let namespace = namespace.ok_or("the manifest has no namespace. To fix: name it with -n")?;
+    let policy = group
+        .spec
+        .backup
+        .as_ref()
+        .ok_or_else(|| format!("{name} has no spec.backup; see docs/guides/backup.md"))?;
+    let store = api::parse::backup::store_alone(&policy.store, namespace)
+        .map_err(|errors| errors.to_string())?;
+    let databases = sources(&group, wanted)?;
+    let keys = match &from.keys {
+        Some(folder) => in_folder(folder, &store)?,
+        None => {
+            let secret: Secret =
+                location.find(&store.secret, "the store's key with --keys").await?;
+            secret.data.into_iter().flatten().map(|(key, value)| (key, value.0)).collect()
+        }
+    };
+    let world = World {
+        dialer,
+        read: Arc::new(move |path| {
+            Ok(keys.get(path.rsplit('/').next().unwrap_or(path)).ok_or("no such key")?.clone())
+        }),
+        now: Arc::new(Timestamp::now),
+        say: Arc::new(print_progress),
+        metrics: BackupMetrics::default(),
+    };
+    let owner =
+        Owner { namespace: namespace.into(), uid: group.metadata.uid.clone().unwrap_or_default() };
+    let name = GroupName::new(name).map_err(|error| format!("{name}: {error}"))?;
+    let answer = backup::restore_script(store.clone(), name, owner, &databases, world).await;
+    answer.map_err(|problem| in_own_words(&problem, &store, from))
+}
+
+/// A file may have other objects, too, also in a list.
+fn in_file(file: &Path, name: &str) -> Result<AvailabilityGroup, String> {
+    let mut bytes = Vec::new();
+    match file.as_os_str() == "-" {
+        true => io::stdin().read_to_end(&mut bytes),
+        false => fs::File::open(file).and_then(|mut file| file.read_to_end(&mut bytes)),
+    }
+    .map_err(|error| error.to_string())?;
+    // The parser's message quotes lines, which may be those of a Secret.
+    let documents: Vec<Value> =
+        serde_saphyr::from_multiple(&text::unicode(&bytes).ok_or("is not text")?).map_err(
+            |error| format!("invalid YAML in line {}", error.location().map_or(1, |at| at.line())),
+        )?;
+    let items = documents.iter().filter_map(|list| list.get("items")?.as_array()).flatten();
+    let has = |object: &Value, path, text: &str| object.pointer(path).is_some_and(|it| it == text);
+    let mut found = documents
+        .iter()
+        .chain(items)
+        .filter(|it| has(it, "/kind", "AvailabilityGroup") && has(it, "/metadata/name", name));
+    match (found.next(), found.next()) {
+        (Some(group), None) => {
+            serde_json::from_value(group.clone()).map_err(|error| error.to_string())
+        }
+        (None, _) => Err(format!("has no AvailabilityGroup {name}. To fix: check the name")),
+        _ => Err(format!("has several groups named {name}. To fix: keep only one")),
+    }
+}
+
+fn in_folder(folder: &Path, store: &Store) -> Result<BTreeMap<String, Vec<u8>>, String> {
+    let mut keys = BTreeMap::new();
+    for key in store.provider.keys() {
+        let file = folder.join(key);
+        let missing =
+            |error| format!("{}: {error}. To fix: put the store's {key} there", file.display());
+        keys.insert(key.to_string(), fs::read(&file).map_err(missing)?);
+    }
+    keys.extend(
+        fs::read(folder.join(STORE_AUTHORITIES)).map(|pem| (STORE_AUTHORITIES.into(), pem)),
+    );
+    Ok(keys)
+}
+
+/// By the names that the databases get.
+fn sources(
+    group: &AvailabilityGroup,
+    wanted: &Wanted,
+) -> Result<BTreeMap<DatabaseName, Source>, String> {
+    let known = group.status.iter().flat_map(|status| &status.databases);
+    let unlisted = known.filter(|it| it.state.as_deref() == Some("Unlisted")).map(|it| &it.name);
+    let names: Vec<_> = match (&wanted.database, &wanted.into) {
+        (Some(one), _) => vec![one],
+        (None, Some(_)) => return Err("--into renames one database. To fix: add --database".into()),
+        (None, None) => group.spec.databases.iter().map(|it| &it.name).chain(unlisted).collect(),
+    };
+    if names.is_empty() {
+        return Err(format!("{} lists no databases. To fix: add --database", wanted.group));
+    }
+    let valid = |name: &String| {
+        DatabaseName::new(name).map_err(|error| format!("database {name:?}: {error}"))
+    };
+    let source = |name| {
+        let line = wanted.line.as_deref().map(str::to_lowercase);
+        let source = Source { moment: wanted.at, line, ..Source::latest(&valid(name)?) };
+        Ok((valid(wanted.into.as_ref().unwrap_or(name))?, source))
+    };
+    names.into_iter().map(source).collect()
+}
+
+/// The remedies of the planner are written for a pod and a spec.
+fn in_own_words(problem: &Problem, store: &Store, from: &PrintArguments) -> String {
+    let mut message = problem.message.replace("restoreFrom.line", "--line");
+    if let Some(folder) = &from.keys {
+        message = message
+            .replace(&format!("Secret {}", store.secret), &format!("folder {}", folder.display()));
+    }
+    let fact = message.split(". To fix:").next().unwrap_or_default();
+    let elsewhere = format!(
+        "run this in the backup pod with `--file - --keys {STORE_FOLDER}` (docs/guides/backup.md)"
+    );
+    match problem.cause {
+        BackupFault::StoreUnreachable => {
+            format!("{fact}. To fix: if only the cluster reaches it, {elsewhere}")
+        }
+        BackupFault::StoreRefused => format!(
+            "{fact}. To fix: use a key that may read and list. If the store admits only the \
+             cluster, {elsewhere}"
+        ),
+        _ => message,
+    }
+}
