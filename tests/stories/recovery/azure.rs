@@ -1,7 +1,7 @@
 //! Groups whose store is Azurite.
 
 use super::*;
-use crate::world::bucket::Azurite;
+use crate::{imports, world::bucket::Azurite};
 
 pub fn store(secret: &str) -> Value {
     let endpoint = format!("https://{}/", Azurite::ENDPOINT);
@@ -50,4 +50,30 @@ async fn sql_server_2019_is_backed_up_to_azure_drilled_and_restored_after_a_disa
     assert_eq!(rows_in(&stage, "orders").await, rows);
     says(&stage, "Recoverable", "Continuous", 120).await;
     assert!(!format!("{}{}", stage.group(), stage.plane.history.text()).contains("sig="));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_import_from_azure_waits_for_a_blob_that_its_backup_still_leases() {
+    let (stage, source) = imports::prepare(imports::setup(5_721).spec(|spec| {
+        spec["importFrom"]["store"] = store("azure");
+        spec["importFrom"]["store"]["path"] = "SQL1$PROD".into();
+        spec["backup"] = json!({ "store": store("azure") });
+    }))
+    .await;
+    let Some(azurite) = Azurite::beside(&source.bucket) else { return };
+    give_token(&stage, &azurite.token, &source.bucket);
+    let mut last = String::new();
+    for kind in ["FULL", "DIFF", "LOG", "TAIL"] {
+        let file = source.keep(kind).await;
+        last = imports::source::key(&file);
+        azurite.put(&last, source.bytes(&file));
+    }
+    azurite.lease(&last);
+    stage.apply();
+    let file = last.rsplit('/').next().unwrap();
+    stage.until("it is named", seconds(180), |it| it.message("Imported").contains(file)).await;
+    assert!(!stage.is_ready());
+    azurite.break_lease(&last);
+    imports::arrives(&stage).await;
+    says(&stage, "Recoverable", "Continuous", 120).await;
 }
