@@ -178,7 +178,7 @@ pub(super) async fn change<K: Kind>(
 }
 
 /// The tool that applies an object from Git, if one does.
-fn applied_by(metadata: &ObjectMeta) -> Option<&'static str> {
+pub(super) fn applied_by(metadata: &ObjectMeta) -> Option<&'static str> {
     let has_label =
         |name: &str| metadata.labels.as_ref().is_some_and(|labels| labels.contains_key(name));
     let annotation = "argocd.argoproj.io/tracking-id";

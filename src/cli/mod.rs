@@ -10,6 +10,7 @@ mod exit;
 pub mod explain;
 pub mod failover;
 pub mod force;
+pub mod import;
 #[cfg(unix)]
 mod job;
 #[cfg(unix)]
@@ -132,6 +133,7 @@ impl Cli {
                     None => Ok(set),
                 };
                 print_answer(settings.and_then(|settings| {
+                    prepare::remove_uploads(&to);
                     prepare::trust(&to, &trust)?;
                     prepare::prepare(&to, &settings)
                 }))

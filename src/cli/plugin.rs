@@ -5,7 +5,7 @@ use super::{
     cluster::Cluster,
     connect, deprecated,
     exit::{print_answer, print_cluster_answer},
-    explain, failover, force, print_sql, recovery, report,
+    explain, failover, force, import, print_sql, recovery, report,
     screen::wrapped,
     sql, status, twin, why,
 };
@@ -13,6 +13,7 @@ use crate::model::upgrade::Approval;
 use std::{
     io::{IsTerminal as _, stdin},
     path::PathBuf,
+    sync::Arc,
 };
 
 #[derive(Debug, clap::Subcommand)]
@@ -107,6 +108,15 @@ pub enum PluginCommand {
         wanted: recovery::Wanted,
         #[command(flatten)]
         print: print_sql::PrintArguments,
+        #[command(flatten)]
+        cluster: Cluster,
+    },
+    /// Add a database to a group from a backup file on this machine
+    ///
+    /// Nothing is overwritten. If the command is interrupted, run it again.
+    Import {
+        #[command(flatten)]
+        wanted: import::ImportArguments,
         #[command(flatten)]
         cluster: Cluster,
     },
@@ -235,6 +245,10 @@ impl PluginCommand {
             Self::Restore { wanted, cluster, .. } => {
                 cluster.with(|session| recovery::restore(session, wanted))
             }
+            Self::Import { wanted, cluster } => cluster.with(|session| {
+                let pods = import::KubectlExec::new(&cluster.kubectl(&session.namespace));
+                import::import(session, wanted, Arc::new(pods))
+            }),
             Self::Lines { group, cluster } => {
                 cluster.with(|session| recovery::lines(session, &group))
             }

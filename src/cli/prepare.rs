@@ -2,6 +2,7 @@
 //! Server image needs a configuration that it can write to, and a mounted ConfigMap is read-only
 //! (SQL Server docs, "Deploy SQL Server Linux containers on Kubernetes with StatefulSets").
 
+use crate::sql::statement::upload::IMPORT;
 use std::{
     collections::BTreeMap,
     fs, io,
@@ -70,6 +71,12 @@ pub fn trust(to: &Path, certificates: &[String]) -> Result<(), String> {
         })
     };
     replace().map_err(|error| format!("{}: {error}", folder.display()))
+}
+
+/// Removes the files of a `kubectl quorate import` whose pod was lost. SQL Server starts all the
+/// same if that fails.
+pub fn remove_uploads(to: &Path) {
+    let _ = fs::remove_dir_all(to.join(IMPORT));
 }
 
 /// Replaces a file atomically: a SQL Server that starts meanwhile reads either the old file or the

@@ -49,8 +49,14 @@ pub async fn place(
         Some(on) => replica(&object, &on)?.name.clone(),
         None => pod(&object, read)?,
     };
+    let admin = admin_secret(&session, name).await?;
+    Ok(SqlcmdHost { password: password_on(&pod, &admin), namespace: session.namespace, pod })
+}
+
+/// What the password of each instance's administrator is made from.
+pub(super) async fn admin_secret(session: &KubeSession, name: &str) -> Result<Secret, String> {
     let secret: v1::Secret = session.find(&resources::operator_secret_name(name)).await?;
-    let namespace = session.namespace;
+    let namespace = &session.namespace;
     let admin = secret.data.and_then(|mut data| String::from_utf8(data.remove("admin")?.0).ok());
     let admin = admin.ok_or_else(|| {
         format!(
@@ -58,7 +64,7 @@ pub async fn place(
              why {name} -n {namespace}"
         )
     })?;
-    Ok(SqlcmdHost { password: password_on(&pod, &Secret::new(admin)), namespace, pod })
+    Ok(Secret::new(admin))
 }
 
 /// The pod of the primary, or with `read` that of a synchronized secondary.

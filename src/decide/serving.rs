@@ -95,7 +95,8 @@ pub fn maintain(view: &View<'_>) -> Plan {
     let plan = plan
         .wave(membership::seeding_again(view).into_iter().chain(removed::steps(view)))
         .wave(databases::checkpoints(view));
-    let plan = plan.wave(late).wave(left_sessions(view));
+    let plan =
+        plan.wave(late).wave(left_sessions(view)).wave(backup::upload::steps(view.observation));
     if !has_spec {
         return plan;
     }

@@ -8,3 +8,4 @@ mod hibernation;
 mod node_port;
 mod server_objects;
 mod sidecars;
+mod upload;

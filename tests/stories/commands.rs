@@ -265,6 +265,7 @@ async fn an_upgrade_is_given_up_by_command() {
     let (stage, user) = Stage::staged(Setup::new(970), SCRIPT).await;
     stage.upgrade(|spec| spec["approvals"] = json!({ "switch": "Manual" }));
     assert!(stage.comes_to("Switching").await);
+    crate::uploads::refuses_imports(&stage, "is part of RollingUpgrade shop-v2").await;
     abort(person(&stage), "shop-v2").await.unwrap();
     assert_eq!(stage.is_over_within(seconds(120)).await, "RolledBack");
     stage.ends_on_one_side(user).await;

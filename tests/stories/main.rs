@@ -60,4 +60,5 @@ mod tenants;
 mod twins;
 mod updates;
 mod upgrades;
+mod uploads;
 mod year;

@@ -55,6 +55,11 @@ impl Trust {
         self.0.last().map(|now| now.authorities.as_bytes().into())
     }
 
+    /// The authorities of every certificate that it remembers.
+    pub fn all(&self) -> String {
+        self.0.iter().map(|held| format!("{}\n", held.authorities.trim_end())).collect()
+    }
+
     /// Whether no other certificate is known than that of format 1.
     pub fn is_provisional(&self) -> bool {
         self.0.iter().all(|held| held.certificate.is_empty())

@@ -38,6 +38,7 @@ const fn pause_after(step: &Step) -> Duration {
         Step::StopEndpoint { .. } | Step::Resume { .. } => Duration::from_secs(2),
         Step::RestartEndpoint { .. } | Step::DeletePod(_) => Duration::from_secs(20),
         Step::Cutover { .. } => Duration::from_secs(1),
+        Step::DropUnfinishedImport { .. } => Duration::from_secs(30),
         Step::FollowEarly { .. } => ROLE_CHANGE,
         Step::Checkpoint { .. } => Duration::from_secs(30),
         // A member joins again because it still waits for a database, and seeding may take long.

@@ -27,6 +27,7 @@ mod requests;
 pub mod restore;
 pub mod retire;
 pub mod sets;
+pub mod upload;
 
 pub use reason::Reason;
 

@@ -7,7 +7,7 @@
 use crate::{
     decide::{
         Observation, Step,
-        backup::{cutover::CANNOT_JOIN, restore},
+        backup::{cutover::CANNOT_JOIN, restore, upload::UNFINISHED},
         desired,
         diagnose::{View, follows, list},
         observation::{Replica, Work},
@@ -150,8 +150,9 @@ pub fn steps(view: &View<'_>) -> Vec<Step> {
 pub fn unprotected(view: &View<'_>) -> Option<String> {
     let observation = view.observation;
     let all = observation.members().flat_map(|(replica, facts, group)| {
-        let is_listed = |name| {
+        let is_listed = |name: &DatabaseName| {
             group.databases.contains_key(name)
+                || name.as_str() == UNFINISHED
                 || desired::databases(observation).iter().any(|it| it.0 == name)
         };
         let alone = facts

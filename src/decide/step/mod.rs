@@ -167,6 +167,8 @@ pub enum Step {
     DropOldCopy { replica: ReplicaName, proof: Proof, id: String },
     /// A step that turns a restored copy into a database of a new group.
     Cutover { replica: ReplicaName, database: DatabaseName, epoch: u64, step: CutoverStep },
+    /// `DROP DATABASE` for what `kubectl quorate import` has left, unless it is still connected.
+    DropUnfinishedImport { replica: ReplicaName },
     /// `ALTER LOGIN [sa] DISABLE`, if the operator has logged in as its own administrator.
     DisableSa { replica: ReplicaName },
     /// Turns the server option `contained database authentication` on.
@@ -353,6 +355,7 @@ impl Step {
             | Self::DropOldCopy { replica, .. }
             | Self::AllowContained { replica }
             | Self::Cutover { replica, .. }
+            | Self::DropUnfinishedImport { replica }
             | Self::DisableSa { replica }
             | Self::Checkpoint { replica, .. }
             | Self::Resume { replica, .. }

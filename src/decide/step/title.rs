@@ -60,6 +60,7 @@ impl Step {
                 &format!("adding database {database} to the availability group")
             }
             Self::Cutover { database, step, .. } => &step.title(database),
+            Self::DropUnfinishedImport { .. } => "dropping an unfinished import",
             Self::DisableSa { .. } => "disabling sa",
             Self::AllowContained { .. } => "allowing contained databases",
             Self::Checkpoint { database, .. } => &format!("CHECKPOINT in database {database}"),

@@ -12,6 +12,7 @@ pub mod probe;
 pub mod reports;
 pub mod restore;
 pub mod take;
+pub mod upload;
 pub mod url;
 
 #[cfg(test)]

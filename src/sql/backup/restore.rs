@@ -164,18 +164,26 @@ impl<'a> RestoreStatement<'a> {
     /// Leaves the database RESTORING. SQL Server verifies the checksums of a backup that has them;
     /// the option CHECKSUM would refuse all others.
     pub fn apply(&self, files: &[DatabaseFile]) -> String {
+        format!(
+            "{}\n{}",
+            guard(self.database),
+            self.unguarded(files, self.kind == BackupKind::Full)
+        )
+    }
+
+    /// The same for a database that has no mark.
+    pub fn unguarded(&self, files: &[DatabaseFile], replaces: bool) -> String {
         let moved = |file: &DatabaseFile| {
             format!("MOVE {} TO {}", literal(&file.logical), literal(&file.path))
         };
         let stop = |at: Timestamp| format!("STOPAT = N'{}'", at.strftime("%Y-%m-%dT%H:%M:%S%.3f"));
         let mut options: Vec<_> = files.iter().map(moved).collect();
-        options.extend((self.kind == BackupKind::Full).then(|| "REPLACE".into()));
+        options.extend(replaces.then(|| "REPLACE".into()));
         options.extend(self.stop.map(stop));
         options.extend(self.restarts.then(|| "RESTART".into()));
         options.push("NORECOVERY".into());
         format!(
-            "{}\nRESTORE {} {} {};",
-            guard(self.database),
+            "RESTORE {} {} {};",
             if self.kind == BackupKind::Log { "LOG" } else { "DATABASE" },
             self.database.quoted(),
             self.source(options)

@@ -166,3 +166,20 @@ fn decimals_are_shown_as_sql_server_shows_them() {
         );
     }
 }
+
+#[test]
+fn a_file_is_restored_under_another_name_and_renamed_last() {
+    use crate::sql::statement::upload::{prepare, publish};
+    let (group, database) = names();
+    let media = Media::on_disk(vec!["/up/1.bak".into(), "/up/2.bak".into()]);
+    let mut statement = restore::RestoreStatement::new(&database, BackupKind::Full, media);
+    statement.position = Some(2);
+    insta::assert_snapshot!(titled(&[
+        ("destination", &upload::destination("quorate-import-1f")),
+        ("other imports", &upload::other_imports()),
+        ("restore", &statement.unguarded(&[], false)),
+        ("prepare", &prepare(&database).join("\n")),
+        ("publish", &publish(&group, &database)),
+        ("copies", &upload::copies(&group, &database)),
+    ]));
+}

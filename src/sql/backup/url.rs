@@ -22,7 +22,8 @@ const LARGE: u64 = 75_000_000_000;
 #[derive(Clone, Debug)]
 pub struct Media {
     pub urls: Vec<String>,
-    provider: Provider,
+    /// `None`: the files are on the instance, and `urls` has their paths.
+    provider: Option<Provider>,
     region: String,
 }
 
@@ -31,16 +32,22 @@ impl Media {
     pub fn new(store: &Store, folder: &str, files: &[String]) -> Self {
         let folder = url(store, folder);
         let urls = files.iter().map(|file| format!("{folder}/{file}")).collect();
-        Self { urls, provider: store.provider, region: store.region.clone() }
+        Self { urls, provider: Some(store.provider), region: store.region.clone() }
+    }
+
+    pub fn on_disk(paths: Vec<String>) -> Self {
+        Self { urls: paths, provider: None, region: String::new() }
     }
 
     pub(super) fn devices(&self) -> String {
-        self.urls.iter().map(|url| format!("URL = {}", literal(url))).collect::<Vec<_>>().join(", ")
+        let kind = if self.provider.is_some() { "URL" } else { "DISK" };
+        let devices = self.urls.iter().map(|url| format!("{kind} = {}", literal(url)));
+        devices.collect::<Vec<_>>().join(", ")
     }
 
     /// The end of a RESTORE: " WITH a, b", with what the provider needs, or nothing.
     pub fn with(&self, mut options: Vec<String>) -> String {
-        if self.provider.is_s3() {
+        if self.provider == Some(Provider::S3) {
             options.push(format!("RESTORE_OPTIONS = {}", self.s3_options()));
         }
         if options.is_empty() { String::new() } else { format!(" WITH {}", options.join(", ")) }
@@ -48,7 +55,7 @@ impl Media {
 
     /// The options for reading what Quorate has written. The block size avoids error 3284.
     pub(super) fn own_options(&self) -> Vec<String> {
-        let blocks = (self.provider == Provider::AzureBlob).then_some("BLOCKSIZE = 65536");
+        let blocks = (self.provider == Some(Provider::AzureBlob)).then_some("BLOCKSIZE = 65536");
         ["CHECKSUM"].into_iter().chain(blocks).map(String::from).collect()
     }
 
@@ -56,15 +63,17 @@ impl Media {
     pub(super) fn backup_options(&self, bytes: u64) -> String {
         match self.provider {
             // A blob has at most 50,000 blocks, which is 200 GB only at this size.
-            Provider::AzureBlob => "MAXTRANSFERSIZE = 4194304, BLOCKSIZE = 65536".into(),
+            Some(Provider::AzureBlob) | None => {
+                "MAXTRANSFERSIZE = 4194304, BLOCKSIZE = 65536".into()
+            }
             // Eight buffers take 160 MB, less than a tenth of the least memory with which SQL
             // Server starts.
-            Provider::S3 if bytes >= LARGE => format!(
+            Some(Provider::S3) if bytes >= LARGE => format!(
                 "MAXTRANSFERSIZE = 20971520, BUFFERCOUNT = {}, BACKUP_OPTIONS = {}",
                 self.urls.len().max(8),
                 self.s3_options()
             ),
-            Provider::S3 => format!("BACKUP_OPTIONS = {}", self.s3_options()),
+            Some(Provider::S3) => format!("BACKUP_OPTIONS = {}", self.s3_options()),
         }
     }
 

@@ -45,19 +45,10 @@ pub(super) fn batches(
             vec![Batch::new(RunAs::Admin, lines.join("\n")).within(RECOVERY_SECONDS)]
         }
         CutoverStep::AddRestored { backs_up_first } => {
-            // People often set the first two on a source that they are about to leave.
-            let options = [
-                ("user_access", "MULTI_USER"),
-                ("is_read_only", "READ_WRITE"),
-                ("is_auto_close_on", "AUTO_CLOSE OFF"),
-            ];
-            let options = options.map(|(column, option)| {
-                let differs = is(database, &format!("d.{column} <> 0"));
-                format!("IF {differs}\n    ALTER DATABASE {quoted} SET {option} WITH ROLLBACK IMMEDIATE;")
-            });
             let add = format!("ALTER AVAILABILITY GROUP {group} ADD DATABASE {quoted};");
             let mut batches = vec![
-                Batch::new(RunAs::Admin, format!("{epoch}\n{}", options.join("\n"))).within(60),
+                Batch::new(RunAs::Admin, format!("{epoch}\n{}", database::open_to_all(database)))
+                    .within(60),
                 Batch::new(RunAs::Admin, database::set_owner(database, ADMIN)).within(60),
             ];
             batches.extend(backs_up_first.then(|| database::chain(database)));

@@ -80,6 +80,25 @@ pub fn set_owner(database: &DatabaseName, owner: &str) -> String {
     )
 }
 
+/// Turns off what ADD DATABASE refuses. People often set the first two on a source that they are
+/// about to leave.
+pub(super) fn open_to_all(database: &DatabaseName) -> String {
+    let options = [
+        ("user_access", "MULTI_USER"),
+        ("is_read_only", "READ_WRITE"),
+        ("is_auto_close_on", "AUTO_CLOSE OFF"),
+    ];
+    let set = |(column, option)| {
+        format!(
+            "IF EXISTS (SELECT 1 FROM sys.databases AS d WHERE d.name = {} AND d.{column} <> \
+             0)\n    ALTER DATABASE {} SET {option} WITH ROLLBACK IMMEDIATE;",
+            database.literal(),
+            database.quoted()
+        )
+    };
+    options.map(set).join("\n")
+}
+
 /// Lets an instance take contained databases (SQL Server docs, "Contained databases with Always On
 /// availability groups").
 pub const ALLOW_CONTAINED: &str =

@@ -12,6 +12,7 @@
 //! | `role.rs` | StoreEpoch, StopEndpoint, Offline, StartEndpoint, Follow, Leave, Failover, StoreSettled, RestartEndpoint | `quorate_act` |
 //! | `fence.rs` | SetFence, SetStageFence, EndSessions, EndWriters | `quorate_admin` |
 //! | `database.rs` | CreateDatabase, AddDatabase, Checkpoint, Resume, EnsureLogin, EnsureUsers | `quorate_admin` |
+//! | `upload.rs` | DropUnfinishedImport | `quorate_admin` |
 //! | `managed/` | Managed | `quorate_admin`; routing as `quorate_act` |
 //! | `twin.rs` | Twin | both |
 //! | `distributed/` | Link, and the steps of an upgrade: [`distributed`] | both |
@@ -52,6 +53,7 @@ pub(super) mod role;
 pub(super) mod session;
 mod setup;
 pub mod twin;
+pub mod upload;
 
 pub use batch::{
     Batch, Context, FAILOVER_PROGRAM, HEALTH_PROGRAM, PROGRAM, RunAs, SCRIPT_PROGRAM, Unbuildable,
@@ -139,6 +141,7 @@ pub fn batches(step: &Step, context: &Context<'_>) -> Result<Vec<Batch>, Unbuild
         Step::Cutover { database, epoch, step, .. } => {
             Ok(cutover::batches(step, database, *epoch, context))
         }
+        Step::DropUnfinishedImport { .. } => one(upload::drop_abandoned()),
         Step::DisableSa { .. } => one(setup::disable_sa()),
         Step::AllowContained { .. } => one(Batch::new(RunAs::Admin, ALLOW_CONTAINED.to_string())),
         Step::Checkpoint { database, .. } => one(database::checkpoint(database)),

@@ -462,3 +462,8 @@ fn the_session_timeout_is_set_for_one_replica() {
         epoch: 7
     }));
 }
+
+#[test]
+fn an_unfinished_import_is_dropped_only_after_its_command() {
+    insta::assert_snapshot!(text(&Step::DropUnfinishedImport { replica: replica("orders-0") }));
+}

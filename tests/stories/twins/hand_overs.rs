@@ -24,6 +24,7 @@ async fn the_lead_goes_to_the_twin_and_back_within_seconds_and_nothing_is_lost()
     };
     let writers =
         regions.writers().into_iter().chain([regions.writer(east, Some(&east.primary()))]);
+    crate::uploads::refuses_imports(west, "does not lead its twin").await;
     request(west, "taken", serde_json::json!({ "mode": "Planned", "leader": WEST }));
     assert_eq!(
         regions.answer(west, "taken").await,

@@ -193,7 +193,8 @@ impl Backend for Watched {
     async fn login(&self, request: LoginRequest) -> Result<WatchedSession, Message> {
         let acts = ACTING.contains(&request.user.as_str())
             && request.application.starts_with("quorate")
-            && !["quorate-backup", "quorate-watchdog"].contains(&request.application.as_str());
+            && !["quorate-backup", "quorate-import", "quorate-watchdog"]
+                .contains(&request.application.as_str());
         let inner = self.server.login(request).await?;
         Ok(WatchedSession { inner, acts, pod: self.pod.clone(), door: self.door.clone() })
     }

@@ -109,6 +109,8 @@ async fn only_a_database_that_is_open_to_all_writers_is_added() {
     }
     replicas.fine(0, ADD).await;
     assert_eq!(replicas.numbers(0, TAIL).await, [1468, 3013]);
+    assert_eq!(replicas.numbers(0, "ALTER DATABASE shop SET AUTO_CLOSE ON").await, [1468, 5069]);
+    replicas.fine(0, "ALTER DATABASE shop SET AUTO_SHRINK OFF").await;
 }
 
 #[tokio::test]

@@ -30,6 +30,7 @@ mod sickness;
 mod sides;
 mod tools;
 mod triggers;
+mod urls;
 mod versions;
 mod views;
 

@@ -1,0 +1,141 @@
+//! What keeps a database out of a group.
+
+use super::replicas::ImportSites;
+use crate::{
+    api::{self, AvailabilityGroup, v1alpha1::availability_group::Database},
+    cli::sql,
+    decide::backup::upload::UNFINISHED,
+    model::{
+        DatabaseName, Group, ReplicaName, backup::size_in_words, backup_set::BackupSet,
+        name::is_same,
+    },
+    sql::backup::restore::DatabaseFile,
+};
+use kube::ResourceExt as _;
+
+/// Bytes that stay free for the databases which are in use.
+const RESERVE: u64 = 256 << 20;
+
+/// The primary of a group that can take a database now.
+pub(super) fn primary(object: &AvailabilityGroup) -> Result<ReplicaName, String> {
+    let name = object.name_any();
+    let namespace = object.namespace().unwrap_or_default();
+    let status = object.status.clone().unwrap_or_default();
+    let election = status.election.as_ref();
+    let follows = match election.and_then(|it| it.twin.as_ref()) {
+        Some(twin) => !twin.state.takes_writes(),
+        None => object.spec.twin.is_some() && !status.databases.iter().any(|it| it.known),
+    };
+    let obstacle = if object.spec.paused == Some(true) {
+        format!("is paused. To fix: kubectl quorate resume {name} -n {namespace}")
+    } else if object.spec.hibernate == Some(true) {
+        format!("is hibernated. To fix: kubectl quorate wake {name} -n {namespace}")
+    } else if follows {
+        "does not lead its twin. To fix: import into the leader".into()
+    } else if let Some(upgrade) = &status.upgrade {
+        format!("is part of RollingUpgrade {}. To fix: import after it", upgrade.name)
+    } else if election.is_some_and(|it| it.bootstrapping || it.cutover.is_some()) {
+        "is still being created or restored. To fix: wait until it is ready".into()
+    } else {
+        return ReplicaName::new(sql::pod(object, false)?).map_err(|error| error.to_string());
+    };
+    Err(format!("{name} {obstacle}"))
+}
+
+pub(super) fn edition(group: &Group, found: &ImportSites) -> Result<(), String> {
+    let has_one = found.values().any(|it| it.site.databases.values().any(|it| it.in_group));
+    if group.is_basic() && has_one {
+        return Err(format!(
+            "{} has a database, and Standard edition allows only one. To fix: import into a new \
+             group without databases",
+            group.name
+        ));
+    }
+    Ok(())
+}
+
+/// The databases of the spec, and one more.
+pub(super) fn with_database(object: &AvailabilityGroup, name: &str) -> Vec<Database> {
+    let new = Database {
+        name: name.into(),
+        management: None,
+        restore_from: None,
+        master_key_password_secret: None,
+    };
+    object.spec.databases.iter().cloned().chain([new]).collect()
+}
+
+/// The replica that has a database of this name.
+pub(super) fn holder<'a>(found: &'a ImportSites, name: &str) -> Option<&'a ReplicaName> {
+    let mut all = found.iter();
+    let holder =
+        all.find(|(_, it)| it.site.databases.keys().any(|own| is_same(own.as_str(), name)));
+    holder.map(|(replica, _)| replica)
+}
+
+/// A name that no replica has, and that the spec can list.
+pub(super) fn free_name(
+    object: &AvailabilityGroup,
+    found: &ImportSites,
+    name: &str,
+) -> Result<DatabaseName, String> {
+    let refused = |why: String| format!("{why}. To fix: choose another name with --into");
+    if let Some(replica) = holder(found, name) {
+        return Err(refused(format!(
+            "{replica} has a database {name}, and an import never overwrites"
+        )));
+    }
+    if is_same(name, UNFINISHED) {
+        return Err(refused(format!("the name {name} is Quorate's own")));
+    }
+    let mut next = object.clone();
+    next.spec.databases = with_database(object, name);
+    api::parse(&next, "").map_err(|errors| refused(errors.to_string()))?;
+    DatabaseName::new(name).map_err(|error| refused(format!("the name {error}")))
+}
+
+pub(super) fn room(replica: &ReplicaName, free: u64, what: &str, bytes: u64) -> Result<(), String> {
+    if bytes.saturating_add(RESERVE) <= free {
+        return Ok(());
+    }
+    Err(format!(
+        "{replica} has {} free, but {what} takes {}, and {} must stay free. To fix: request \
+         larger volumes in spec.storage",
+        size_in_words(free),
+        size_in_words(bytes),
+        size_in_words(RESERVE)
+    ))
+}
+
+pub(super) fn version(found: &ImportSites, set: &BackupSet) -> Result<(), String> {
+    let Some((replica, older)) = found.iter().find(|(_, it)| it.site.major < set.major) else {
+        return Ok(());
+    };
+    Err(format!(
+        "{} is from SQL Server version {}, and {replica} runs version {}. To fix: use an image at \
+         least as new as the backup",
+        set.title(),
+        set.major,
+        older.site.major
+    ))
+}
+
+/// Whether every replica can hold and open these files.
+pub(super) fn files(
+    found: &ImportSites,
+    files: &[DatabaseFile],
+    log_bytes: u64,
+) -> Result<(), String> {
+    for (replica, there) in found {
+        room(replica, there.site.free, "the database", files.iter().map(|it| it.bytes).sum())?;
+        there.free_for_logs.map_or(Ok(()), |free| room(replica, free, "its log", log_bytes))?;
+        let mut needed = files.iter().filter_map(|file| file.certificate.as_ref());
+        if let Some(thumbprint) = needed.find(|it| !there.certificates.contains(it)) {
+            return Err(format!(
+                "the database is encrypted by certificate {thumbprint}, which {replica} lacks. To \
+                 fix: list its Secret in spec.encryption.certificates"
+            ));
+        }
+    }
+    Ok(())
+}
