@@ -81,7 +81,11 @@ pub(super) async fn keep_looking_ahead(import: &Import<'_>) -> Infallible {
             let last = || {
                 let state = import.state.lock();
                 let point = state.furthest(name).filter(|_| state.files.count() > PAGE)?;
-                let file = state.backups(name).last_in(point)?.files.values().min()?;
+                let backups = state.backups(name);
+                // Full backups often have a folder of their own.
+                let logs = backups.own().iter().copied().filter(|it| it.kind == BackupKind::Log);
+                let log = logs.filter(|it| it.last <= point.lsn).max_by_key(|it| it.last);
+                let file = log.or_else(|| backups.last_in(point))?.files.values().min()?;
                 let folder = state.files.folders.get(name)?;
                 Some((folder.clone(), file.strip_prefix(folder)?.to_string()))
             };
