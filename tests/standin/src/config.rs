@@ -119,7 +119,7 @@ fn engine(name: &str) -> Result<FailoverEngine, String> {
 }
 
 /// The switches that are on or off, by their variable.
-fn on_or_off(switches: &mut Switches) -> [(&'static str, &mut bool); 69] {
+fn on_or_off(switches: &mut Switches) -> [(&'static str, &mut bool); 71] {
     [
         ("STANDIN_ROLES_NEED_CONTROL", &mut switches.roles_need_control),
         ("STANDIN_FOLLOWS_LOWER_NUMBERS", &mut switches.follows_lower_numbers),
