@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 #[skip_serializing_none]
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
-pub struct Cutover {
+pub struct CutoverRecord {
     /// UID of the `AvailabilityGroup` that began it.
     pub owner: String,
     /// The databases, until every replica has joined or dropped its copies.

@@ -5,7 +5,7 @@
 //! group unreadable. Empty fields are left out: server-side apply would treat a map that has become
 //! empty as null.
 
-use super::{clone::Cloned, cutover::Cutover, twin::TwinRecord};
+use super::{clone::Cloned, cutover::CutoverRecord, twin::TwinRecord};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
@@ -78,7 +78,7 @@ pub struct WrittenElection {
     /// Set if the volumes of the group were copied from another namespace.
     pub cloned: Option<Box<Cloned>>,
     /// Set if the databases came from an import or a restore.
-    pub cutover: Option<Box<Cutover>>,
+    pub cutover: Option<Box<CutoverRecord>>,
     /// Deprecated: `leftBehind` in format 1.
     pub apart: Option<BTreeMap<String, i64>>,
     /// Deprecated: `followers` in format 1, while there is a `previous`.

@@ -22,9 +22,9 @@ use serde_with::skip_serializing_none;
     .message("the location, keepCdc and enableBroker of spec.importFrom cannot be changed; delete \
               the group and apply it again"))]
 pub struct ImportFrom {
-    /// Where the backups are. Quorate reads `path/<database>/` if that exists, and otherwise
-    /// `path`, with all subfolders. Here `path` defaults to the whole bucket. The key needs only
-    /// read and list permissions.
+    /// Where the backups are. Quorate reads `path/<database>/` if that has a full backup, and
+    /// otherwise `path`, with all subfolders. Here `path` defaults to the whole bucket. The key
+    /// needs read and list permissions, and on Azure also write, because RESTORE leases blobs.
     pub store: Store,
     /// TailLog: follow the log backups until each database has one taken WITH NORECOVERY. Now:
     /// restore what is there and open the databases, without later commits. Default: TailLog.

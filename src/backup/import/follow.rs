@@ -198,7 +198,7 @@ impl Pending<'_> {
             }
             pod.say(format!("restoring {} on {} from {}", self.name, at.replica(), set.title()));
             if let Err(error) = self.to.apply(self.statement(set), &progress).await {
-                if error.is(WAS_INTERRUPTED) {
+                if error.is(WAS_INTERRUPTED) && self.may_begin_again() {
                     apply::discard(pod, at, self.name, "SQL Server refused to resume it").await?;
                 }
                 let error = about(set, error);
@@ -207,10 +207,18 @@ impl Pending<'_> {
             }
             self.change(|copy| {
                 copy.bytes += set.bytes;
+                copy.stuck_since = None;
                 copy.took = began.elapsed();
             });
         }
         Ok(())
+    }
+
+    /// Not if a damaged file has interrupted the restore: an intact one would continue it.
+    fn may_begin_again(&self) -> bool {
+        let mut state = self.import.state.lock();
+        state.copy(self.name, self.to.at.replica()).refused.is_empty()
+            && state.backups(self.name).for_new_copy().is_ok()
     }
 
     fn note_refusal(&self, set: &BackupSet, error: &BackupError, took: Duration) {

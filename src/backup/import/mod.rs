@@ -77,6 +77,7 @@ async fn completion(import: &Import<'_>) -> JobResult {
             && let Some((done, _)) = result(import)
             && done.copies.iter().any(|it| it == primary.replica())
         {
+            import.pod.mention(primary, &report::rows(import)).await;
             return done;
         }
     }

@@ -48,11 +48,13 @@ fn choose(
         Instant::now() < refused.until
             && set.is_some_and(|it| state.files.stored(it) == refused.stored)
     });
-    let unless_refused =
-        |sets: Vec<&BackupSet>| match sets.first().and_then(|it| copy.refused.get(&it.id)) {
+    let unless_refused = |sets: Vec<&BackupSet>| {
+        let mut data = sets.iter().filter(|it| it.kind != BackupKind::Log);
+        match data.find_map(|it| copy.refused.get(&it.id)) {
             Some(refused) => Err(refused.problem.clone()),
             None => Ok(sets.into_iter().take(AT_ONCE).cloned().collect()),
-        };
+        }
+    };
     let Some(point) = &copy.point else {
         if !state.knows_all(name) {
             return Ok(vec![]);
@@ -62,20 +64,22 @@ fn choose(
             None => unless_refused(backups.for_new_copy()?.sets),
         };
     };
-    let chain = backups.after(point, &copy.refused.keys().map(String::as_str).collect());
+    let refused = copy.refused.keys().map(String::as_str).collect();
+    let chain = backups.after(point, &refused, cutover == CutoverMode::TailLog);
     if !chain.sets.is_empty() {
         return unless_refused(chain.sets);
     }
+    let first_refusal = copy.refused.values().min_by_key(|it| it.until);
+    let gap = first_refusal.map(|it| it.problem.clone()).or_else(|| backups.gap(point));
+    copy.stuck_since = copy.stuck_since.filter(|_| gap.is_some());
     if !state.knows_all(name) {
-        return Ok(vec![]);
+        return gap.filter(|_| copy.stuck_since.is_some()).map_or(Ok(vec![]), Err);
     }
     if !backups.is_source_of(point) {
         return backups
             .ambiguity()
             .map_or_else(|| unless_refused(backups.for_new_copy()?.sets), Err);
     }
-    let refused = copy.refused.values().next().map(|it| it.problem.clone());
-    let gap = refused.or_else(|| backups.gap(point));
     // A data backup ends after the last log until the next log is taken. Only `Now` does not wait.
     let later = backups.beyond(point).filter(|_| cutover == CutoverMode::Now);
     copy.stuck_since = gap.as_ref().map(|_| copy.stuck_since.unwrap_or_else(Instant::now));

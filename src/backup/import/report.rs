@@ -12,6 +12,7 @@ use crate::{
     },
     sql::backup::{reports, url::url},
 };
+use futures::future::join_all;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use std::{convert::Infallible, time::Duration};
 use tokio::time::{Instant, sleep};
@@ -41,8 +42,11 @@ pub(super) fn last_backup<'a>(
     if let Some(why) = state.files.unreadable(name, since) {
         return Err(waiting_for(why));
     }
+    // The source was restored or re-created, and no tail will ever fit the copies.
+    let is_replaced =
+        backups.foreign.iter().any(|it| it.server == last.server && it.finished > last.finished);
     if !is_proven
-        && (last.is_tail || cutover == CutoverMode::Now)
+        && (last.is_tail || is_replaced || cutover == CutoverMode::Now)
         && let Some(problem) = backups.ambiguity()
     {
         return Err(problem);
@@ -161,18 +165,22 @@ pub(super) fn row(import: &Import<'_>, name: &DatabaseName) -> String {
     reports::write_own(name, &report)
 }
 
+pub(super) fn rows(import: &Import<'_>) -> String {
+    import.order.databases.iter().map(|name| row(import, name) + "\n").collect()
+}
+
 /// Every instance gets the reports, because any may become the primary.
 pub(super) async fn keep_writing(import: &Import<'_>) -> Infallible {
     let pod = import.pod;
-    let mut written = (String::new(), Instant::now());
+    let mut written = String::new();
+    let mut written_at = Instant::now();
     loop {
         sleep(PAUSE).await;
-        let rows: Vec<_> = import.order.databases.iter().map(|name| row(import, name)).collect();
-        let batch = rows.join("\n");
-        if batch != written.0 || written.1.elapsed() >= HEARTBEAT / 2 {
-            futures::future::join_all(pod.order.instances.iter().map(|at| pod.mention(at, &batch)))
-                .await;
-            written = (batch, Instant::now());
+        let batch = rows(import);
+        if batch != written || written_at.elapsed() >= HEARTBEAT / 2 {
+            join_all(pod.order.instances.iter().map(|at| pod.mention(at, &batch))).await;
+            written = batch;
+            written_at = Instant::now();
         }
     }
 }

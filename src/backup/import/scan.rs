@@ -25,6 +25,8 @@ const PAUSE: Duration = Duration::from_secs(2);
 /// One request lists so many files.
 const PAGE: usize = 1_000;
 const CANNOT_OPEN: &[i32] = &[3201];
+/// After so many errors that usually pass, a file counts as unreadable, and the next has its turn.
+const TRIES: u32 = 3;
 
 async fn list(
     import: &Import<'_>,
@@ -47,7 +49,9 @@ async fn list_all(import: &Import<'_>) -> Result<(), BackupError> {
     let mut objects = Vec::new();
     for name in &import.order.databases {
         let own = format!("{name}/");
-        let found = list(import, &own, None, usize::MAX).await?;
+        let is_elsewhere = import.state.lock().needs_whole_path(name);
+        let found =
+            if is_elsewhere { vec![] } else { list(import, &own, None, usize::MAX).await? };
         folders.insert(name.clone(), if found.is_empty() { String::new() } else { own });
         objects.extend(found);
     }
@@ -148,6 +152,7 @@ async fn read(
     import: &Import<'_>,
     at: &SqlAddress,
     files: Vec<(Timestamp, String)>,
+    failures: &mut u32,
 ) -> Result<(), BackupError> {
     let pod = import.pod;
     let site = timeout(PAUSE * 2, pod.ask(at, restore::SITE, restore::read_site)).await;
@@ -160,11 +165,16 @@ async fn read(
     for (stored, name) in files {
         let sets = match header(import, at, &name).await {
             Ok(answer) => header::read(&answer, &name),
-            Err(error) if error.passes || error.cause == Some(BackupFault::StoreNotTrusted) => {
-                return Err(error);
+            Err(error)
+                if error.passes && *failures < TRIES
+                    || error.cause == Some(BackupFault::StoreNotTrusted) =>
+            {
+                *failures += 1;
+                return Err(error.during(name));
             }
             Err(error) => Err(error.message),
         };
+        *failures = 0;
         // A full backup may make the older files needless.
         let has_full = sets.iter().flatten().any(|it| it.kind == BackupKind::Full);
         import.state.lock().files.set_header(&name, stored, sets);
@@ -178,6 +188,7 @@ async fn read(
 /// Any instance can read headers. After an error, the next one does.
 pub(super) async fn keep_reading(import: &Import<'_>) -> Infallible {
     let mut instances = import.pod.order.instances.iter().cycle().peekable();
+    let mut failures = 0;
     loop {
         let files = due(import);
         let Some(at) = instances.peek().copied().filter(|_| !files.is_empty()) else {
@@ -185,7 +196,7 @@ pub(super) async fn keep_reading(import: &Import<'_>) -> Infallible {
             import.listed.notified().await;
             continue;
         };
-        let error = read(import, at, files).await.err();
+        let error = read(import, at, files, &mut failures).await.err();
         import.state.lock().reading_error.clone_from(&error);
         import.read.notify_waiters();
         if error.is_some() {

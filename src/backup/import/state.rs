@@ -4,13 +4,20 @@ use super::files::SourceFiles;
 use crate::{
     backup::{error::BackupError, pod::BackupPod},
     decide::backup::sets::{RedoPoint, SourceBackups},
-    model::{DatabaseName, backup::Problem, import::ImportOrder},
+    model::{
+        DatabaseName,
+        backup::{BackupKind, Problem},
+        import::ImportOrder,
+    },
     sql::backup::url::Media,
 };
 use jiff::Timestamp;
 use parking_lot::Mutex;
 use std::{collections::BTreeMap, time::Duration};
 use tokio::{sync::Notify, time::Instant};
+
+/// Files arrive out of order by about this much.
+const ARRIVES: Duration = Duration::from_secs(20);
 
 pub(super) struct Import<'a> {
     pub pod: &'a BackupPod,
@@ -105,7 +112,9 @@ impl ImportState {
 
     /// From when on files have to be read. A missing log may be anywhere.
     pub fn horizon(&self, database: &DatabaseName) -> Option<Timestamp> {
-        let is_stuck = self.copies(database).any(|(_, it)| it.stuck_since.is_some());
+        let is_stuck = self
+            .copies(database)
+            .any(|(_, it)| it.stuck_since.is_some_and(|at| at.elapsed() > ARRIVES));
         self.files
             .horizon(database, self.furthest(database).map(|it| &*it.fork))
             .filter(|_| !is_stuck)
@@ -114,6 +123,16 @@ impl ImportState {
     /// How many headers are still unknown.
     pub fn unread(&self, database: &DatabaseName) -> usize {
         self.files.to_read(database, self.horizon(database)).filter(|(is_new, ..)| *is_new).count()
+    }
+
+    /// Whether the folder with a database's name is not enough, because its full backup is not there.
+    pub fn needs_whole_path(&self, database: &DatabaseName) -> bool {
+        let has_full = self.backups(database).own().iter().any(|it| it.kind == BackupKind::Full);
+        match self.files.folders.get(database) {
+            Some(folder) if folder.is_empty() => self.files.count() > 0,
+            Some(_) => !has_full && self.knows_all(database),
+            None => false,
+        }
     }
 
     pub fn knows_all(&self, database: &DatabaseName) -> bool {

@@ -15,7 +15,7 @@ use crate::{
     },
     model::{
         DatabaseName, Mode, ReplicaName,
-        cutover::{Cutover, CutoverDatabase},
+        cutover::{CutoverDatabase, CutoverRecord},
         import::CutoverMode,
         position::Position,
         replica::SYNCHRONIZING,
@@ -28,6 +28,8 @@ use std::time::Duration;
 pub const CANNOT_JOIN: [i32; 3] = [1408, 1412, 1478];
 /// ADD DATABASE asks for a backup first.
 const NEEDS_BACKUP: i32 = 1475;
+/// The secondary is not connected, or has not heard of the database.
+const NOT_YET: [i32; 2] = [35_250, 41_132];
 /// Any other error of SQL Server counts as a refusal after this time.
 const REFUSED: Duration = Duration::from_mins(2);
 
@@ -63,7 +65,7 @@ pub fn holds_fence(view: &View<'_>, replica: &ReplicaName) -> bool {
 }
 
 /// The first record, once the Job has ended.
-fn begin(view: &View<'_>) -> Option<Cutover> {
+fn begin(view: &View<'_>) -> Option<CutoverRecord> {
     let observation = view.observation;
     let (names, done) = restore::for_cutover(observation)?;
     let import = observation.import_from();
@@ -80,7 +82,7 @@ fn begin(view: &View<'_>) -> Option<Cutover> {
         };
         (name, database)
     };
-    Some(Cutover {
+    Some(CutoverRecord {
         owner: observation.group.uid.clone(),
         databases: names.into_iter().enumerate().map(database).collect(),
         unjoined: replicas.into_iter().collect(),
@@ -108,13 +110,13 @@ pub fn advance(view: &View<'_>, record: &mut Election, quorum: u32, has_logins: 
     };
     let observation = view.observation;
     // A twin has taken the lead, and brings its own databases and fence.
-    if !twin::takes_writes(observation) {
+    if twin::record(observation).is_some_and(|it| !it.state.takes_writes()) {
         next.opened.get_or_insert(observation.at);
         next.unjoined.clear();
         next.databases.clear();
         return vec![];
     }
-    if is_abandoned(observation) {
+    if is_abandoned(observation) || !twin::takes_writes(observation) {
         return vec![];
     }
     note_progress(view, next);
@@ -123,6 +125,7 @@ pub fn advance(view: &View<'_>, record: &mut Election, quorum: u32, has_logins: 
         steps.extend(on_primary(view, cutover));
         if has_logins && may_open(view, cutover, quorum) {
             next.opened = Some(observation.at);
+            next.tail_log &= cutover.owner == observation.group.uid;
             next.owner.clone_from(&observation.group.uid);
         }
     } else if next.unjoined.is_empty() {
@@ -138,7 +141,7 @@ fn is_abandoned(observation: &Observation) -> bool {
         && observation.import_from().is_some_and(|it| it.cutover == CutoverMode::TailLog)
 }
 
-fn note_progress(view: &View<'_>, cutover: &mut Cutover) {
+fn note_progress(view: &View<'_>, cutover: &mut CutoverRecord) {
     let observation = view.observation;
     let primary = view.record.primary();
     for (name, database) in &mut cutover.databases {
@@ -154,13 +157,13 @@ fn note_progress(view: &View<'_>, cutover: &mut Cutover) {
         database.needs_backup |= is_simple;
         database.copies.retain(|replica| {
             let is_refused = refusal(replica).is_some_and(|(number, lasting)| {
-                CANNOT_JOIN.contains(&number) || lasting >= REFUSED
+                CANNOT_JOIN.contains(&number) || lasting >= REFUSED && !NOT_YET.contains(&number)
             });
             let is_lost = view
                 .facts(replica)
                 .is_some_and(|it| it.group.is_none() && !it.databases.contains_key(name));
             let is_recovered =
-                copy(view, replica, name).is_some_and(|it| !it.in_group && it.state == "ONLINE");
+                copy(view, replica, name).is_some_and(|it| !it.in_group && it.state != "RESTORING");
             replica == primary || !(is_lost || is_added(view, name) && (is_refused || is_recovered))
         });
     }
@@ -187,7 +190,7 @@ fn step(view: &View<'_>, replica: &ReplicaName, name: &DatabaseName, step: Cutov
     }
 }
 
-fn on_primary(view: &View<'_>, cutover: &Cutover) -> Vec<Step> {
+fn on_primary(view: &View<'_>, cutover: &CutoverRecord) -> Vec<Step> {
     let primary = view.record.primary();
     let Some((facts, own)) = view.primary_facts().zip(view.primary()) else { return vec![] };
     let is_seeded = |replica: &&ReplicaName| {
@@ -228,7 +231,7 @@ fn on_primary(view: &View<'_>, cutover: &Cutover) -> Vec<Step> {
     steps
 }
 
-fn on_secondaries(view: &View<'_>, cutover: &Cutover) -> Vec<Step> {
+fn on_secondaries(view: &View<'_>, cutover: &CutoverRecord) -> Vec<Step> {
     let primary = view.record.primary();
     let mut steps = Vec::new();
     for replica in cutover.unjoined.iter().filter(|it| *it != primary && view.is_following(it)) {
@@ -255,7 +258,7 @@ fn on_secondaries(view: &View<'_>, cutover: &Cutover) -> Vec<Step> {
 
 /// An import lets no writer in without synchronized copies. After a disaster, writers wait for the
 /// restored copies to join, but not for seeding.
-fn may_open(view: &View<'_>, cutover: &Cutover, quorum: u32) -> bool {
+fn may_open(view: &View<'_>, cutover: &CutoverRecord, quorum: u32) -> bool {
     let observation = view.observation;
     let can_join = |replica: &&ReplicaName| {
         *replica != view.record.primary()
@@ -287,7 +290,8 @@ pub fn state(observation: &Observation) -> Option<(Reason, String)> {
     if is_abandoned(observation) {
         let message = format!(
             "the volumes hold the unfinished cutover of a deleted group, and the source may have \
-             changed since. To fix: {way_back}; or set spec.importFrom.cutover to Now"
+             changed since. To fix: {way_back}; or set spec.importFrom.cutover to Now, which \
+             opens them without any later backup"
         );
         return Some((Reason::RestoreFailed, message));
     }
@@ -305,11 +309,13 @@ pub fn state(observation: &Observation) -> Option<(Reason, String)> {
     let copy = copy(view, primary, name);
     let has_not_joined = own.databases.contains_key(name)
         && copy.is_some_and(|it| !it.in_group && it.state == "RESTORING");
-    if has_not_joined || !database.copies.contains(primary) {
-        let others = list(&database.copies).filter(|_| !has_not_joined);
+    let is_broken = copy.is_some_and(|it| ["SUSPECT", "RECOVERY_PENDING"].contains(&&*it.state));
+    if has_not_joined || is_broken || !database.copies.contains(primary) {
+        let others =
+            list(database.copies.iter().filter(|it| *it != primary)).filter(|_| !has_not_joined);
         let remedy = others.map_or(way_back.into(), |it| format!("fail over to one of {it}"));
         let message =
-            format!("the new primary {primary} has no usable copy of {name}. To fix: {remedy}");
+            format!("the primary {primary} has no usable copy of {name}. To fix: {remedy}");
         return Some((Reason::RestoreFailed, message));
     }
     let message = match copy.map(|it| it.state.as_str()) {
@@ -323,7 +329,7 @@ pub fn state(observation: &Observation) -> Option<(Reason, String)> {
     Some((Reason::CuttingOver, message))
 }
 
-fn joining_in_words(view: &View<'_>, cutover: &Cutover) -> String {
+fn joining_in_words(view: &View<'_>, cutover: &CutoverRecord) -> String {
     let seeded = view.observation.wanted().filter(|(replica, it)| {
         it.mode.holds_data() && cutover.databases.values().any(|it| !it.copies.contains(*replica))
     });

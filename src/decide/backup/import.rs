@@ -56,6 +56,11 @@ fn report<'a>(
     }
 }
 
+/// Whether the Job has reported on a database within the last minute.
+pub(super) fn is_fresh(observation: &Observation, name: &DatabaseName) -> bool {
+    observation.backups.reports.get(name).is_some_and(|row| row.age <= 4 * HEARTBEAT)
+}
+
 /// `status.databases[].import`. It comes from an instance, so it is cut short.
 pub fn status(observation: &Observation, name: &DatabaseName) -> Option<ImportStatus> {
     let (_, report) = report(observation, name).filter(|_| observation.is_importing())?;
@@ -78,10 +83,8 @@ pub(super) fn state(observation: &Observation, job: &Job) -> Result<(Reason, Str
     if let Some(JobState::Ended(JobOutcome::Failed(problem))) = facts.map(|it| &it.state) {
         return Err(problem.clone());
     }
-    let current = |name| {
-        let is_fresh = observation.backups.reports.get(name)?.age <= 4 * HEARTBEAT;
-        Some((name, report(observation, name).filter(|_| is_fresh)?))
-    };
+    let current =
+        |name| Some((name, report(observation, name).filter(|_| is_fresh(observation, name))?));
     let Some(all) = databases(observation).map(current).collect::<Option<Vec<_>>>() else {
         let failure = observation.backups.restore_failure.as_ref();
         if let Some(failure) = failure.filter(|it| it.id == job.id && !it.is_retried) {

@@ -150,7 +150,10 @@ pub fn for_cutover(observation: &Observation) -> Option<(Vec<DatabaseName>, &Job
     let own = &observation.primary()?.databases;
     let is_complete = done.copies.contains(&observation.primary_name()?.to_string())
         && names.iter().all(|name| own.contains_key(name));
-    is_complete.then_some((names, done))
+    // The source may have been reopened while no operator acted. The Job then looks again.
+    let is_fresh =
+        job.kind != JobKind::Import || names.iter().all(|name| import::is_fresh(observation, name));
+    (is_complete && is_fresh).then_some((names, done))
 }
 
 /// Whether a database may be neither created nor added to the group yet, because it comes from

@@ -151,15 +151,21 @@ impl<'a> SourceBackups<'a> {
         Ok(self.with_logs(start, data, &BTreeSet::new()))
     }
 
-    /// The backups that a copy lacks, without the logs whose ids SQL Server has `refused`. A
-    /// differential backup follows the full one, or bridges a gap.
-    pub fn after(&self, copy: &RedoPoint, refused: &BTreeSet<&str>) -> SetChain<'a> {
+    /// The backups that a copy lacks, without those whose ids SQL Server has `refused`. A
+    /// differential backup follows the full one, bridges a gap, or ends a chain that gets no more logs.
+    pub fn after(
+        &self,
+        copy: &RedoPoint,
+        refused: &BTreeSet<&str>,
+        expects_logs: bool,
+    ) -> SetChain<'a> {
         let by_logs = self.with_logs(copy.clone(), vec![], refused);
         let is_at_full = self.of_kind(BackupKind::Full).any(|it| it.last == copy.lsn);
         let reached = if is_at_full { copy.lsn } else { by_logs.end.lsn };
-        let waits_for_log =
-            !is_at_full && self.of_kind(BackupKind::Log).map(|it| it.last).max() == Some(reached);
-        match self.differential(&copy.base) {
+        let waits_for_log = expects_logs
+            && !is_at_full
+            && self.of_kind(BackupKind::Log).map(|it| it.last).max() == Some(reached);
+        match self.differential(&copy.base).filter(|it| !refused.contains(&*it.id)) {
             Some(it) if it.last > reached && !it.is_damaged && !waits_for_log => {
                 self.with_logs(copy.clone(), vec![it], refused)
             }

@@ -13,7 +13,7 @@ pub use times::Part;
 use crate::model::{
     ReplicaName, SequenceNumber,
     clone::Cloned,
-    cutover::Cutover,
+    cutover::CutoverRecord,
     election::{Forced, Process, Times, WrittenElection},
     twin::TwinRecord,
 };
@@ -51,7 +51,7 @@ pub struct Election {
     /// Whether this group or its twin leads. `None`: it has never met a twin.
     pub twin: Option<Box<TwinRecord>>,
     pub cloned: Option<Box<Cloned>>,
-    pub cutover: Option<Box<Cutover>>,
+    pub cutover: Option<Box<CutoverRecord>>,
 }
 
 /// How far an election has got.

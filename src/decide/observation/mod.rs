@@ -26,7 +26,7 @@ use crate::model::{
     ActiveUpgrade, DatabaseName, Group, LoginName, ReplicaName, SequenceNumber, Writers,
     backup::{Source, Store},
     backup_spec::{Backup, ImportFrom, RestoreFrom},
-    cutover::Cutover,
+    cutover::CutoverRecord,
     hibernation::{Hibernation, HibernationPhase},
     name::is_same,
     twin::Twin,
@@ -437,13 +437,13 @@ impl Observation {
     }
 
     /// The cutover that runs, or the one that this object has finished.
-    pub fn cutover(&self) -> Option<&Cutover> {
+    pub fn cutover(&self) -> Option<&CutoverRecord> {
         let cutover = self.record.as_ref()?.cutover.as_deref();
         cutover.filter(|it| it.opened.is_none() || it.owner == self.group.uid)
     }
 
     /// The cutover for which writers are shut out.
-    pub fn running_cutover(&self) -> Option<&Cutover> {
+    pub fn running_cutover(&self) -> Option<&CutoverRecord> {
         self.cutover().filter(|it| it.opened.is_none())
     }
 

@@ -51,7 +51,9 @@ pub(super) fn batches(
                     .within(60),
                 Batch::new(RunAs::Admin, database::set_owner(database, ADMIN)).within(60),
             ];
-            batches.extend(backs_up_first.then(|| database::chain(database)));
+            if *backs_up_first {
+                batches.extend([back_up_again(database), database::chain(database)]);
+            }
             batches.push(Batch::new(RunAs::Admin, format!("{epoch}\n{add}")).within(60));
             batches.push(Batch::new(RunAs::Admin, unmark));
             batches
@@ -71,6 +73,21 @@ pub(super) fn batches(
             vec![drop_after(guards, database), Batch::new(RunAs::Admin, unmark)]
         }
     }
+}
+
+/// Error 1475 also comes for a database that shows a log chain, and then asks for a log backup.
+fn back_up_again(database: &DatabaseName) -> Batch {
+    let quoted = database.quoted();
+    let has_chain = is(
+        database,
+        "d.recovery_model = 1 AND EXISTS (SELECT 1 FROM sys.database_recovery_status AS r WHERE \
+         r.database_id = d.database_id AND r.last_log_backup_lsn IS NOT NULL)",
+    );
+    let text = format!(
+        "IF {has_chain}\nBEGIN\n    BACKUP DATABASE {quoted} TO DISK = N'NUL';\n    BACKUP LOG \
+         {quoted} TO DISK = N'NUL';\nEND;"
+    );
+    Batch::new(RunAs::Admin, text).within(RECOVERY_SECONDS)
 }
 
 fn only_restored(database: &DatabaseName, state: &str) -> String {

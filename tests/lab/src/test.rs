@@ -40,7 +40,7 @@ const STORIES: &str = "--test=st*";
 const NOT_STORIES: [&str; 2] = ["--test=[!s]*", "--test=s[!t]*"];
 /// Stories that only `--long` runs. They wait out long timers, or repeat another story with other
 /// seeds or moments.
-const SLOW_STORIES: [&str; 8] = [
+const SLOW_STORIES: [&str; 10] = [
     "a_copy_that_the_new_link_refuses_is_restored_again_after_ten_minutes",
     "a_switchover_survives_a_crash_before_each_answer",
     "an_operator_that_dies_in_an_update_before_an_answer",
@@ -49,6 +49,8 @@ const SLOW_STORIES: [&str; 8] = [
     "histories::part_3",
     "histories::part_4",
     "histories::part_5",
+    "jobs_and_logins_follow_the_leader_of_twins",
+    "jobs_run_on_one_side_of_an_upgrade_whether_it_succeeds_or_not",
 ];
 /// Tests on a cluster mostly wait, so two clusters share them. Each part takes about ten minutes.
 /// Only the east's may cut paths, take the power from a node or load an image, because these

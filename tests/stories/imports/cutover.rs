@@ -42,7 +42,9 @@ async fn a_live_database_moves_in_without_seeding_and_survives_a_failover_at_onc
 
 #[tokio::test(start_paused = true)]
 async fn an_engine_that_refuses_restored_copies_gets_them_by_seeding_before_any_write() {
-    let (stage, source) = following(importing(Setup::new(5702))).await;
+    let (stage, source) =
+        following(importing(Setup::new(5702)).switch(|it| it.shows_restored_log_chain = true))
+            .await;
     source.backup("TAIL").await;
     names(&stage, "CuttingOver", "seeding takes long").await;
     assert!(stage.rows_on("orders-0").await.is_err());
@@ -85,6 +87,8 @@ async fn a_cutover_that_was_given_up_does_not_go_on_when_the_manifest_is_applied
     says(&stage, "Stalled", "RestoreFailed", 240).await;
     names(&stage, "ImportFailed", "unfinished cutover").await;
     assert!(stage.rows_on("orders-0").await.is_err());
+    stage.change(|spec| spec["importFrom"]["cutover"] = "Now".into());
+    names(&stage, "Imported", "later commits on the source are not included").await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -154,4 +158,32 @@ async fn after_a_disaster_all_replicas_are_restored_at_once_and_none_is_seeded()
     }
     stage.check(!was_seeded(&stage).await, "the copies have joined");
     assert_eq!(stage.group()["status"]["restored"]["pointInTime"], json!(moment));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_operator_that_was_away_does_not_cut_over_to_a_tail_that_is_void_by_now() {
+    let (stage, source) = following(setup(5709)).await;
+    stage.crash("operator").await;
+    source.backup("TAIL").await;
+    stage.pass(seconds(90)).await;
+    source.run("RESTORE DATABASE orders WITH RECOVERY").await;
+    let later = source.backup("LOG").await;
+    stage.start("operator");
+    has_restored(&stage, &later, 60).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn two_replicas_of_standard_edition_and_a_witness_import_too() {
+    let (stage, source) = following(setup(5710).spec(|spec| {
+        spec["edition"] = "Standard".into();
+        spec["synchronous"]["replicas"] = 2.into();
+        spec["configurationOnly"] = json!({ "replicas": 1 });
+    }))
+    .await;
+    source.backup("TAIL").await;
+    stage.becomes_ready().await;
+    assert!(!was_seeded(&stage).await);
+    stage.freeze("orders-0");
+    stage.routed_elsewhere("orders-0", seconds(60)).await;
+    stage.accounts_of(&["orders-1".into()]).await;
 }

@@ -116,7 +116,39 @@ async fn files_from_long_before_the_full_backup_are_not_read() {
     let full = source.backup("FULL").await;
     stage.apply();
     has_restored(&stage, &full, 180).await;
+    let late = source.keep("LOG").await;
     source.backup("TAIL").await;
+    says(&stage, "Imported", "LogChainBroken", 10).await;
+    source.upload(&late);
     arrives(&stage).await;
     assert!(source.bucket.requests("GetObject") < 100);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_last_differential_backup_in_a_new_folder_is_added_to_the_copies() {
+    let (stage, source) = prepare(setup(5718).switch(|it| it.copies_join_without_log = true)).await;
+    for kind in ["FULL", "LOG"] {
+        let file = source.keep(kind).await;
+        source.bucket.put(&format!("SQL1$PROD/{kind}"), source.bytes(&file));
+    }
+    stage.apply();
+    has_restored(&stage, "LOG", 180).await;
+    let log = source.keep("LOG").await;
+    source.backup("LOG").await;
+    source.bucket.put("SQL1$PROD/more", source.bytes(&log));
+    let last = source.backup("LOG").await;
+    has_restored(&stage, &last, 20).await;
+    source.backup("DIFF").await;
+    stage.change(|spec| spec["importFrom"]["cutover"] = "Now".into());
+    arrives(&stage).await;
+    assert!(stage.events("CopyDropped").is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_source_that_is_made_again_is_not_waited_for_in_silence() {
+    let (stage, source) = following(setup(5719)).await;
+    source.run("DROP DATABASE orders").await;
+    source.create("orders").await;
+    source.backup("FULL").await;
+    names(&stage, "ImportFailed", "two databases are named orders").await;
 }
