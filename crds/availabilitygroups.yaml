@@ -910,8 +910,8 @@ spec:
                 type: object
               backup:
                 description: |-
-                  Backups to an S3 bucket, for point-in-time restore. Default: none, so transaction logs grow
-                  until you back them up yourself.
+                  Backups to S3 or Azure Blob Storage, for point-in-time restore. Default: none, so transaction
+                  logs grow until you back them up yourself.
                 properties:
                   drill:
                     description: "Scheduled restore test on a separate instance. Default: none."
@@ -1003,8 +1003,8 @@ spec:
                     properties:
                       bucket:
                         description: |-
-                          An existing bucket, such as `shop-backups`. A folder, as in `s3://shop-backups/prod`, is
-                          prepended to `path`.
+                          An existing bucket or Azure container, such as `shop-backups`. A folder, as in
+                          `s3://shop-backups/prod`, is prepended to `path`.
                         maxLength: 120
                         type: string
                         x-kubernetes-validations:
@@ -1015,8 +1015,8 @@ spec:
                             self.matches('^[[:space:]]*(s3://|/)?[a-z0-9][-a-z0-9.]{1,61}[a-z0-9](/+[a-zA-Z0-9][-a-zA-Z0-9_.]*)*/*[[:space:]]*$') && !self.contains('..')
                       endpoint:
                         description: |-
-                          S3 host, which must support HTTPS: `s3.eu-central-1.amazonaws.com`, or with a port
-                          `s3.example:9000`.
+                          Host, which must support HTTPS: `s3.eu-central-1.amazonaws.com`, `s3.example:9000`, or for
+                          AzureBlob `shop.blob.core.windows.net`.
                         maxLength: 120
                         type: string
                         x-kubernetes-validations:
@@ -1036,17 +1036,24 @@ spec:
                             store.path must consist of names with letters, digits, '-', '_' and '.',
                             separated by '/'
                           rule: >-
-                            self == '' ||
-                            self.matches('^[[:space:]]*/*[a-zA-Z0-9][-a-zA-Z0-9_.]*(/+[a-zA-Z0-9][-a-zA-Z0-9_.]*)*/*[[:space:]]*$')
+                            self == '' || self.matches('^[[:space:]]*/*[a-zA-Z0-9][-a-zA-Z0-9_.$
+                            ]*(/+[a-zA-Z0-9][-a-zA-Z0-9_.$ ]*)*/*[[:space:]]*$')
+                      provider:
+                        description: "`S3` needs SQL Server 2022 or later; `AzureBlob` also works with 2019. Default: S3."
+                        enum:
+                        - S3
+                        - AzureBlob
+                        type: string
                       region:
-                        description: "Region of the bucket. Default: us-east-1."
+                        description: "Region of an S3 bucket. AzureBlob ignores it. Default: us-east-1."
                         maxLength: 40
                         pattern: ^[-a-zA-Z0-9_]+$
                         type: string
                       secretName:
                         description: |-
-                          Secret with the keys `accessKeyId`, `secretAccessKey` and, for a private CA, `ca.crt`. SQL
-                          Server reads CAs only at startup, so a new CA causes a rolling restart.
+                          Secret with the keys `accessKeyId` and `secretAccessKey` (S3) or `sasToken` (AzureBlob) and,
+                          for a private CA, `ca.crt`. SQL Server reads CAs only at startup, so a new CA causes a
+                          rolling restart.
                         maxLength: 253
                         minLength: 1
                         pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
@@ -1059,6 +1066,14 @@ spec:
                     x-kubernetes-validations:
                     - message: "store.endpoint, bucket and path must have at most 120 characters together: SQL Server limits URLs to 259; shorten the path"
                       rule: "self.endpoint.size() + self.bucket.size() + (has(self.path) ? self.path.size() : 0) <= 120"
+                    - message: >-
+                        store.endpoint must be a DNS name without a port for AzureBlob, such as
+                        shop.blob.core.windows.net; SQL Server accepts no IP address and only port 443
+                      rule: "!has(self.provider) || self.provider != 'AzureBlob' || self.endpoint.matches('^(?i)[[:space:]]*(https://)?[-a-z0-9.]*[a-z][-a-z0-9.]*(:443)?/*[[:space:]]*$')"
+                    - message: >-
+                        store.path must consist of names with letters, digits, '-', '_' and '.',
+                        separated by '/'
+                      rule: "!has(self.path) || self.path.matches('^[[:space:]]*[^$ ]*[[:space:]]*$')"
                 required:
                 - store
                 type: object
@@ -1980,8 +1995,8 @@ spec:
                           properties:
                             bucket:
                               description: |-
-                                An existing bucket, such as `shop-backups`. A folder, as in `s3://shop-backups/prod`, is
-                                prepended to `path`.
+                                An existing bucket or Azure container, such as `shop-backups`. A folder, as in
+                                `s3://shop-backups/prod`, is prepended to `path`.
                               maxLength: 120
                               type: string
                               x-kubernetes-validations:
@@ -1992,8 +2007,8 @@ spec:
                                   self.matches('^[[:space:]]*(s3://|/)?[a-z0-9][-a-z0-9.]{1,61}[a-z0-9](/+[a-zA-Z0-9][-a-zA-Z0-9_.]*)*/*[[:space:]]*$') && !self.contains('..')
                             endpoint:
                               description: |-
-                                S3 host, which must support HTTPS: `s3.eu-central-1.amazonaws.com`, or with a port
-                                `s3.example:9000`.
+                                Host, which must support HTTPS: `s3.eu-central-1.amazonaws.com`, `s3.example:9000`, or for
+                                AzureBlob `shop.blob.core.windows.net`.
                               maxLength: 120
                               type: string
                               x-kubernetes-validations:
@@ -2013,17 +2028,24 @@ spec:
                                   store.path must consist of names with letters, digits, '-', '_' and '.',
                                   separated by '/'
                                 rule: >-
-                                  self == '' ||
-                                  self.matches('^[[:space:]]*/*[a-zA-Z0-9][-a-zA-Z0-9_.]*(/+[a-zA-Z0-9][-a-zA-Z0-9_.]*)*/*[[:space:]]*$')
+                                  self == '' || self.matches('^[[:space:]]*/*[a-zA-Z0-9][-a-zA-Z0-9_.$
+                                  ]*(/+[a-zA-Z0-9][-a-zA-Z0-9_.$ ]*)*/*[[:space:]]*$')
+                            provider:
+                              description: "`S3` needs SQL Server 2022 or later; `AzureBlob` also works with 2019. Default: S3."
+                              enum:
+                              - S3
+                              - AzureBlob
+                              type: string
                             region:
-                              description: "Region of the bucket. Default: us-east-1."
+                              description: "Region of an S3 bucket. AzureBlob ignores it. Default: us-east-1."
                               maxLength: 40
                               pattern: ^[-a-zA-Z0-9_]+$
                               type: string
                             secretName:
                               description: |-
-                                Secret with the keys `accessKeyId`, `secretAccessKey` and, for a private CA, `ca.crt`. SQL
-                                Server reads CAs only at startup, so a new CA causes a rolling restart.
+                                Secret with the keys `accessKeyId` and `secretAccessKey` (S3) or `sasToken` (AzureBlob) and,
+                                for a private CA, `ca.crt`. SQL Server reads CAs only at startup, so a new CA causes a
+                                rolling restart.
                               maxLength: 253
                               minLength: 1
                               pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
@@ -2036,6 +2058,10 @@ spec:
                           x-kubernetes-validations:
                           - message: "store.endpoint, bucket and path must have at most 120 characters together: SQL Server limits URLs to 259; shorten the path"
                             rule: "self.endpoint.size() + self.bucket.size() + (has(self.path) ? self.path.size() : 0) <= 120"
+                          - message: >-
+                              store.endpoint must be a DNS name without a port for AzureBlob, such as
+                              shop.blob.core.windows.net; SQL Server accepts no IP address and only port 443
+                            rule: "!has(self.provider) || self.provider != 'AzureBlob' || self.endpoint.matches('^(?i)[[:space:]]*(https://)?[-a-z0-9.]*[a-z][-a-z0-9.]*(:443)?/*[[:space:]]*$')"
                       required:
                       - database
                       type: object
@@ -2156,6 +2182,115 @@ spec:
                 maxLength: 512
                 minLength: 1
                 type: string
+              importFrom:
+                description: |-
+                  Moves a new group's databases in from another SQL Server, by its backups. Cannot be added
+                  later, and should be removed after the cutover. Default: none.
+                properties:
+                  cutover:
+                    description: |-
+                      TailLog: follow the log backups until each database has one taken WITH NORECOVERY. Now:
+                      restore what is there and open the databases, without later commits. Default: TailLog.
+                    enum:
+                    - TailLog
+                    - Now
+                    type: string
+                  enableBroker:
+                    description: "Whether Service Broker is turned on (ENABLE_BROKER). Default: false."
+                    type: boolean
+                  keepCdc:
+                    description: "Whether change data capture stays on (KEEP_CDC). Default: false."
+                    type: boolean
+                  serverObjectsSecret:
+                    description: |-
+                      Secret with the source's logins and Agent jobs, as `kubectl quorate assess` writes it. It is
+                      read until the cutover, and needs `serverObjects.logins`. Default: none.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  store:
+                    description: |-
+                      Where the backups are. Quorate reads `path/<database>/` if that has a full backup, and
+                      otherwise `path`, with all subfolders. Here `path` defaults to the whole bucket. The key
+                      needs read and list permissions, and on Azure also write, because RESTORE leases blobs.
+                    properties:
+                      bucket:
+                        description: |-
+                          An existing bucket or Azure container, such as `shop-backups`. A folder, as in
+                          `s3://shop-backups/prod`, is prepended to `path`.
+                        maxLength: 120
+                        type: string
+                        x-kubernetes-validations:
+                        - message: >-
+                            store.bucket must have 3 to 63 lower-case letters, digits, '-' and '.', such as
+                            shop-backups or s3://shop-backups/folder
+                          rule: >-
+                            self.matches('^[[:space:]]*(s3://|/)?[a-z0-9][-a-z0-9.]{1,61}[a-z0-9](/+[a-zA-Z0-9][-a-zA-Z0-9_.]*)*/*[[:space:]]*$') && !self.contains('..')
+                      endpoint:
+                        description: |-
+                          Host, which must support HTTPS: `s3.eu-central-1.amazonaws.com`, `s3.example:9000`, or for
+                          AzureBlob `shop.blob.core.windows.net`.
+                        maxLength: 120
+                        type: string
+                        x-kubernetes-validations:
+                        - message: >-
+                            store.endpoint must be an HTTPS host, such as https://s3.example:9000; SQL
+                            Server does not use HTTP, and the bucket belongs in store.bucket
+                          rule: >-
+                            self.matches('^(?i)[[:space:]]*((https|s3)://)?[a-z0-9]([-a-z0-9.]*[a-z0-9])?(:[0-9]{1,5})?/*[[:space:]]*$')
+                      path:
+                        description: |-
+                          Folder in the bucket, such as `prod/shop`. Each group gets a subfolder. Default: the
+                          namespace.
+                        maxLength: 120
+                        type: string
+                        x-kubernetes-validations:
+                        - message: >-
+                            store.path must consist of names with letters, digits, '-', '_' and '.',
+                            separated by '/'
+                          rule: >-
+                            self == '' || self.matches('^[[:space:]]*/*[a-zA-Z0-9][-a-zA-Z0-9_.$
+                            ]*(/+[a-zA-Z0-9][-a-zA-Z0-9_.$ ]*)*/*[[:space:]]*$')
+                      provider:
+                        description: "`S3` needs SQL Server 2022 or later; `AzureBlob` also works with 2019. Default: S3."
+                        enum:
+                        - S3
+                        - AzureBlob
+                        type: string
+                      region:
+                        description: "Region of an S3 bucket. AzureBlob ignores it. Default: us-east-1."
+                        maxLength: 40
+                        pattern: ^[-a-zA-Z0-9_]+$
+                        type: string
+                      secretName:
+                        description: |-
+                          Secret with the keys `accessKeyId` and `secretAccessKey` (S3) or `sasToken` (AzureBlob) and,
+                          for a private CA, `ca.crt`. SQL Server reads CAs only at startup, so a new CA causes a
+                          rolling restart.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                        type: string
+                    required:
+                    - bucket
+                    - endpoint
+                    - secretName
+                    type: object
+                    x-kubernetes-validations:
+                    - message: "store.endpoint, bucket and path must have at most 120 characters together: SQL Server limits URLs to 259; shorten the path"
+                      rule: "self.endpoint.size() + self.bucket.size() + (has(self.path) ? self.path.size() : 0) <= 120"
+                    - message: >-
+                        store.endpoint must be a DNS name without a port for AzureBlob, such as
+                        shop.blob.core.windows.net; SQL Server accepts no IP address and only port 443
+                      rule: "!has(self.provider) || self.provider != 'AzureBlob' || self.endpoint.matches('^(?i)[[:space:]]*(https://)?[-a-z0-9.]*[a-z][-a-z0-9.]*(:443)?/*[[:space:]]*$')"
+                required:
+                - store
+                type: object
+                x-kubernetes-validations:
+                - message: >-
+                    the location, keepCdc and enableBroker of spec.importFrom cannot be changed;
+                    delete the group and apply it again
+                  rule: "self.store.endpoint == oldSelf.store.endpoint && self.store.bucket == oldSelf.store.bucket && (has(self.store.path) ? has(oldSelf.store.path) && self.store.path == oldSelf.store.path : !has(oldSelf.store.path)) && (has(self.keepCdc) ? has(oldSelf.keepCdc) && self.keepCdc == oldSelf.keepCdc : !has(oldSelf.keepCdc)) && (has(self.enableBroker) ? has(oldSelf.enableBroker) && self.enableBroker == oldSelf.enableBroker : !has(oldSelf.enableBroker))"
               logins:
                 description: |-
                   Application logins, created with the same SID on every replica. A login removed from this
@@ -3057,8 +3192,8 @@ spec:
                     properties:
                       bucket:
                         description: |-
-                          An existing bucket, such as `shop-backups`. A folder, as in `s3://shop-backups/prod`, is
-                          prepended to `path`.
+                          An existing bucket or Azure container, such as `shop-backups`. A folder, as in
+                          `s3://shop-backups/prod`, is prepended to `path`.
                         maxLength: 120
                         type: string
                         x-kubernetes-validations:
@@ -3069,8 +3204,8 @@ spec:
                             self.matches('^[[:space:]]*(s3://|/)?[a-z0-9][-a-z0-9.]{1,61}[a-z0-9](/+[a-zA-Z0-9][-a-zA-Z0-9_.]*)*/*[[:space:]]*$') && !self.contains('..')
                       endpoint:
                         description: |-
-                          S3 host, which must support HTTPS: `s3.eu-central-1.amazonaws.com`, or with a port
-                          `s3.example:9000`.
+                          Host, which must support HTTPS: `s3.eu-central-1.amazonaws.com`, `s3.example:9000`, or for
+                          AzureBlob `shop.blob.core.windows.net`.
                         maxLength: 120
                         type: string
                         x-kubernetes-validations:
@@ -3090,17 +3225,24 @@ spec:
                             store.path must consist of names with letters, digits, '-', '_' and '.',
                             separated by '/'
                           rule: >-
-                            self == '' ||
-                            self.matches('^[[:space:]]*/*[a-zA-Z0-9][-a-zA-Z0-9_.]*(/+[a-zA-Z0-9][-a-zA-Z0-9_.]*)*/*[[:space:]]*$')
+                            self == '' || self.matches('^[[:space:]]*/*[a-zA-Z0-9][-a-zA-Z0-9_.$
+                            ]*(/+[a-zA-Z0-9][-a-zA-Z0-9_.$ ]*)*/*[[:space:]]*$')
+                      provider:
+                        description: "`S3` needs SQL Server 2022 or later; `AzureBlob` also works with 2019. Default: S3."
+                        enum:
+                        - S3
+                        - AzureBlob
+                        type: string
                       region:
-                        description: "Region of the bucket. Default: us-east-1."
+                        description: "Region of an S3 bucket. AzureBlob ignores it. Default: us-east-1."
                         maxLength: 40
                         pattern: ^[-a-zA-Z0-9_]+$
                         type: string
                       secretName:
                         description: |-
-                          Secret with the keys `accessKeyId`, `secretAccessKey` and, for a private CA, `ca.crt`. SQL
-                          Server reads CAs only at startup, so a new CA causes a rolling restart.
+                          Secret with the keys `accessKeyId` and `secretAccessKey` (S3) or `sasToken` (AzureBlob) and,
+                          for a private CA, `ca.crt`. SQL Server reads CAs only at startup, so a new CA causes a
+                          rolling restart.
                         maxLength: 253
                         minLength: 1
                         pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
@@ -3113,6 +3255,10 @@ spec:
                     x-kubernetes-validations:
                     - message: "store.endpoint, bucket and path must have at most 120 characters together: SQL Server limits URLs to 259; shorten the path"
                       rule: "self.endpoint.size() + self.bucket.size() + (has(self.path) ? self.path.size() : 0) <= 120"
+                    - message: >-
+                        store.endpoint must be a DNS name without a port for AzureBlob, such as
+                        shop.blob.core.windows.net; SQL Server accepts no IP address and only port 443
+                      rule: "!has(self.provider) || self.provider != 'AzureBlob' || self.endpoint.matches('^(?i)[[:space:]]*(https://)?[-a-z0-9.]*[a-z][-a-z0-9.]*(:443)?/*[[:space:]]*$')"
                 type: object
                 x-kubernetes-validations:
                 - message: spec.restoreFrom must not have both orCreate and pointInTime; remove one
@@ -4648,6 +4794,16 @@ spec:
                 spec.restoreFrom needs spec.databases; list the databases to restore, without
                 management Ignore
               rule: "!has(self.restoreFrom) || (has(self.databases) && self.databases.exists(database, !has(database.management) || database.management == 'Managed'))"
+            - message: >-
+                spec.importFrom cannot be added after creation; create a new group, or add a
+                database with kubectl quorate import
+              rule: "!has(self.importFrom) || has(oldSelf.importFrom)"
+            - message: spec.importFrom and spec.restoreFrom exclude each other; remove one
+              rule: "!has(self.importFrom) || !has(self.restoreFrom)"
+            - message: >-
+                spec.importFrom needs spec.databases; list the databases by their names on the
+                source
+              rule: "!has(self.importFrom) || (has(self.databases) && self.databases.exists(database, !has(database.management) || database.management == 'Managed'))"
             - message: spec.restoreFrom needs a store; set spec.restoreFrom.store or spec.backup
               rule: "!has(self.restoreFrom) || has(self.restoreFrom.store) || has(self.backup)"
             - message: >-
@@ -4868,6 +5024,27 @@ spec:
                         Group database ID under which the copies were created. Changes when the database is removed
                         and re-added.
                       type: string
+                    import:
+                      description: Progress of `spec.importFrom`, until the cutover.
+                      properties:
+                        lastBackup:
+                          description: When that backup finished, if the source is in the group's time zone.
+                          format: date-time
+                          type: string
+                        lastFile:
+                          description: The newest backup file that was restored, relative to `store.path`.
+                          type: string
+                        replicas:
+                          description: The replicas that have restored it.
+                          items:
+                            type: string
+                          type: array
+                        unusedFiles:
+                          description: The first ten files that were found and not restored, each with the reason.
+                          items:
+                            type: string
+                          type: array
+                      type: object
                     known:
                       description: >-
                         Whether the database was ever in the group. If so, the operator never recreates
@@ -5017,6 +5194,82 @@ spec:
                     description: The commit quorum on which elections rely.
                     format: int32
                     type: integer
+                  cutover:
+                    description: Set if the databases came from an import or a restore.
+                    properties:
+                      began:
+                        description: When writers were shut out, in Unix milliseconds.
+                        format: int64
+                        type: integer
+                      bytes:
+                        description: Bytes that were restored on each replica.
+                        format: int64
+                        type: integer
+                      databases:
+                        additionalProperties:
+                          description: One database of a cutover.
+                          properties:
+                            copies:
+                              description: Replicas whose copy has every backup, and was not refused by the group.
+                              items:
+                                type: string
+                              type: array
+                            enableBroker:
+                              description: Whether it is recovered with ENABLE_BROKER.
+                              type: boolean
+                            keepCdc:
+                              description: Whether it is recovered with KEEP_CDC.
+                              type: boolean
+                            needsBackup:
+                              description: Whether SQL Server demands a full backup before it adds the database.
+                              type: boolean
+                          required:
+                          - copies
+                          - enableBroker
+                          - keepCdc
+                          - needsBackup
+                          type: object
+                        description: The databases, until every replica has joined or dropped its copies.
+                        type: object
+                      line:
+                        description: The backup line that was read.
+                        type: string
+                      opened:
+                        description: When writers were let in.
+                        format: int64
+                        type: integer
+                      owner:
+                        description: UID of the `AvailabilityGroup` that began it.
+                        type: string
+                      pointInTime:
+                        description: The point in time that the copies have.
+                        format: date-time
+                        type: string
+                      recovered:
+                        description: When the primary had recovered every database.
+                        format: int64
+                        type: integer
+                      seconds:
+                        description: "How long the restore took, in seconds. For an import: its last backups."
+                        format: int64
+                        type: integer
+                      tailLog:
+                        description: Whether every database ends with a tail-log backup.
+                        type: boolean
+                      unjoined:
+                        description: >-
+                          Replicas that may have a restored copy outside the group. Nothing is seeded to
+                          them.
+                        items:
+                          type: string
+                        type: array
+                    required:
+                    - began
+                    - bytes
+                    - owner
+                    - pointInTime
+                    - seconds
+                    type: object
                   deadline:
                     description: "Deprecated: the time limit of a promotion in format 1."
                     format: int64
@@ -5696,6 +5949,8 @@ spec:
         x-kubernetes-validations:
         - message: "spec.restoreFrom cannot be removed before the restore ends: the databases would be empty; to restore something else, delete and recreate the group"
           rule: "!has(oldSelf.spec.restoreFrom) || has(self.spec.restoreFrom) || (has(oldSelf.status) && (has(oldSelf.status.restored) || has(oldSelf.status.twin) && oldSelf.status.twin.role.startsWith('follows ')))"
+        - message: "spec.importFrom cannot be removed before the cutover: the databases would be empty; to give up, delete the group"
+          rule: "!has(oldSelf.spec.importFrom) || has(self.spec.importFrom) || (has(oldSelf.status) && (has(oldSelf.status.restored) || has(oldSelf.status.twin) && oldSelf.status.twin.role.startsWith('follows ')))"
         - message: "metadata.name must start with a letter, have at most 40 characters, and only lower-case letters, digits and '-': Services are named after it"
           rule: >-
             self.metadata.name.size() <= 40 &&
