@@ -34,7 +34,9 @@ pub(super) fn primary(object: &AvailabilityGroup) -> Result<ReplicaName, String>
         "does not lead its twin. To fix: import into the leader".into()
     } else if let Some(upgrade) = &status.upgrade {
         format!("is part of RollingUpgrade {}. To fix: import after it", upgrade.name)
-    } else if election.is_some_and(|it| it.bootstrapping || it.cutover.is_some()) {
+    } else if election.is_some_and(|it| {
+        it.bootstrapping || it.cutover.as_ref().is_some_and(|it| it.opened.is_none())
+    }) {
         "is still being created or restored. To fix: wait until it is ready".into()
     } else {
         return ReplicaName::new(sql::pod(object, false)?).map_err(|error| error.to_string());
