@@ -26,6 +26,8 @@ pub(super) fn primary(object: &AvailabilityGroup) -> Result<ReplicaName, String>
         Some(twin) => !twin.state.takes_writes(),
         None => object.spec.twin.is_some() && !status.databases.iter().any(|it| it.known),
     };
+    let awaits_backups = status.restored.is_none()
+        && (object.spec.import_from.is_some() || object.spec.restore_from.is_some());
     let obstacle = if object.spec.paused == Some(true) {
         format!("is paused. To fix: kubectl quorate resume {name} -n {namespace}")
     } else if object.spec.hibernate == Some(true) {
@@ -34,9 +36,7 @@ pub(super) fn primary(object: &AvailabilityGroup) -> Result<ReplicaName, String>
         "does not lead its twin. To fix: import into the leader".into()
     } else if let Some(upgrade) = &status.upgrade {
         format!("is part of RollingUpgrade {}. To fix: import after it", upgrade.name)
-    } else if election.is_some_and(|it| {
-        it.bootstrapping || it.cutover.as_ref().is_some_and(|it| it.opened.is_none())
-    }) {
+    } else if awaits_backups || election.is_some_and(|it| it.bootstrapping) {
         "is still being created or restored. To fix: wait until it is ready".into()
     } else {
         return ReplicaName::new(sql::pod(object, false)?).map_err(|error| error.to_string());

@@ -73,7 +73,9 @@ pub fn imported(observation: &Observation) -> Option<(Reason, String)> {
         Some((_, message)) => (Reason::ImportFailed, message),
         None => {
             import::state(observation, &job).unwrap_or_else(|problem| match problem.cause.into() {
-                Reason::BackupFailed => (Reason::ImportFailed, problem.message),
+                Reason::BackupFailed | Reason::KeyNotInBackup => {
+                    (Reason::ImportFailed, problem.message)
+                }
                 reason => (reason, problem.message),
             })
         }
