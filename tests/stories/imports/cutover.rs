@@ -1,7 +1,10 @@
 //! From the last backup to a group that takes writes.
 
 use super::*;
-use crate::recovery::{self, burn, protected};
+use crate::{
+    recovery::{self, burn, protected},
+    twins::regions::Regions,
+};
 
 #[tokio::test(start_paused = true)]
 async fn a_live_database_moves_in_without_seeding_and_survives_a_failover_at_once() {
@@ -186,4 +189,21 @@ async fn two_replicas_of_standard_edition_and_a_witness_import_too() {
     stage.freeze("orders-0");
     stage.routed_elsewhere("orders-0", seconds(60)).await;
     stage.accounts_of(&["orders-1".into()]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_twin_is_linked_after_the_import() {
+    let regions = Regions::empty(setup(5700), "Asynchronous");
+    let east = &regions.east;
+    let source = Source::start(east, &open_bucket(east), "sql1", "15.0.4420.2").await;
+    let full = source.backup("FULL").await;
+    regions.west.change(|spec| drop(spec.as_object_mut().unwrap().remove("importFrom")));
+    regions.start();
+    regions.introduce().await;
+    has_restored(east, &full, 180).await;
+    east.pass(seconds(40)).await;
+    assert!(east.election()["twin"].is_null());
+    source.backup("TAIL").await;
+    regions.follows(&regions.west).await;
+    arrives(east).await;
 }

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::{
+    imports,
     recovery::{self, burn, protected},
     stage::upgrade::SCRIPT,
     stream::site::Wire,
@@ -195,4 +196,23 @@ async fn a_twin_is_refused_until_its_own_cluster_has_the_certificate() {
     assert!(says(west, "TwinFollows", "Refused", 120).await.contains(&thumbprint("one")));
     give(west, &["one"]).await;
     regions.follows(west).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_import_names_the_certificate_that_it_lacks_and_goes_on_with_it() {
+    let (stage, source) = imports::prepare(imports::setup(5_669)).await;
+    let [certificate, key] = ["one.cer", "one.pvk"].map(|name| quorate::sql::hex(&file(name)));
+    source.run(&format!(
+        "CREATE MASTER KEY ENCRYPTION BY PASSWORD = N'{KEY_PASSWORD}';
+         CREATE CERTIFICATE tde FROM BINARY = 0x{certificate}
+         WITH PRIVATE KEY (BINARY = 0x{key}, DECRYPTION BY PASSWORD = N'{KEY_PASSWORD}');
+         USE orders;
+         CREATE DATABASE ENCRYPTION KEY WITH ALGORITHM = AES_256 ENCRYPTION BY SERVER CERTIFICATE tde;
+         ALTER DATABASE orders SET ENCRYPTION ON; USE master;")).await;
+    source.backup("FULL").await;
+    source.backup("TAIL").await;
+    stage.apply();
+    assert!(says(&stage, "Stalled", "RestoreFailed", 200).await.contains(&thumbprint("one")));
+    give(&stage, &["one"]).await;
+    imports::arrives(&stage).await;
 }

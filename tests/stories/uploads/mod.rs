@@ -3,6 +3,7 @@
 mod laptop;
 
 use crate::{
+    imports,
     removed::dba,
     stage::{Setup, Stage, clients::direct, seconds},
 };
@@ -270,4 +271,14 @@ async fn an_empty_standard_group_from_git_takes_one_database_and_its_spec_is_lef
     stage.change(|spec| spec["databases"] = json!([{ "name": "sales" }]));
     stage.becomes_ready().await;
     assert_eq!(count(&stage, "orders-0", "sales.dbo.t").await, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_group_that_was_itself_imported_takes_a_file_after_its_cutover_and_not_before() {
+    let (stage, source) = imports::following(imports::setup(5_759)).await;
+    refuses_imports(&stage, "is still being created or restored").await;
+    source.backup("TAIL").await;
+    imports::arrives(&stage).await;
+    with_backup(&stage).await.import(FILE, None).await.unwrap();
+    has_rows_everywhere(&stage, "sales", 1).await;
 }
