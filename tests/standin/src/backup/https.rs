@@ -13,7 +13,10 @@ use object_store::{
         HttpResponse, HttpService,
     },
 };
-use rustls::{ClientConfig, RootCertStore, pki_types::ServerName};
+use rustls::{
+    ClientConfig, RootCertStore,
+    pki_types::{CertificateDer, ServerName, pem::PemObject},
+};
 use std::{
     fmt, io,
     sync::{
@@ -73,9 +76,9 @@ impl fmt::Display for OsError {
 impl std::error::Error for OsError {}
 
 /// The certificate authorities in a PEM text.
-pub fn authorities(mut pem: &[u8]) -> Arc<RootCertStore> {
+pub fn authorities(pem: &[u8]) -> Arc<RootCertStore> {
     let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(rustls_pemfile::certs(&mut pem).flatten());
+    roots.add_parsable_certificates(CertificateDer::pem_slice_iter(pem).flatten());
     Arc::new(roots)
 }
 
