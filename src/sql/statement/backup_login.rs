@@ -63,8 +63,22 @@ pub fn rights() -> String {
 
 /// What follows SELECT or DELETE to name the row that marks a database as half restored.
 pub fn mark(database: &DatabaseName) -> String {
+    format!("FROM master.dbo.quorate_backup {}", where_marked(database))
+}
+
+/// Ends the mark. Its point in time and line stay, because the next backup line branches off there.
+pub(super) fn mark_as_restored(database: &DatabaseName) -> String {
     format!(
-        "FROM master.dbo.quorate_backup WHERE name = {} AND report LIKE N'{{\"Restoring\"%' AND \
+        "UPDATE master.dbo.quorate_backup SET report = \
+         N'{{\"Restoring\":{{\"progress\":\"{RESTORED}\"' + SUBSTRING(report, \
+         CHARINDEX(N',\"moment\":', report), LEN(report)) {};",
+        where_marked(database)
+    )
+}
+
+fn where_marked(database: &DatabaseName) -> String {
+    format!(
+        "WHERE name = {} AND report LIKE N'{{\"Restoring\"%' AND \
          report NOT LIKE N'%\"{RESTORED}\"%'",
         database.literal()
     )

@@ -3,7 +3,7 @@
 
 use super::{
     Batch, Context, RunAs,
-    backup_login::mark,
+    backup_login::{mark, mark_as_restored},
     database,
     distributed::discard::{drop_after, is},
     name::{ADMIN, FENCE},
@@ -55,7 +55,7 @@ pub(super) fn batches(
                 batches.extend([back_up_again(database), database::chain(database)]);
             }
             batches.push(Batch::new(RunAs::Admin, format!("{epoch}\n{add}")).within(60));
-            batches.push(Batch::new(RunAs::Admin, unmark));
+            batches.push(Batch::new(RunAs::Admin, mark_as_restored(database)));
             batches
         }
         CutoverStep::JoinRestored => {
