@@ -4783,9 +4783,9 @@ spec:
                 spec.storage.deletionPolicy for the whole group
               rule: "!has(self.configurationOnly) || !has(self.configurationOnly.storage) || !has(self.configurationOnly.storage.deletionPolicy)"
             - message: >-
-                spec.backup and spec.restoreFrom need SQL Server 2022 or later for S3 support;
-                use a newer spec.image
-              rule: "!(has(self.backup) || has(self.restoreFrom)) || !self.image.matches('^[^@]*:201[79](-[^/]*)?$')"
+                an S3 store needs SQL Server 2022 or later; use a newer spec.image, or a store
+                with provider AzureBlob
+              rule: "!self.image.matches('^[^@]*:201[79](-[^/]*)?$') || (!has(self.backup) || has(self.backup.store.provider) && self.backup.store.provider != 'S3') && (!has(self.restoreFrom) || !has(self.restoreFrom.store) || has(self.restoreFrom.store.provider) && self.restoreFrom.store.provider != 'S3') && (!has(self.importFrom) || has(self.importFrom.store.provider) && self.importFrom.store.provider != 'S3')"
             - message: >-
                 spec.restoreFrom cannot be added or changed after creation, except for line;
                 create a new group, or add a database with its own restoreFrom

@@ -472,6 +472,22 @@ fn backups_that_could_not_work_are_refused() {
 }
 
 #[test]
+fn sql_server_2019_may_use_azure_wherever_a_store_is_named_but_not_s3() {
+    for field in ["/spec/backup", "/spec/restoreFrom", "/spec/importFrom"] {
+        let with = |provider| {
+            let store = json!({"provider": provider, "endpoint": "a.example", "bucket": "old", "secretName": "old"});
+            [
+                ("/spec/image", json!("mssql:2019-CU28")),
+                ("/spec/databases", json!([{"name": "orders"}])),
+                (field, json!({"store": store})),
+            ]
+        };
+        accepted(&with("AzureBlob"));
+        refused(&with("S3"), "2022 or later");
+    }
+}
+
+#[test]
 fn an_import_begins_with_its_group_and_keeps_its_source() {
     let store = json!({"endpoint": "s3.example", "bucket": "old", "path": "SQL1$PROD", "secretName": "old"});
     let from = [

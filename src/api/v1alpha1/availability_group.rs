@@ -152,10 +152,15 @@ use std::collections::BTreeMap;
               spec.storage.deletionPolicy for the whole group")
     .field_path(".configurationOnly"))]
 #[x_kube(validation =
-    Rule::new("!(has(self.backup) || has(self.restoreFrom)) || \
-               !self.image.matches('^[^@]*:201[79](-[^/]*)?$')")
-    .message("spec.backup and spec.restoreFrom need SQL Server 2022 or later for S3 support; \
-              use a newer spec.image"))]
+    Rule::new("!self.image.matches('^[^@]*:201[79](-[^/]*)?$') || \
+               (!has(self.backup) || has(self.backup.store.provider) && \
+               self.backup.store.provider != 'S3') && \
+               (!has(self.restoreFrom) || !has(self.restoreFrom.store) || \
+               has(self.restoreFrom.store.provider) && self.restoreFrom.store.provider != 'S3') && \
+               (!has(self.importFrom) || has(self.importFrom.store.provider) && \
+               self.importFrom.store.provider != 'S3')")
+    .message("an S3 store needs SQL Server 2022 or later; use a newer spec.image, or a store \
+              with provider AzureBlob"))]
 #[x_kube(validation =
     Rule::new("!has(self.restoreFrom) || (has(oldSelf.restoreFrom) && \
                has(self.restoreFrom.store) == has(oldSelf.restoreFrom.store) && \
