@@ -10,8 +10,8 @@ use super::{
     upgrade::stays,
     with,
     workload::{
-        LAST_WORDS, SURROUNDINGS, claim_spec, confined, mount, pod_fields, pod_spec, prepare,
-        secret_volume, server, server_volumes,
+        IDENTITY, LAST_WORDS, NAME_RESOLUTION, claim_spec, confined, mount, pod_fields, pod_spec,
+        prepare, secret_volume, server, server_volumes,
     },
 };
 use crate::model::{
@@ -250,6 +250,7 @@ fn template(group: &Group, component: &str, store: &Store, task: &PodTask) -> Va
         "containers": [container],
         "volumes": volumes,
     });
+    let pod = merged(pod, pod_fields(&settings, &NAME_RESOLUTION));
     let labels =
         merged(json!(group.pods.labels), json!({ BACKUP: group.name, COMPONENT: component }));
     let metadata = json!({ "labels": labels, "annotations": group.pods.annotations });
@@ -277,7 +278,7 @@ fn with_server(group: &Group, bytes: u64, mut template: Value) -> Value {
         volumes.push(json!({ "name": "data", "ephemeral": { "volumeClaimTemplate": claim } }));
         volumes.extend(server_volumes(&group, &settings));
     }
-    let template = merged(template, json!({ "spec": pod_fields(&settings, &SURROUNDINGS) }));
+    let template = merged(template, json!({ "spec": pod_fields(&settings, &IDENTITY) }));
     let affinity = node_affinity(&settings);
     merged(
         template,

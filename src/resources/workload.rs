@@ -38,8 +38,9 @@ const STARTUP_FAILURES: i64 = 3_600;
 /// Fields of the spec that the pods of replicas get as they are.
 const SCHEDULING: [&str; 3] = ["priorityClassName", "tolerations", "topologySpreadConstraints"];
 /// The same for every pod in which SQL Server runs.
-pub(super) const SURROUNDINGS: [&str; 4] =
-    ["dnsConfig", "dnsPolicy", "hostAliases", "serviceAccountName"];
+pub(super) const IDENTITY: [&str; 1] = ["serviceAccountName"];
+/// The same for every pod that calls an object store.
+pub(super) const NAME_RESOLUTION: [&str; 3] = ["dnsConfig", "dnsPolicy", "hostAliases"];
 
 /// One StatefulSet for each mode that has replicas.
 pub fn stateful_sets(group: &Group) -> Vec<Value> {
@@ -205,9 +206,10 @@ fn template(group: &Group, mode: Mode, settings: &PodSettings) -> Value {
         "volumes": server_volumes(group, settings),
     });
     let spec = merged(spec, pod_fields(settings, &SCHEDULING));
+    let spec = merged(spec, pod_fields(settings, &NAME_RESOLUTION));
     json!({
         "metadata": merged(metadata, pod_fields(settings, &["labels", "annotations"])),
-        "spec": pod_spec(group, settings, merged(spec, pod_fields(settings, &SURROUNDINGS))),
+        "spec": pod_spec(group, settings, merged(spec, pod_fields(settings, &IDENTITY))),
     })
 }
 

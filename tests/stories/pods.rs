@@ -30,6 +30,7 @@ async fn a_point_in_time_is_restored_and_drilled_in_a_zone_with_summer_time() {
         "volumeMounts": [{ "name": "scratch", "mountPath": "/scratch" }],
         "sidecars": [{ "name": "exporter", "image": "exporter" }],
         "serviceAccountName": "orders",
+        "dnsConfig": { "searches": ["corp.example"] },
     });
     let (stage, _bucket) = protected(recovery::setup(5_601).spec(|spec| spec["pod"] = pod)).await;
     let (moment, rows) = write(&stage, 1).await;
@@ -43,10 +44,12 @@ async fn a_point_in_time_is_restored_and_drilled_in_a_zone_with_summer_time() {
     let drill = || stage.plane.api.find("jobs", "shop", "orders-drill");
     stage.until("a drill", seconds(200), |_| drill().is_some()).await;
     let spec = drill().unwrap()["spec"]["template"]["spec"].to_string();
-    for part in ["Australia/Sydney", "emptyDir", "/scratch", "serviceAccountName"] {
+    for part in ["Australia/Sydney", "emptyDir", "/scratch", "serviceAccountName", "corp.example"] {
         assert!(spec.contains(part), "{part}: {spec}");
     }
     assert!(!spec.contains("exporter"));
+    let backup = stage.plane.api.find("deployments", "shop", "orders-backup").unwrap();
+    assert!(backup["spec"].to_string().contains("corp.example"));
     says(&stage, "Proven", "DrillSucceeded", 200).await;
     stage.becomes_ready().await;
     assert_eq!(rows_in(&stage, "then").await, rows);
