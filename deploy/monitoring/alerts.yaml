@@ -29,6 +29,7 @@ spec:
           expr: |
             max by (namespace, group) (quorate_group_condition{type="Available", reason!~"ReadOnly|Hibernating|Hibernated|Waking"} == 0)
               unless on (namespace, group) quorate_group_condition{type="Ready", reason=~"WaitingForPods|SettingUp|CreatingGroup"}
+              unless on (namespace, group) quorate_group_condition{type="Imported", reason=~"Restoring|Following|WaitingForFile|LogChainBroken|ImportFailed|Store.*|Unsupported"}
           for: 30s
           labels: {severity: critical}
           annotations:
@@ -61,6 +62,7 @@ spec:
           expr: |
             max by (namespace, group) (quorate_group_condition{type="FailoverReady", reason!~"ManualFailoverOnly|Paused|Hibernating|Hibernated|Waking"} == 0)
               unless on (namespace, group) quorate_group_warning{reason="TwoSynchronousReplicas"}
+              unless on (namespace, group) quorate_group_condition{type="Imported", reason=~"Restoring|Following"}
           for: 10m
           labels: {severity: warning}
           annotations:
@@ -128,6 +130,17 @@ spec:
           labels: {severity: warning}
           annotations:
             summary: The last restore drill of group {{ $labels.namespace }}/{{ $labels.group }} has failed or is overdue.
+        - alert: QuorateImportBehind
+          # The lag is right if the group has the time zone of the source.
+          expr: |
+            max by (namespace, group) (
+              quorate_import_lag_seconds > 7200
+                or quorate_group_condition{type="Imported", reason="WaitingForFile"}
+            )
+          for: 1h
+          labels: {severity: warning}
+          annotations:
+            summary: The import into group {{ $labels.namespace }}/{{ $labels.group }} has fallen behind its source.
         - alert: QuorateTwinBehind
           expr: max by (namespace, group) (quorate_group_condition{type="TwinFollows"}) == 0
           for: 10m

@@ -214,3 +214,22 @@ tests:
       - {series: 'quorate_group_condition{namespace="shop", group="orders", type="Recoverable", reason="BackupPaused"}', values: '0x130'}
     promql_expr_test:
       - {eval_time: 2h, expr: ALERTS, exp_samples: []}
+
+  # An import follows its source for two hours, and then no more backups arrive.
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_leader', values: '1x320'}
+      - {series: 'quorate_group_observed_timestamp_seconds{namespace="shop", group="orders"}', values: '0+60x320'}
+      - {series: 'quorate_group_condition{namespace="shop", group="orders", type="Ready", reason="Importing"}', values: '0x320'}
+      - {series: 'quorate_group_condition{namespace="shop", group="orders", type="Available", reason="Restoring"}', values: '0x320'}
+      - {series: 'quorate_group_condition{namespace="shop", group="orders", type="FailoverReady", reason="TooFewAnswers"}', values: '0x320'}
+      - {series: 'quorate_group_condition{namespace="shop", group="orders", type="Imported", reason="Following"}', values: '0x320'}
+      - {series: 'quorate_import_lag_seconds{namespace="shop", group="orders", database="orders"}', values: '60x120 60+60x200'}
+    promql_expr_test:
+      - {eval_time: 2h, expr: ALERTS, exp_samples: []}
+    alert_rule_test:
+      - eval_time: 310m
+        alertname: QuorateImportBehind
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: shop, group: orders}
+            exp_annotations: {summary: "The import into group shop/orders has fallen behind its source."}

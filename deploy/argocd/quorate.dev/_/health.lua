@@ -8,6 +8,7 @@ local function holds(kind)
 end
 local ready = conditions.Ready or {}
 local waits = ready.reason == "AwaitingApproval" or ready.reason == "ReadOnly" or ready.reason == "Hibernated"
+  or ready.reason == "Importing"
 local health = "Progressing"
 if holds("FailoverBlocked") then
   health = "Degraded"
