@@ -9,7 +9,7 @@ use super::{
 use crate::{
     decide::backup::{
         chain::{RestorePlan, RestoreStep},
-        receipt::{Header, plain},
+        receipt::{Header, plain, short},
     },
     model::{
         DatabaseName,
@@ -18,6 +18,7 @@ use crate::{
         },
     },
     sql::backup::{
+        printed::{PrintedBackup, PrintedDatabase},
         reports,
         restore::{self, RestoreStatement, Site},
         url::Media,
@@ -25,6 +26,7 @@ use crate::{
 };
 use jiff::{SignedDuration, Timestamp};
 use parking_lot::Mutex;
+use std::collections::BTreeSet;
 
 /// A log begins after the place where the restore stands, or after the moment.
 const TOO_LATE: &[i32] = &[4305, ROLLED_BEYOND, 4338];
@@ -162,22 +164,62 @@ impl<'a> Replay<'a> {
         Destination { pod: self.pod, at, site, stem }
     }
 
-    /// The bytes that the database will take on the volume. Errors: among others, the instance is
-    /// older than the backups.
-    pub async fn needs(&self, at: &SqlAddress, site: &Site) -> Result<u64, BackupError> {
-        let Some(last) = self.plan.steps.last() else { return Ok(0) };
-        let during = |trouble: BackupError| trouble.during(self.title(last));
-        let Header { major, mut certificates, .. } = self.header(last).await.map_err(during)?;
+    /// The oldest version that restores the backups, and the thumbprints of their certificates.
+    async fn requirements(&self) -> Result<(u32, BTreeSet<String>), BackupError> {
+        let Some(last) = self.plan.steps.last() else { return Ok(Default::default()) };
+        let header = self.header(last).await.map_err(|it| it.during(self.title(last)))?;
+        let mut certificates = BTreeSet::from_iter(header.certificates);
         for data in self.plan.steps.iter().filter(|step| step.receipt.files.kind != BackupKind::Log)
         {
             // Without its receipt's content, SQL Server names the certificate itself.
             certificates.extend(self.header(data).await.unwrap_or_default().certificates);
         }
-        keys::require(self.pod, at, &certificates).await.map_err(during)?;
         self.check_clock_change().await?;
+        Ok((header.major, certificates))
+    }
+
+    /// The bytes that the database will take on the volume. Errors: among others, the instance is
+    /// older than the backups.
+    pub async fn needs(&self, at: &SqlAddress, site: &Site) -> Result<u64, BackupError> {
+        let Some(last) = self.plan.steps.last() else { return Ok(0) };
+        let during = |trouble: BackupError| trouble.during(self.title(last));
+        let (major, certificates) = self.requirements().await?;
+        keys::require(self.pod, at, &Vec::from_iter(certificates)).await.map_err(during)?;
         apply::check_version(site, &self.name, major)?;
         let files = self.destination(at, site).files(&mut self.statement(last)).await;
         Ok(files.map_err(during)?.iter().map(|file| file.bytes).sum())
+    }
+
+    /// The same restore, for a script.
+    pub async fn printed(&self) -> Result<PrintedDatabase, BackupError> {
+        let (major, certificates) = self.requirements().await?;
+        let mut backups = Vec::new();
+        for step in &self.plan.steps {
+            let RestoreStatement { kind, media, .. } = self.statement(step);
+            let stop = self.stop(step).await?;
+            backups.push(PrintedBackup { kind, media, last: step.receipt.last, stop });
+        }
+        let named = self.named.map(|moment| moment.to_string()).unwrap_or_default();
+        Ok(PrintedDatabase {
+            name: self.name.clone(),
+            stem: format!("{}-{}", plain(&self.name), short(&format!("{} {named}", self.folder))),
+            moment: self.plan.moment,
+            backups,
+            major,
+            certificates,
+            keeps_cdc: !self.is_renamed,
+            enables_broker: !self.is_renamed && self.had_broker().await?,
+        })
+    }
+
+    /// The STOPAT of a step, as the clock of the instance that wrote it showed it.
+    async fn stop(&self, step: &RestoreStep) -> Result<Option<Timestamp>, BackupError> {
+        if !step.stops {
+            return Ok(None);
+        }
+        let ahead = SignedDuration::from_secs(self.header(step).await?.ahead);
+        let local = self.plan.moment.checked_add(ahead);
+        local.map(Some).map_err(|error| BackupError::unreadable(error.to_string()))
     }
 
     /// STOPAT takes local time. In a log backup during which the offset from UTC changed, that of
@@ -261,14 +303,7 @@ impl<'a> Replay<'a> {
         step: &RestoreStep,
         progress: &(dyn Fn(f64) + Sync),
     ) -> Result<(), BackupError> {
-        let mut stop = None;
-        if step.stops {
-            let local = self
-                .plan
-                .moment
-                .checked_add(SignedDuration::from_secs(self.header(step).await?.ahead));
-            stop = Some(local.map_err(|error| BackupError::unreadable(error.to_string()))?);
-        }
+        let stop = self.stop(step).await?;
         self.destination(at, site)
             .apply(RestoreStatement { stop, ..self.statement(step) }, progress)
             .await

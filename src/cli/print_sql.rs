@@ -72,7 +72,7 @@ pub(super) fn run(
 pub async fn script(
     wanted: &Wanted,
     from: &PrintArguments,
-    location: GroupLocation<'_>,
+    mut location: GroupLocation<'_>,
     dialer: Arc<dyn Dial>,
 ) -> Result<String, String> {
     let name = &wanted.group;
@@ -80,6 +80,11 @@ pub async fn script(
         Some(file) => in_file(file, name).map_err(|why| format!("{}: {why}", file.display()))?,
         None => location.find(name, "the group's manifest with --file").await?,
     };
+    // The store's Secret is in the group's namespace.
+    if let (GroupLocation::Cluster(session), Some(own)) = (&mut location, &group.metadata.namespace)
+    {
+        session.namespace.clone_from(own);
+    }
     let namespace = group.metadata.namespace.as_deref().or(match &location {
         GroupLocation::Cluster(session) => Some(session.namespace.as_str()),
         GroupLocation::Offline(named) => *named,

@@ -1,17 +1,21 @@
 //! `restore --print-sql` without a cluster, and its script on a server that has never seen Quorate.
 
 use super::{shop::*, site::*};
-use crate::world::bucket::{Bucket, Fault};
+use crate::{
+    stage::{Setup, Stage},
+    world::bucket::{Bucket, Fault},
+};
 use jiff::{SignedDuration, Timestamp};
 use quorate::{
     cli::{
+        KubeSession,
         print_sql::{GroupLocation, PrintArguments, script},
         recovery::Wanted,
     },
     model::backup::{BackupKind, PodTask},
 };
 use serde_json::json;
-use std::fs;
+use std::{fs, sync::Arc};
 
 pub async fn print(shop: &Shop, into: &str, at: Option<Timestamp>) -> Result<String, String> {
     let folder = tempfile::tempdir().unwrap();
@@ -138,4 +142,20 @@ async fn nothing_is_opened_or_overwritten_after_an_error() {
     refused(print(&shop, "shop", Some(tomorrow)).await, "its backups end at");
     shop.bucket.fail(Fault::CutOff);
     refused(print(&shop, "shop", None).await, "run this in the backup pod");
+}
+
+#[tokio::test(start_paused = true)]
+async fn print_sql_looks_for_the_key_in_the_namespace_of_the_manifest() {
+    let stage = Stage::empty(Setup::new(5_730));
+    let mut group = crate::recovery::setup(0).desired;
+    group["metadata"]["namespace"] = json!("billing");
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, group.to_string()).unwrap();
+    let from = PrintArguments { print_sql: true, file: Some(file.path().into()), keys: None };
+    let wanted =
+        Wanted { group: "orders".into(), database: None, into: None, at: None, line: None };
+    let session = KubeSession { client: stage.plane.api.client("user"), namespace: "shop".into() };
+    let dialer = Arc::new(Wire(stage.net.host("laptop")));
+    let error = script(&wanted, &from, GroupLocation::Cluster(session), dialer).await.unwrap_err();
+    assert!(error.contains("billing") && error.contains("--keys"), "{error}");
 }
