@@ -80,6 +80,10 @@ pub(crate) enum Part {
     Drivers,
     /// Back up to Azurite in a cluster, and restore after a disaster
     Azure,
+    /// Try the lab itself, long faults, clones, stages and two clusters
+    Faults,
+    /// Play the stories in which released operators take part; needs the Git history
+    Operators,
     /// Lint the Python, Go and shell files
     Lint,
 }
@@ -156,8 +160,8 @@ pub(crate) fn run(
 }
 
 pub(crate) fn only(layout: &Layout, part: Part, progress: Progress) -> Result<i32> {
-    counted(layout, false, progress, |run| {
-        let images = if let Part::Lint = part { vec![] } else { run.images()? };
+    counted(layout, true, progress, |run| {
+        let images = if let Part::Lint | Part::Operators = part { vec![] } else { run.images()? };
         match part {
             Part::Lint => lint::run(progress),
             Part::Release => {
@@ -166,6 +170,8 @@ pub(crate) fn only(layout: &Layout, part: Part, progress: Progress) -> Result<i3
                 run.try_release(&release, &images)
             }
             Part::CargoInstall => run.try_cargo_install(&images),
+            Part::Faults => run.on_a_new_lab(cluster::up, &images, Run::long_tests),
+            Part::Operators => run.stories_with_releases(),
             Part::Azure => run.try_azure(&images),
             Part::Drivers => run.try_drivers(&images),
             Part::Platforms => run.try_platforms(&images),
