@@ -1,7 +1,7 @@
 //! Runs a restore on all instances side by side, and decides how long the slowest is waited for.
 
 use super::{error::BackupError, pod::BackupPod};
-use crate::model::backup::SqlAddress;
+use crate::model::backup::{JobResult, SqlAddress};
 use futures::{StreamExt, stream::FuturesUnordered};
 use parking_lot::Mutex;
 use std::{collections::BTreeMap, time::Duration};
@@ -12,11 +12,12 @@ use tokio::time::{Instant, sleep};
 const GRACE: Duration = Duration::from_secs(20);
 const CHECK: Duration = Duration::from_millis(250);
 
-/// Returns the primary's result, and the replicas on which `work` has succeeded.
-pub(super) async fn restore<'a, T: Clone, F: Future<Output = Result<T, BackupError>>>(
+/// Returns the primary's result, with the replicas on which `work` has succeeded, and why the others
+/// have no copies.
+pub(super) async fn restore<'a, F: Future<Output = Result<JobResult, BackupError>>>(
     pod: &'a BackupPod,
     work: impl Fn(&'a SqlAddress) -> F,
-) -> Result<(T, Vec<String>), BackupError> {
+) -> Result<JobResult, BackupError> {
     let began = Instant::now();
     let ended = Mutex::new(BTreeMap::new());
     let mut running = FuturesUnordered::new();
@@ -42,10 +43,20 @@ pub(super) async fn restore<'a, T: Clone, F: Future<Output = Result<T, BackupErr
             let (primary, _) = pod.patiently(|| pod.primary()).await?;
             let ended = ended.lock();
             let Some((result, took)) = ended.get(primary.replica()).cloned() else { continue };
-            let result = result?;
+            let mut done = result?;
             if ended.len() == pod.order.instances.len() || began.elapsed() > took * 5 / 4 + GRACE {
-                let copies = ended.iter().filter(|(_, (result, _))| result.is_ok());
-                return Ok((result, copies.map(|(replica, _)| replica.to_string()).collect()));
+                let mut failed = Vec::new();
+                for replica in pod.order.instances.iter().map(SqlAddress::replica) {
+                    match ended.get(replica) {
+                        Some((Ok(_), _)) => done.copies.push(replica.into()),
+                        Some((Err(error), _)) => {
+                            failed.push(format!("{replica} ({:.400})", error.message))
+                        }
+                        None => failed.push(format!("{replica} (unreachable, or much slower)")),
+                    }
+                }
+                done.failed = (!failed.is_empty()).then(|| format!("{:.900}", failed.join(", ")));
+                return Ok(done);
             }
         }
     };

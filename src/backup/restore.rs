@@ -160,7 +160,7 @@ impl<'a> RestoreWork<'a> {
 
     async fn for_cutover(&self, began: Instant) -> Result<JobResult, BackupError> {
         let pod = self.pod;
-        let (mut done, copies) = all_replicas::restore(pod, |at| async move {
+        let mut done = all_replicas::restore(pod, |at| async move {
             let work = self.clone();
             pod.patiently(|| work.on(at, false)).await.map(|()| work.done(began))
         })
@@ -170,7 +170,7 @@ impl<'a> RestoreWork<'a> {
             done.enable_broker
                 .extend(pod.patiently(|| replay.had_broker()).await?.then_some(index));
         }
-        Ok(JobResult { copies, ..done })
+        Ok(done)
     }
 
     /// A database in no group does not notice a failover, so the primary is watched meanwhile.

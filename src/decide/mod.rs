@@ -21,7 +21,7 @@ pub mod reason;
 pub mod report;
 pub mod rollout;
 pub mod saved;
-mod serving;
+pub mod serving;
 pub mod step;
 pub mod timing;
 pub mod twin;

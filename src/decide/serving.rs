@@ -124,6 +124,12 @@ fn left_sessions(view: &View<'_>) -> Vec<Step> {
     former.filter_map(|name| fence::end_sessions(view.observation, name)).collect()
 }
 
+/// Condition `Imported`. `None`: the spec asks for no import.
+pub fn imported(observation: &super::Observation) -> Option<(backup::Reason, String)> {
+    let view = observation.running_cutover().and_then(|_| View::of(observation));
+    backup::imported(observation, view.as_ref().and_then(managed::awaited_by_import))
+}
+
 /// Copies that are missing or not synchronized are what a cutover is about. Other problems are
 /// named beside it.
 fn with_cutover(view: &View<'_>, (reason, message): (Reason, String)) -> (Reason, String) {

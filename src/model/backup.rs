@@ -227,6 +227,8 @@ pub struct ImportReport {
     /// Whether the replicas that a cutover needs have their full and differential backups.
     pub is_following: bool,
     pub problem: Option<Problem>,
+    /// The warning that the key of the source's store expires soon.
+    pub key_expiry: Option<String>,
 }
 
 /// How far back a database can go.
@@ -378,6 +380,9 @@ pub struct JobResult {
     /// For a cutover: the replicas that have every backup of every database.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub copies: Vec<String>,
+    /// The other replicas of a restore, each with the reason.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failed: Option<String>,
     /// The databases that are recovered with KEEP_CDC, and with ENABLE_BROKER, by their position in
     /// the order. A termination message has no room for names.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

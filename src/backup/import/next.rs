@@ -76,9 +76,7 @@ fn choose(
         return gap.filter(|_| copy.stuck_since.is_some()).map_or(Ok(vec![]), Err);
     }
     if !backups.is_source_of(point) {
-        return backups
-            .ambiguity()
-            .map_or_else(|| unless_refused(backups.for_new_copy()?.sets), Err);
+        return Err(backups.why_not_source());
     }
     // A data backup ends after the last log until the next log is taken. Only `Now` does not wait.
     let later = backups.beyond(point).filter(|_| cutover == CutoverMode::Now);

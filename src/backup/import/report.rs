@@ -160,6 +160,7 @@ pub(super) fn row(import: &Import<'_>, name: &DatabaseName) -> String {
             status,
             is_following,
             problem: problem(import, state, name),
+            key_expiry: import.pod.key_problem().map(|it| it.message),
         })),
     };
     reports::write_own(name, &report)

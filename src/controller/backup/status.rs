@@ -13,7 +13,7 @@ use crate::{
     controller::shared::{Before, condition_of},
     decide::{
         Observation,
-        backup::{Reason, chain::second, drill, lines::MOST_LINES, recoverable, restore},
+        backup::{Reason, chain::second, drill, import, lines::MOST_LINES, recoverable, restore},
         observation::{BackupFacts, BackupRequest, LastDrill, TakenBackup},
         twin,
     },
@@ -127,7 +127,7 @@ fn own(warning: &Warning) -> Option<(Reason, String)> {
 
 /// `Imported`, if the spec asks for an import.
 pub fn imported(observation: &Observation) -> Option<Condition> {
-    let (reason, message) = crate::decide::backup::imported(observation)?;
+    let (reason, message) = crate::decide::serving::imported(observation)?;
     Some(condition(ConditionType::Imported, reason == Reason::Imported, reason, &message))
 }
 
@@ -170,6 +170,10 @@ pub fn warnings(observation: &Observation, before: Before<'_>) -> Vec<Warning> {
     ] {
         all.remove(&reason);
         all.extend(message.map(|message| (reason, message)));
+    }
+    if observation.is_importing() {
+        all.remove(&Reason::StoreKeyExpires);
+        all.extend(import::key_expiry(observation).map(|it| (Reason::StoreKeyExpires, it)));
     }
     all.into_iter()
         .map(|(reason, message)| Warning { reason: reason.to_string(), message })

@@ -253,6 +253,10 @@ impl Executor for Actor<'_> {
                 if let Some(dropped) = done.and_then(|done| done.dropped.as_ref()) {
                     self.writes.announce(Reason::CopyDropped, dropped);
                 }
+                if let Some(failed) = done.and_then(|done| done.failed.as_ref()) {
+                    let message = format!("the restore failed on {failed}; seeding instead");
+                    self.writes.announce(Reason::CopyNotRestored, &message);
+                }
                 self.state.backups.forget(*kind, &answer);
             }
             Step::Route(to) if answer.is_ok() => self.routed.clone_from(to),

@@ -159,10 +159,11 @@ async fn observation(
         record.as_ref().filter(|record| record.is_settled() && state.probes.serves(Some(record)));
     let primary =
         serving.and_then(|record| Some((record.primary(), state.probes.facts(record.primary())?)));
-    state
-        .queries
-        .ask_primary(instances, primary, state.backups.databases(), &mut state.failures)
-        .await;
+    // Backups begin in the pass after a cutover, and Ready depends on their user.
+    let opened = serving.and_then(|it| it.cutover.as_ref()).filter(|it| it.opened.is_some());
+    let backed_up =
+        opened.into_iter().flat_map(|it| it.databases.keys()).chain(state.backups.databases());
+    state.queries.ask_primary(instances, primary, backed_up, &mut state.failures).await;
     let unlisted_logins =
         state.queries.unlisted_logins(instances, stored::unlisted_logins(object, group)).await;
     let mut replicas = BTreeMap::new();

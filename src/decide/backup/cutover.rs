@@ -32,6 +32,9 @@ const NEEDS_BACKUP: i32 = 1475;
 const NOT_YET: [i32; 2] = [35_250, 41_132];
 /// Any other error of SQL Server counts as a refusal after this time.
 const REFUSED: Duration = Duration::from_mins(2);
+/// An instance may hide a database while that recovers. A copy counts as dropped only this long
+/// after the start of the cutover and of the instance.
+const HIDDEN: Duration = Duration::from_mins(2);
 
 fn copy<'a>(
     view: &View<'a>,
@@ -53,14 +56,14 @@ pub fn holds_seeding(view: &View<'_>, replica: &ReplicaName) -> bool {
     view.record.cutover.as_ref().is_some_and(|it| it.unjoined.contains(replica))
 }
 
-/// Whether a replica keeps its fence, because it has recovered a copy and lost its role before
+/// Whether a replica keeps its fence, because it may have recovered a copy and lost its role before
 /// that was added. What clients wrote there would be dropped.
 pub fn holds_fence(view: &View<'_>, replica: &ReplicaName) -> bool {
     let mut names = view.record.cutover.iter().flat_map(|it| it.databases.keys());
     holds_seeding(view, replica)
         && replica != view.record.primary()
         && names.any(|name| {
-            copy(view, replica, name).is_some_and(|it| !it.in_group && it.state != "RESTORING")
+            copy(view, replica, name).is_none_or(|it| !it.in_group && it.state != "RESTORING")
         })
 }
 
@@ -159,9 +162,11 @@ fn note_progress(view: &View<'_>, cutover: &mut CutoverRecord) {
             let is_refused = refusal(replica).is_some_and(|(number, lasting)| {
                 CANNOT_JOIN.contains(&number) || lasting >= REFUSED && !NOT_YET.contains(&number)
             });
-            let is_lost = view
-                .facts(replica)
-                .is_some_and(|it| it.group.is_none() && !it.databases.contains_key(name));
+            let started = view.process_of(replica).map_or(0, |it| it.started).max(cutover.began);
+            let may_hide = observation.since(started / 1_000) < HIDDEN;
+            let is_lost = view.facts(replica).is_some_and(|it| {
+                !it.databases.contains_key(name) && (it.group.is_none() || !may_hide)
+            });
             let is_recovered =
                 copy(view, replica, name).is_some_and(|it| !it.in_group && it.state != "RESTORING");
             replica == primary || !(is_lost || is_added(view, name) && (is_refused || is_recovered))
@@ -173,10 +178,13 @@ fn note_progress(view: &View<'_>, cutover: &mut CutoverRecord) {
     }
     if cutover.opened.is_some() || names().all(|name| is_added(view, name)) {
         cutover.unjoined.retain(|replica| {
-            let is_outside = |name| copy(view, replica, name).is_some_and(|it| !it.in_group);
+            let is_outside = |(name, database): (_, &CutoverDatabase)| {
+                copy(view, replica, name)
+                    .map_or(database.copies.contains(replica), |it| !it.in_group)
+            };
             observation.group.replicas.contains_key(replica)
                 && replica != primary
-                && (!view.is_following(replica) || names().any(is_outside))
+                && (!view.is_following(replica) || cutover.databases.iter().any(is_outside))
         });
     }
 }
@@ -281,12 +289,15 @@ pub fn state(observation: &Observation) -> Option<(Reason, String)> {
     let cutover = observation.running_cutover()?;
     let view = &View::of(observation)?;
     let primary = view.record.primary();
-    let way_back = match observation.import_from() {
-        Some(_) => {
-            "delete the group and its volumes, and only then reopen the source or import again"
-        }
-        None => "delete the group and its volumes, and apply it again",
+    // A status that was restored from a backup may not know that writers were let in.
+    let then = if observation.is_importing() {
+        "reopen the source or import again"
+    } else {
+        "apply it again"
     };
+    let way_back = format!(
+        "if no application has written to the group, delete it and its volumes, and only then {then}"
+    );
     if is_abandoned(observation) {
         let message = format!(
             "the volumes hold the unfinished cutover of a deleted group, and the source may have \
@@ -298,7 +309,7 @@ pub fn state(observation: &Observation) -> Option<(Reason, String)> {
     let Some(own) = view.serving() else {
         let message = format!(
             "the cutover waits for a primary; SQL Server promotes no replica whose copies have \
-             not joined. No writer was let in, so if {primary} is lost: {way_back}"
+             not joined. Should {primary} be lost: {way_back}"
         );
         return Some((Reason::CuttingOver, message));
     };
@@ -313,7 +324,7 @@ pub fn state(observation: &Observation) -> Option<(Reason, String)> {
     if has_not_joined || is_broken || !database.copies.contains(primary) {
         let others =
             list(database.copies.iter().filter(|it| *it != primary)).filter(|_| !has_not_joined);
-        let remedy = others.map_or(way_back.into(), |it| format!("fail over to one of {it}"));
+        let remedy = others.map_or(way_back, |it| format!("fail over to one of {it}"));
         let message =
             format!("the primary {primary} has no usable copy of {name}. To fix: {remedy}");
         return Some((Reason::RestoreFailed, message));

@@ -74,6 +74,13 @@ pub fn status(observation: &Observation, name: &DatabaseName) -> Option<ImportSt
     (status != ImportStatus::default()).then_some(status)
 }
 
+/// The warning that the key of the source's store expires soon.
+pub fn key_expiry(observation: &Observation) -> Option<String> {
+    let warning =
+        databases(observation).find_map(|name| report(observation, name)?.1.key_expiry.as_ref())?;
+    Some(format!("{warning:.400}"))
+}
+
 /// `Restoring` or `Following`, with the progress.
 pub(super) fn state(observation: &Observation, job: &Job) -> Result<(Reason, String), Problem> {
     if let Some(wrong) = observation.backups.wrong_secrets.get(&job.store.secret) {

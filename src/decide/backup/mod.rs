@@ -59,8 +59,9 @@ pub fn add_jobs(view: &View<'_>, plan: Plan) -> Plan {
     plan.wave(steps)
 }
 
-/// Condition `Imported`. `None`: the spec asks for no import.
-pub fn imported(observation: &Observation) -> Option<(Reason, String)> {
+/// Condition `Imported`. `None`: the spec asks for no import. `awaited` says which logins and jobs
+/// a cutover waits for.
+pub fn imported(observation: &Observation, awaited: Option<String>) -> Option<(Reason, String)> {
     let job = import::job(observation)?;
     if let Some(why) = import::why_nothing(observation) {
         return Some((Reason::NothingImported, why));
@@ -69,7 +70,9 @@ pub fn imported(observation: &Observation) -> Option<(Reason, String)> {
         return Some((Reason::Imported, result));
     }
     Some(match cutover::state(observation) {
-        Some((super::Reason::CuttingOver, message)) => (Reason::CuttingOver, message),
+        Some((super::Reason::CuttingOver, message)) => {
+            (Reason::CuttingOver, awaited.map(|it| format!("{it}; {message}")).unwrap_or(message))
+        }
         Some((_, message)) => (Reason::ImportFailed, message),
         None => {
             import::state(observation, &job).unwrap_or_else(|problem| match problem.cause.into() {

@@ -27,7 +27,7 @@ reasons! {
         "Retries. The log keeps growing.",
         "Correct the key, permission, bucket or clock. A changed Secret needs no restart.";
     StoreKeyExpires: Warning [],
-        "The shared access signature of `spec.backup.store` expires within 14 days.",
+        "The shared access signature for backups or an import expires within 14 days.",
         "Continues until then. Afterwards the reason is `StoreRefused`.",
         "Put a new `sasToken` into the Secret. It needs no restart.";
     StoreNotTrusted: Warning [],

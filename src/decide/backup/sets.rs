@@ -233,6 +233,19 @@ impl<'a> SourceBackups<'a> {
         self.own.iter().any(|it| it.fork == copy.fork || it.first_fork == copy.fork)
     }
 
+    /// The problem of a copy whose backups are gone. A namesake never takes its place.
+    pub fn why_not_source(&self) -> Problem {
+        let other = self.own.last().map(|it| {
+            format!(", and {} is of another {}, on {}", it.title(), it.database, it.server)
+        });
+        let message = format!(
+            "no backup of the restored database is left{}. To fix: upload its next backup; to \
+             import another database, delete the group and its volumes, and apply it again",
+            other.unwrap_or_default()
+        );
+        problem(BackupFault::BackupMissing, message)
+    }
+
     /// The newest backup of which a copy has everything. That may be an empty log backup, which
     /// was never restored.
     pub fn last_in(&self, copy: &RedoPoint) -> Option<&'a BackupSet> {

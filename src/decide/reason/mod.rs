@@ -294,6 +294,10 @@ reasons! {
     CopyDropped: Note [],
         "An obsolete database copy blocks a new one.",
         "Drops it. The event says why that is safe.";
+    CopyNotRestored: Warning [],
+        "The restore of a new group failed on a secondary.",
+        "Seeds that replica from the primary, which takes longer.",
+        "Fix the reported error if it also stops the seeding.";
     VolumesDeleted: Note [],
         "The group was deleted with `storage.deletionPolicy: Delete`.",
         "Lists the PVCs and Secrets deleted with it. Backups are kept.";

@@ -18,6 +18,7 @@ async fn a_live_database_moves_in_without_seeding_and_survives_a_failover_at_onc
     source.backup("FULL").await;
     has_restored(&stage, &source.backup("LOG").await, 10).await;
     says(&stage, "Ready", "Importing", 30).await;
+    assert_eq!(crate::stage::health::with_message(&stage.group())["status"], "Suspended");
     says(&stage, "Recoverable", "BackupPaused", 0).await;
     assert!(stage.metrics("operator").contains("quorate_import_lag_seconds{"));
 
@@ -25,6 +26,11 @@ async fn a_live_database_moves_in_without_seeding_and_survives_a_failover_at_onc
     source.backup("TAIL").await;
     let message = says(&stage, "Imported", "Imported", 20).await;
     stage.check(message.contains("no commit was left behind"), &message);
+    stage.becomes_ready().await;
+    for _ in 0..20 {
+        stage.pass(seconds(1) / 20).await;
+        stage.check(stage.is_ready(), "the group stays Ready");
+    }
     assert!(!source.write().await && !was_seeded(&stage).await);
     assert_eq!(
         count(&stage, "orders-0", "sys.databases WHERE name = N'orders' AND is_broker_enabled = 1")
@@ -206,4 +212,57 @@ async fn a_twin_is_linked_after_the_import() {
     source.backup("TAIL").await;
     regions.follows(&regions.west).await;
     arrives(east).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_status_from_the_middle_of_a_cutover_loses_no_later_write() {
+    let (stage, source) = following(setup(5751)).await;
+    stage.host.door().refuse("ADD DATABASE");
+    source.backup("TAIL").await;
+    names(&stage, "CuttingOver", "adding orders").await;
+    let old = stage.group()["status"].clone();
+    stage.host.door().refuse(None);
+    arrives(&stage).await;
+    stage.writes_rows(1).await;
+    stage.crash("operator").await;
+    let api = &stage.plane.api;
+    api.change("person", "availabilitygroups", "shop", "orders", |it| it["status"] = old);
+    says(&stage, "Imported", "CuttingOver", 0).await;
+    stage.start("operator");
+    arrives(&stage).await;
+    stage.writes_rows(2).await;
+    assert!(stage.events("CopyDropped").is_empty());
+}
+
+/// An instance may hide a database while that recovers. That looks like one that was dropped.
+#[tokio::test(start_paused = true)]
+async fn a_copy_that_its_instance_does_not_list_stays_fenced_and_is_seeded_later() {
+    let (stage, source) = following(setup(5752)).await;
+    let dba = stage.connection("person", &crate::stage::clients::direct("orders-2")).in_master();
+    dba.run("SELECT 1").await.unwrap();
+    stage.host.door().refuse("ADD DATABASE");
+    source.backup("TAIL").await;
+    names(&stage, "CuttingOver", "adding orders").await;
+    dba.run_within(seconds(30), "DROP DATABASE orders").await.unwrap();
+    stage.host.door().refuse(None);
+    says(&stage, "Imported", "Imported", 60).await;
+    stage.pass(seconds(20)).await;
+    let client = stage.connection("person", &crate::stage::clients::direct("orders-2")).in_master();
+    assert!(client.run("SELECT 1").await.is_err());
+    arrives(&stage).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_secondary_on_which_the_restore_fails_is_named_with_the_cause() {
+    let (stage, _bucket) = protected(joining(recovery::setup(5753))).await;
+    recovery::write(&stage, 1).await;
+    stage.pass(seconds(60)).await;
+    burn(&stage).await;
+    stage.host.door().slow_down("FILELISTONLY", seconds(5));
+    stage.change(|spec| spec["restoreFrom"] = json!({}));
+    stage.until("restoring", seconds(180), |stage| stage.host.door().has_slowed()).await;
+    let dba = stage.connection("person", &crate::stage::clients::direct("orders-2")).in_master();
+    dba.run_within(seconds(30), "CREATE DATABASE orders").await.unwrap();
+    let is_named = |stage: &Stage| stage.events("CopyNotRestored").concat().contains("orders-2 (");
+    stage.until("the event", seconds(120), is_named).await;
 }

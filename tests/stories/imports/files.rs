@@ -152,3 +152,21 @@ async fn a_source_that_is_made_again_is_not_waited_for_in_silence() {
     source.backup("FULL").await;
     names(&stage, "ImportFailed", "two databases are named orders").await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn copies_outlive_their_files_and_a_namesake_does_not_replace_them() {
+    let (stage, source) = prepare(setup(5750)).await;
+    let full = source.backup("FULL").await;
+    stage.apply();
+    has_restored(&stage, &full, 180).await;
+    let other = Source::start(&stage, &source.bucket, "test", "15.0.4420.2").await;
+    other.run("BACKUP DATABASE orders TO DISK = N'FULL_other'").await;
+    other.run("BACKUP LOG orders TO DISK = N'LOG_other' WITH NORECOVERY").await;
+    other.upload("FULL_other");
+    other.upload("LOG_other");
+    source.bucket.remove(&key(&full));
+    names(&stage, "ImportFailed", "is of another orders, on TEST").await;
+    source.backup("TAIL").await;
+    arrives(&stage).await;
+    assert!(stage.events("CopyDropped").is_empty());
+}

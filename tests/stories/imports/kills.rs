@@ -78,7 +78,9 @@ fn the_primary_dies_at_each_step_of_a_cutover() {
     {
         println!("at {step}");
         in_a_world_of_its_own(async {
-            let (stage, source) = following(setup(5730 + case as u64)).await;
+            let setup = setup(5730 + case as u64)
+                .switch(|it| it.idle_stays_synchronizing = step == "CHECKPOINT");
+            let (stage, source) = following(setup).await;
             stage.host.door().slow_down(step, seconds(1));
             source.backup("TAIL").await;
             let clients = Clients::start(&stage);

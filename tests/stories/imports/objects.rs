@@ -96,7 +96,9 @@ async fn a_missing_or_damaged_secret_is_named_drops_nothing_and_lets_no_writer_i
     );
     source.backup("TAIL").await;
     stage.pass(seconds(60)).await;
-    assert!(says(&stage, "Ready", "CuttingOver", 0).await.contains("key logins.json is damaged"));
+    for kind in ["Ready", "Imported"] {
+        assert!(says(&stage, kind, "CuttingOver", 0).await.contains("key logins.json is damaged"));
+    }
     assert!(!gets_in(&stage, "orders-0", "ann", PASSWORD).await);
     stage.change(|spec| {
         drop(spec["importFrom"].as_object_mut().unwrap().remove("serverObjectsSecret"))

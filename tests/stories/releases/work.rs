@@ -118,6 +118,34 @@ fn a_running_restore_goes_on_in_its_pod_and_so_do_backups() {
     }
 }
 
+#[test]
+#[ignore = "runs released versions"]
+fn either_version_finishes_the_restore_of_a_group_that_the_other_has_begun() {
+    for (from, to, step) in [
+        (Some(LAST), None, "RESTORE LOG"),
+        (Some(LAST), None, "ADD DATABASE"),
+        (None, Some(LAST), "RESTORE LOG"),
+        (None, Some(LAST), "WITH RECOVERY"),
+        (None, Some(LAST), "SET HADR AVAILABILITY"),
+    ] {
+        println!("from {from:?} at {step}");
+        in_a_world_of_its_own(async {
+            let setup = Setup { release: from, ..crate::imports::joining(recovery::setup(2_043)) };
+            let (stage, _bucket) = recovery::protected(setup).await;
+            recovery::write(&stage, 1).await;
+            stage.pass(seconds(60)).await;
+            recovery::burn(&stage).await;
+            stage.host.door().slow_down(step, seconds(5));
+            stage.change(|spec| spec["restoreFrom"] = json!({}));
+            stage.until(step, seconds(180), |stage| stage.host.door().has_slowed()).await;
+            stage.update_to(to).await;
+            stage.becomes_ready_within(seconds(600)).await;
+            stage.writes_rows(2).await;
+            stage.accounts().await;
+        });
+    }
+}
+
 #[tokio::test(start_paused = true)]
 #[ignore = "runs released versions"]
 async fn twins_with_one_side_updated_hand_the_lead_over_and_back() {

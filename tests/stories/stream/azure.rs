@@ -8,7 +8,10 @@ use super::{
 };
 use crate::world::bucket::Azurite;
 use jiff::SignedDuration;
-use quorate::model::backup::{BackupFault, PodTask};
+use quorate::model::{
+    backup::{BackupFault, BackupReport, PodTask},
+    import::{CutoverMode, ImportOrder},
+};
 
 fn files(azurite: &Azurite, kind: &str) -> Vec<String> {
     azurite.names(kind).into_iter().filter(|name| !name.ends_with(".json")).collect()
@@ -116,4 +119,50 @@ async fn a_blob_without_a_receipt_counts_only_if_it_is_complete() {
     let _pod = shop.pod();
     shop.is_whole(&[moment]).await;
     assert!(receipt().is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_import_follows_a_container_of_several_pages_and_warns_before_its_token_expires() {
+    let Some((shop, mut azurite)) = Shop::in_azure().await else { return };
+    shop.start(SPARE, VERSION_2019, true).await;
+    let on_source = async |sql: &str| shop.on(SPARE, sql).await.unwrap();
+    let container = shop.order(PodTask::Once { keep_days: None }).store.bucket_url();
+    on_source(&format!(
+        "CREATE CREDENTIAL [{container}] WITH IDENTITY = 'SHARED ACCESS SIGNATURE', SECRET = '{}'",
+        azurite.token
+    ))
+    .await;
+    on_source("CREATE DATABASE sales").await;
+    on_source("ALTER DATABASE sales SET RECOVERY FULL; CREATE TABLE sales.dbo.t (id int)").await;
+    on_source(&format!("BACKUP DATABASE sales TO URL = N'{container}/prod/sales/full.bak'")).await;
+    (0..1_000).for_each(|number| azurite.put(&format!("prod/sales/notes/{number}"), ""));
+
+    let tomorrow = shop.clock.now() + SignedDuration::from_hours(24);
+    shop.set_file("/store/sasToken", &azurite.sign("rwl", tomorrow));
+    let mut job = shop.spawn(PodTask::Import(ImportOrder {
+        databases: vec![name("sales")],
+        cutover: CutoverMode::TailLog,
+        synchronous: MEMBERS.map(replica).into(),
+        needed: 3,
+    }));
+    pass(2).await;
+    let report =
+        until("following", async || match shop.reports().await.remove(&name("sales"))? {
+            BackupReport::Restoring { import, .. } => import.filter(|it| it.is_following),
+            BackupReport::Protection(_) => None,
+        })
+        .await;
+    assert!(report.key_expiry.unwrap().contains(&format!("expires at {tomorrow:.0}")));
+
+    on_source("INSERT INTO sales.dbo.t VALUES (1)").await;
+    on_source(&format!(
+        "BACKUP LOG sales TO URL = N'{container}/prod/sales/tail.trn' WITH NORECOVERY"
+    ))
+    .await;
+    until("the end", async || job.0.is_finished().then_some(())).await;
+    assert!(done((&mut job.0).await.unwrap()).tail_log);
+    for host in MEMBERS {
+        shop.on(host, "RESTORE DATABASE sales WITH RECOVERY").await.unwrap();
+        assert_eq!(shop.count(host, "sales.dbo.t").await, 1);
+    }
 }
