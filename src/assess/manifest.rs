@@ -93,7 +93,10 @@ fn import_from(
     findings: &mut Findings,
 ) -> Value {
     let secret = format!("{}-source", group.name);
-    let keys = if group.location.is_azure { "sasToken" } else { "accessKeyId and secretAccessKey" };
+    let keys = match group.location.is_azure {
+        true => "a sasToken that may also write, because RESTORE leases the blobs",
+        false => "accessKeyId and secretAccessKey",
+    };
     findings.add(
         Manual,
         format!(
@@ -156,8 +159,8 @@ fn encryption(
     findings: &mut Findings,
 ) -> Option<Value> {
     let of_data = source.rows(Topic::Encryptors).map(|(database, [name, ..])| (database, name));
-    let of_backups =
-        source.rows(Topic::LastBackup).map(|(database, [_, name, _])| (database, name));
+    let backups = source.rows(Topic::LastBackup).chain(source.rows(Topic::LastLogBackup));
+    let of_backups = backups.map(|(database, [_, name, _])| (database, name));
     let needed = of_data
         .chain(of_backups)
         .filter(|(database, name)| group.has(database) && !name.is_empty());
@@ -193,7 +196,13 @@ fn storage(source: &SourceServer, group: &NewGroup<'_>, findings: &mut Findings)
     );
     let used = names.filter_map(pages).fold(0, u64::saturating_add).div_ceil(KIB_IN_GIB / 8);
     let size = (used + used / 2).max(10);
-    findings.add(Carried, format!("Volumes of {size} GiB, for {used} GiB of data, log and tempdb"));
+    findings.add(
+        Carried,
+        format!(
+            "Volumes of {size} GiB, for {used} GiB of data, log and tempdb at its startup \
+             size. Add room if tempdb grows"
+        ),
+    );
     format!("{size}Gi")
 }
 

@@ -11,6 +11,14 @@ use std::collections::BTreeMap;
 
 /// The subsystems of Agent that replicate, and that Linux has.
 const REPLICATION: [&str; 3] = ["snapshot", "logreader", "distribution"];
+/// Options that are 0 by default, and that the manifest does not carry.
+const OPTIONS_LEFT_OUT: [&str; 4] = [
+    "Ad Hoc Distributed Queries",
+    "cross db ownership chaining",
+    "Database Mail XPs",
+    "user options",
+];
+const WINDOWS_OPTIONS: [&str; 2] = ["Ole Automation Procedures", "xp_cmdshell"];
 
 pub fn check(source: &SourceServer) -> Findings {
     let mut findings = Findings::default();
@@ -34,7 +42,7 @@ fn mentions(command: &str, words: &str) -> bool {
 fn matching(source: &SourceServer, topic: Topic, meets: impl Fn(&Words) -> bool) -> Vec<String> {
     let rows = source.rows(topic).filter(|(_, row)| meets(row));
     rows.map(|(database, [name, ..])| match (database, topic) {
-        (_, Topic::JobSteps) => format!("job {name}"),
+        (_, Topic::JobSteps | Topic::JobOutputFiles) => format!("job {name}"),
         ("", _) => name.clone(),
         _ => format!("{name} in {database}"),
     })
@@ -43,6 +51,12 @@ fn matching(source: &SourceServer, topic: Topic, meets: impl Fn(&Words) -> bool)
 
 fn all(source: &SourceServer, topic: Topic) -> Vec<String> {
     matching(source, topic, |_| true)
+}
+
+fn enabled_options(source: &SourceServer, names: &[&str]) -> Vec<String> {
+    matching(source, Topic::Options, |[name, value, _]| {
+        names.contains(&name.as_str()) && value != "0"
+    })
 }
 
 fn unread(source: &SourceServer, findings: &mut Findings) {
@@ -125,6 +139,12 @@ fn databases(source: &SourceServer, findings: &mut Findings) {
     );
     findings.about(
         Manual,
+        "A restore turns DB_CHAINING off",
+        those(|it| it.has_chaining),
+        "sign the modules that need it, or turn it on again on each replica while that is primary",
+    );
+    findings.about(
+        Manual,
         "The jobs of change data capture do not move",
         those(|it| it.has_cdc),
         "run sys.sp_cdc_add_job after the cutover, and on each new primary",
@@ -165,7 +185,7 @@ fn code(source: &SourceServer, findings: &mut Findings) {
     findings.about(
         Manual,
         "This is enabled, so applications may call it, and Linux lacks it",
-        matching(source, Topic::Options, |[name, value, _]| name == "xp_cmdshell" && value != "0"),
+        enabled_options(source, &WINDOWS_OPTIONS),
         "search their code for it",
     );
     let open = source.rows(Topic::DistributedTransactions).map(|_| "one is open now".into());
@@ -231,6 +251,12 @@ fn agent(source: &SourceServer, findings: &mut Findings) {
     );
     findings.about(
         Manual,
+        "These write their output to a Windows path",
+        matching(source, Topic::JobOutputFiles, |[_, file, _]| file.contains(['\\', ':'])),
+        "after the cutover, set @output_file_name to a Linux path with sp_update_jobstep",
+    );
+    findings.about(
+        Manual,
         "These take backups, and would break the log chain of spec.backup, so they move disabled",
         matching(source, Topic::JobSteps, |[.., command]| takes_backups(command)),
         "let them run on the source until the cutover, and stop them before the tail-log backup",
@@ -243,6 +269,19 @@ fn server(source: &SourceServer, findings: &mut Findings) {
         "Windows and Entra ID logins do not move",
         all(source, Topic::DirectoryLogins),
         "give their users SQL logins, or connect the pods to the directory and create them again",
+    );
+    findings.about(
+        Manual,
+        "These server options are set, and are not in the manifest",
+        enabled_options(source, &OPTIONS_LEFT_OUT),
+        "add those that you need to spec.serverObjects.settings; instead of user options, use SET \
+         in the application's sessions",
+    );
+    findings.about(
+        Manual,
+        "Server and logon triggers do not move",
+        all(source, Topic::ServerTriggers),
+        "create them in spec.serverObjects.scripts",
     );
     findings.about(
         Manual,

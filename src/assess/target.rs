@@ -61,8 +61,7 @@ pub fn choose<'a>(
         others.iter().map(|it| &it.name),
         "make several groups, and run this with --database for each",
     );
-    let location =
-        choices.location.clone().or_else(|| BackupLocation::of_history(source, databases));
+    let location = choices.location.clone().or_else(|| guess_location(source, databases, findings));
     let location = location.unwrap_or_else(|| {
         findings.add(
             Manual,
@@ -92,6 +91,21 @@ pub fn choose<'a>(
         location,
         databases,
     }
+}
+
+fn guess_location(
+    source: &SourceServer,
+    databases: &[SourceDatabase],
+    findings: &mut Findings,
+) -> Option<BackupLocation> {
+    let location = BackupLocation::of_history(source, databases)?;
+    findings.about(
+        Manual,
+        "Log backups go where the import does not read",
+        databases.iter().filter(|it| location.misses_log(source, it)).map(|it| &it.name),
+        "write or copy them to the folder of the full backups",
+    );
+    Some(location)
 }
 
 /// The nearest name that Kubernetes accepts.

@@ -62,6 +62,11 @@ fn two(edition: &str) -> SourceServer {
     SourceServer { edition: edition.into(), ..source }
 }
 
+fn backups(full_folder: &str, log: &str) -> SourceServer {
+    let full = format!("s3://s3.example/old/{full_folder}/a.bak");
+    with(row(LastBackup, &full), LastLogBackup, log)
+}
+
 fn in_summer(source: &SourceServer) -> Assessment {
     assess(source, None, &Choices::default(), "2026-07-01T00:00:00Z".parse().unwrap())
 }
@@ -102,6 +107,19 @@ fn each_feature_is_found_under_its_heading_and_only_where_it_is_used() {
         (row(JobSteps, "j|TSQL|EXECUTE [dbo].[DatabaseBackup]"), Manual, "disabled: job j"),
         (row(JobSteps, "j|TSQL|backup\tLOG o;k|TSQL|sp_delete_backuphistory"), Manual, "d: job j."),
         (row(ObjectsInMaster, "IndexOptimize"), Manual, "call them: IndexOptimize"),
+        (row(Options, "Ole Automation Procedures|1"), Manual, "lacks it: Ole Automation"),
+        (row(Options, "Database Mail XPs|1;user options|0"), Manual, ": Database Mail XPs."),
+        (row(Options, "Ad Hoc Distributed Queries|1"), Manual, "manifest: Ad Hoc"),
+        (row(Options, "cross db ownership chaining|1"), Manual, "manifest: cross db"),
+        (row(Options, "user options|64"), Manual, "manifest: user options"),
+        (database(|it| it.has_chaining = true), Manual, "DB_CHAINING off: orders"),
+        (row(ServerTriggers, "audit"), Manual, "triggers do not move: audit"),
+        (row(JobOutputFiles, "j|D:\\j.txt;k|/tmp/k.txt"), Manual, "Windows path: job j."),
+        (backups("sql1", "D:\\a.trn"), Manual, "does not read: orders"),
+        (backups("sql1", "s3://s3.example/other/sql1/a.trn"), Manual, "does not read: orders"),
+        (backups("orders", "s3://s3.example/old/logs/a.trn"), Manual, "does not read: orders"),
+        (row(LastBackup, "https://a.blob.example/sql/a.bak"), Manual, "may also write"),
+        (row(Sizes, "orders|1;tempdb|131072"), Carried, "2 GiB of data, log and tempdb at its"),
         (row(Queues, "mail"), Carried, "Service Broker"),
         (row(HiddenCode, "secret"), Unknown, "not searched: secret in orders"),
         (server(|it| it.is_sysadmin = false), Unknown, "not sysadmin"),
@@ -132,6 +150,7 @@ fn no_topic_counts_as_fine_if_it_was_not_read() {
 fn the_manifest_is_like_the_source() {
     let azure = "https://old.blob.core.windows.net/sql/SQL1/orders/FULL/a.bak";
     let amazon = "s3://old.s3.eu-west-1.amazonaws.com/SQL1/full/orders/a.bak";
+    let with_port = "s3://shop.s3.eu-west-1.amazonaws.com:443/SQL1/a.bak";
     let of_2019 = |url| with(server(|it| it.version = "15.0.1.1".into()), LastBackup, url);
     let image = |tag| json!(format!("mcr.microsoft.com/mssql/server:{tag}"));
     let berlin = with(server(|it| it.utc_offset = 120), TimeZone, "W. Europe Standard Time");
@@ -171,6 +190,14 @@ fn the_manifest_is_like_the_source() {
         (of_2019(amazon), "importFrom/store/path", json!("SQL1")),
         (of_2019(amazon), "importFrom/store/bucket", json!("old")),
         (of_2019(amazon), "importFrom/store/region", json!("eu-west-1")),
+        (row(LastBackup, with_port), "importFrom/store/bucket", json!("shop")),
+        (row(LastBackup, with_port), "importFrom/store/region", json!("eu-west-1")),
+        (
+            backups("sql1/weekly", "s3://s3.example/old/sql1/logs/a.trn"),
+            "importFrom/store/path",
+            json!("sql1"),
+        ),
+        (row(LastLogBackup, "a|b"), "encryption/certificates/0/secretName", json!("orders-b-1")),
     ] {
         let Assessment { manifest, findings, .. } = in_summer(&source);
         assert_eq!(

@@ -135,6 +135,21 @@ async fn what_cannot_move_is_named_and_manifest_and_secret_apply() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_copy_only_backup_a_trigger_and_an_output_file_are_found() {
+    let batches = [
+        "USE master; CREATE MASTER KEY ENCRYPTION BY PASSWORD = N'Some-word-1';
+        CREATE CERTIFICATE nightly WITH SUBJECT = N'nightly'",
+        "BACKUP DATABASE orders TO DISK = N'a'
+        WITH COPY_ONLY, FORMAT, ENCRYPTION (ALGORITHM = AES_256, SERVER CERTIFICATE = nightly)",
+        &add_job("tidy").replace("N'write'", "N'write', @output_file_name = N'D:\\tidy.txt'"),
+        "CREATE TRIGGER gate ON ALL SERVER FOR LOGON AS IF 1 = 0 ROLLBACK",
+    ];
+    let site = source("16.0.4225.2", &batches).await;
+    let (_, findings) = assess(&site.net, PASSWORD, "-S spare -U sa -C").await.unwrap();
+    has(&findings, Manual, &["certificate nightly", "path: job tidy.", "do not move: gate."]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn what_an_old_server_or_a_weak_login_does_not_show_is_not_taken_as_fine() {
     let batch = "USE master; CREATE LOGIN ann WITH PASSWORD = N'Some-word-1';
         BACKUP DATABASE [o'ld] TO DISK = N'a'; BACKUP LOG [o'ld] TO DISK = N'b' WITH NORECOVERY";

@@ -57,6 +57,7 @@ pub struct SourceDatabase {
     pub is_read_only: bool,
     pub has_cdc: bool,
     pub has_broker: bool,
+    pub has_chaining: bool,
 }
 
 impl SourceServer {
@@ -177,6 +178,7 @@ fn read_database(row: &Cells<'_>) -> Result<SourceDatabase, String> {
         is_read_only: is_set("is_read_only")?,
         has_cdc: is_set("is_cdc_enabled")?,
         has_broker: is_set("is_broker_enabled")?,
+        has_chaining: is_set("is_db_chaining_on")?,
     })
 }
 

@@ -20,6 +20,10 @@ pub enum Topic {
     DirectoryLogins,
     #[strum(to_string = "job steps")]
     JobSteps,
+    #[strum(to_string = "output files of jobs")]
+    JobOutputFiles,
+    #[strum(to_string = "server triggers")]
+    ServerTriggers,
     #[strum(to_string = "Agent alerts")]
     Alerts,
     #[strum(to_string = "open transactions")]
@@ -32,6 +36,8 @@ pub enum Topic {
     Encryptors,
     #[strum(to_string = "backup history")]
     LastBackup,
+    #[strum(to_string = "log backup history")]
+    LastLogBackup,
     #[strum(to_string = "FILESTREAM")]
     Filestream,
     #[strum(to_string = "CLR assemblies")]
@@ -54,7 +60,7 @@ pub(super) const SERVER: &str = "\
 SELECT CAST(SERVERPROPERTY('ServerName') AS nvarchar(128)) AS name, CAST(SERVERPROPERTY('ProductVersion') AS nvarchar(128)) AS version,
     CAST(SERVERPROPERTY('Edition') AS nvarchar(128)) AS edition, CAST(SERVERPROPERTY('Collation') AS nvarchar(128)) AS collation_name,
     IS_SRVROLEMEMBER(N'sysadmin') AS is_sysadmin, DATEDIFF(second, GETUTCDATE(), GETDATE()) AS ahead;
-SELECT d.name, d.state_desc, d.recovery_model_desc, d.is_trustworthy_on, d.is_published, d.is_merge_published, d.is_cdc_enabled, d.is_broker_enabled, d.is_read_only
+SELECT d.name, d.state_desc, d.recovery_model_desc, d.is_trustworthy_on, d.is_published, d.is_merge_published, d.is_cdc_enabled, d.is_broker_enabled, d.is_read_only, d.is_db_chaining_on
 FROM sys.databases AS d WHERE d.database_id > 4 AND d.source_database_id IS NULL AND d.is_distributor = 0 ORDER BY d.name;";
 
 impl Topic {
@@ -84,6 +90,17 @@ WHERE ISNULL(o.is_ms_shipped, 0) = 0 AND m.definition {condition};")
         };
         let containing =
             |words| modules(&format!("COLLATE Latin1_General_CI_AS LIKE N'%{words}%'"));
+        // Backups can be encrypted since SQL Server 2014.
+        let certificate = if major >= 12 { BACKUP_CERTIFICATE } else { "N''" };
+        // COPY_ONLY counts, because a group that backs up on a secondary may have no other.
+        let last_backup = |kind: char| {
+            format!(
+                "\
+SELECT TOP 1 f.physical_device_name, {certificate} AS certificate
+FROM msdb.dbo.backupset AS b JOIN msdb.dbo.backupmediafamily AS f ON f.media_set_id = b.media_set_id
+WHERE b.database_name = {name} AND b.type = '{kind}' ORDER BY b.backup_set_id DESC;"
+            )
+        };
         match self {
             Self::TimeZone if major >= 16 => "SELECT CURRENT_TIMEZONE_ID() AS name;".into(),
             Self::TimeZone => TIME_ZONE.into(),
@@ -92,6 +109,8 @@ WHERE ISNULL(o.is_ms_shipped, 0) = 0 AND m.definition {condition};")
             Self::LinkedServers => LINKED_SERVERS.into(),
             Self::DirectoryLogins => DIRECTORY_LOGINS.into(),
             Self::JobSteps => JOB_STEPS.into(),
+            Self::JobOutputFiles => JOB_OUTPUT_FILES.into(),
+            Self::ServerTriggers => SERVER_TRIGGERS.into(),
             Self::Alerts => ALERTS.into(),
             Self::DistributedTransactions => DISTRIBUTED.into(),
             Self::ObjectsInMaster => IN_MASTER.into(),
@@ -99,11 +118,8 @@ WHERE ISNULL(o.is_ms_shipped, 0) = 0 AND m.definition {condition};")
             Self::Encryptors => format!("\
 SELECT c.name FROM sys.dm_database_encryption_keys AS k LEFT JOIN master.sys.certificates AS c ON c.thumbprint = k.encryptor_thumbprint
 WHERE k.database_id = DB_ID({name});"),
-            // Backups can be encrypted since SQL Server 2014.
-            Self::LastBackup => format!("\
-SELECT TOP 1 f.physical_device_name, {} AS certificate
-FROM msdb.dbo.backupset AS b JOIN msdb.dbo.backupmediafamily AS f ON f.media_set_id = b.media_set_id
-WHERE b.database_name = {name} AND b.type = 'D' AND b.is_copy_only = 0 ORDER BY b.backup_set_id DESC;", if major >= 12 { BACKUP_CERTIFICATE } else { "N''" }),
+            Self::LastBackup => last_backup('D'),
+            Self::LastLogBackup => last_backup('L'),
             // A FileTable needs such a filegroup. That of memory-optimized data has type FX.
             Self::Filestream => FILESTREAM.into(),
             Self::Assemblies => ASSEMBLIES.into(),
@@ -139,6 +155,13 @@ const JOB_STEPS: &str = "\
 SELECT j.name, s.subsystem, s.command FROM msdb.dbo.sysjobs AS j JOIN msdb.dbo.sysjobsteps AS s ON s.job_id = j.job_id
 WHERE j.name <> N'syspolicy_purge_history';";
 
+const JOB_OUTPUT_FILES: &str = "\
+SELECT j.name, s.output_file_name FROM msdb.dbo.sysjobs AS j JOIN msdb.dbo.sysjobsteps AS s ON s.job_id = j.job_id
+WHERE s.output_file_name IS NOT NULL;";
+
+const SERVER_TRIGGERS: &str = "\
+SELECT t.name FROM sys.server_triggers AS t WHERE t.is_ms_shipped = 0 AND t.is_disabled = 0;";
+
 const DISTRIBUTED: &str = "\
 SELECT t.transaction_id FROM sys.dm_tran_active_transactions AS t WHERE t.transaction_type = 4;";
 
@@ -146,7 +169,7 @@ const IN_MASTER: &str = "\
 SELECT o.name FROM master.sys.objects AS o
 WHERE o.is_ms_shipped = 0 AND o.parent_object_id = 0 AND o.name NOT LIKE N'quorate[_]%';";
 
-/// In pages of 8 KiB.
+/// In pages of 8 KiB. For tempdb this is the size at startup.
 const SIZES: &str = "\
 SELECT d.name, SUM(CAST(f.size AS bigint)) AS pages FROM sys.master_files AS f
 JOIN sys.databases AS d ON d.database_id = f.database_id GROUP BY d.name;";
