@@ -25,11 +25,7 @@ pub fn applies(observation: &UpgradeObservation) -> bool {
         Some(record) if record.cutover.leader().is_some() => {
             !(record.step == UpgradeStep::Preflight && observation.production.leads())
         }
-        // A former leader first drops the link of its own attempt.
-        Some(record) => {
-            let is_clear = |group| links::drops(group, &observation.link()).is_empty();
-            record.step == UpgradeStep::RolledBack && follows.is_some_and(is_clear)
-        }
+        Some(record) => record.step == UpgradeStep::RolledBack && follows.is_some(),
     }
 }
 
@@ -48,11 +44,19 @@ pub fn plan(observation: &UpgradeObservation) -> Plan {
     };
     let plan = Plan::new(reason, message)
         .wave(traffic(observation, &record))
-        .wave(claims(observation, &record));
+        .wave(claims(observation, &record))
+        .wave(old_links(observation));
     match observation.record.as_ref() == Some(&record) {
         true => plan.wave(resumes(observation, &record)).recheck(pause),
         false => plan.record(record).recheck_now(),
     }
+}
+
+/// A former leader drops the link of its own attempt on each replica that returns. With it,
+/// production could not follow its twin.
+fn old_links(observation: &UpgradeObservation) -> Vec<Action> {
+    let production = observation.production.found.as_ref();
+    production.map(|group| links::drops(group, &observation.link())).unwrap_or_default()
 }
 
 /// The promotion of the other region's stage may suspend the copies here. Their own loop would find
@@ -311,7 +315,10 @@ fn report(observation: &UpgradeObservation, record: &Record) -> (Reason, String)
     if record.step == UpgradeStep::Succeeded {
         return (Reason::Retired, format!("users are on {}", observation.stage.endpoint.name));
     }
-    if let Some(failure) = record.failure.as_ref().filter(|_| record.cutover.leader().is_none()) {
+    // In a region that was lost and has returned, the stage still leads.
+    let has_returned = record.failed_for(Reason::RegionLost) && observation.stage.leads();
+    let is_over = has_returned || record.cutover.leader().is_none();
+    if let Some(failure) = record.failure.as_ref().filter(|_| is_over) {
         return (failure.reason, failure.message.clone());
     }
     if observation.stage.leads() && record.step != UpgradeStep::Preflight {

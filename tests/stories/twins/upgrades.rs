@@ -109,7 +109,7 @@ async fn lost_in(step: &str, version: usize, advice: &str, seed: u64) {
     let (succeeded, message) = versions.force(east, version, west).await;
     regions.check(succeeded, &message);
     versions.ends_on(version).await;
-    println!("{}\n{}", says(east), says(west));
+    regions.check(version == NEW || says(east).starts_with("RegionLost"), &says(east));
     versions.has_everything(version).await;
 }
 
@@ -183,8 +183,7 @@ async fn a_region_that_went_back_while_the_other_one_went_on_shuts_its_writers_o
 }
 
 /// One upgrade, with another fault in each of these steps. With `QUORATE_LONG`, each fault meets
-/// each step. One pair ends the attempt: the new primary of a stage lacks the script's login, so
-/// nothing can be verified there.
+/// each step.
 #[test]
 fn failovers_cuts_and_dead_operators_in_either_region_change_nothing_but_the_time() {
     const STEPS: [&str; 6] =
@@ -201,12 +200,6 @@ fn failovers_cuts_and_dead_operators_in_either_region_change_nothing_but_the_tim
                     assert!(stage.kill(&stage.primary_of(&group(stage, version))))
                 };
                 match (number + shift) % STEPS.len() {
-                    0 if step == "Verifying" => {
-                        kill(east, NEW);
-                        versions.ends_on(OLD).await;
-                        versions.says(east, "nothing is wrong with the script").await;
-                        return versions.has_everything(OLD).await;
-                    }
                     0 => kill(east, NEW),
                     1 => kill(west, OLD),
                     2 => {
