@@ -139,6 +139,14 @@ fn either_version_finishes_the_restore_of_a_group_that_the_other_has_begun() {
             stage.change(|spec| spec["restoreFrom"] = json!({}));
             stage.until(step, seconds(180), |stage| stage.host.door().has_slowed()).await;
             stage.update_to(to).await;
+            if step == "SET HADR AVAILABILITY" {
+                // The release joins no restored copies, and names the remedy.
+                let advice = recovery::says(&stage, "Ready", "NotSynchronizing", 60).await;
+                stage.check(advice.contains("DROP DATABASE there"), &advice);
+                for pod in ["orders-1", "orders-2"] {
+                    crate::objects::run(&stage, pod, "DROP DATABASE orders").await;
+                }
+            }
             stage.becomes_ready_within(seconds(600)).await;
             stage.writes_rows(2).await;
             stage.accounts().await;
