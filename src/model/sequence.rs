@@ -20,6 +20,11 @@ impl SequenceNumber {
         Self(((major as i64) << 32) | minor as i64)
     }
 
+    /// The upper half, which each promotion raises.
+    pub const fn major(self) -> i64 {
+        self.0 >> 32
+    }
+
     /// Whether the number may be compared. Microsoft's agent ignores zero as well.
     pub fn usable(self) -> bool {
         self.0 > 0

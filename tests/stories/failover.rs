@@ -184,6 +184,7 @@ async fn elected_beyond_reach(engine: FailoverEngine) {
         stage.plane.api.remove("user", "pods", "shop", &elected, None);
         stage.until("another one", seconds(200), serves).await;
         stage.check(stage.primary() != elected, "it serves without followers");
+        stage.check(stage.election()["epoch"].as_u64() < Some(20), "elections run in a loop");
         cordon(false);
     }
     stage.heal_all();

@@ -7,7 +7,7 @@ use crate::{
         diagnose::View,
         maintain::{rejoin, setup},
         observation::{Facts, FailoverAnswer, GroupFacts},
-        timing::{CANDIDATE_SILENT, FAILOVER_SHOWS, POLL, ROLE_CHANGE},
+        timing::{CANDIDATE_SILENT, FAILOVER_SHOWS, POLL, REFUSED, ROLE_CHANGE},
     },
     model::{ReplicaName, Role, SequenceNumber},
 };
@@ -123,6 +123,10 @@ fn refused(
         // No case is known in which SQL Server promoted a secondary that was taken OFFLINE. After a
         // restart it can be promoted like any other.
         let message = format!("{why}: an earlier election took it OFFLINE; restarting its pod");
+        // Until the pod has stopped, each election would end like this one.
+        if view.is_leaving(candidate) && view.observation.election_age < REFUSED {
+            return Plan::new(Reason::Promoting, message).recheck(POLL);
+        }
         return given_up(view, &why).wave(Step::restart(candidate, message));
     }
     let record = view.record.clone().refused();

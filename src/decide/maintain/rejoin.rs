@@ -123,7 +123,7 @@ fn step(
     if replica.recovery_step > 0 {
         return recover(view, name, replica.recovery_step);
     }
-    if is_resting(replica.rejoining_for) {
+    if is_resting(replica.rejoining_for) || would_depose(view, name) {
         return vec![];
     }
     let is_needless = match group.role {
@@ -146,6 +146,21 @@ fn step(
     let mut steps = vec![Step::Follow { replica: name.clone(), epoch }];
     steps.extend(fence::end_sessions(view.observation, name).filter(|_| stayed));
     steps
+}
+
+/// Whether a replica was promoted more often than the primary that a majority follows, in elections
+/// that nobody joined. If it connected, the primary might give up its role, and the highest number
+/// would be on a replica that lacks commits.
+fn would_depose(view: &View<'_>, name: &ReplicaName) -> bool {
+    let both = view.member(name).zip(view.primary());
+    both.is_some_and(|(it, own)| {
+        it.role == Role::Resolving && it.number.major() > own.number.major()
+    }) && has_majority(view)
+}
+
+fn has_majority(view: &View<'_>) -> bool {
+    let primary = view.record.primary();
+    view.is_majority(primary, &view.followers_of(primary))
 }
 
 /// The election that made a replica primary, unless the replica has received SET (ROLE = SECONDARY)
@@ -247,9 +262,14 @@ pub fn open_endpoints(view: &View<'_>) -> Vec<Step> {
 fn recover(view: &View<'_>, name: &ReplicaName, step: u32) -> Vec<Step> {
     let epoch = view.record.epoch;
     let primary = view.record.primary();
-    let spared = view.is_majority(primary, &view.followers_of(primary));
-    if step >= LAST && spared && may_lose(view, name) {
-        return rejoin_from_scratch(view, name);
+    if would_depose(view, name) && may_lose(view, name) {
+        let why = format!("has a higher sequence number than {primary}, which a majority follows");
+        return rejoin_from_scratch(view, name, &why);
+    }
+    if step >= LAST && has_majority(view) && may_lose(view, name) {
+        let minutes = moment_of(LAST).as_secs() / 60;
+        let why = format!("has not reconnected to {primary} for {minutes} minutes");
+        return rejoin_from_scratch(view, name, &why);
     }
     let mut steps = vec![Step::RestartEndpoint { replica: name.clone(), epoch, offline: true }];
     let copies =
@@ -271,17 +291,15 @@ fn may_lose(view: &View<'_>, name: &ReplicaName) -> bool {
     !view.record.left_behind.contains_key(name) || view.record.may_discard()
 }
 
-/// Removes a member from the group because SQL Server refuses it again and again. The member
+/// Removes a member from the group because it cannot connect as it is. The member
 /// deletes its copy of the configuration, and with it any state that blocks it. Its databases stay,
 /// and a majority works without it. It joins again as soon as the operator observes that it is no
 /// member.
-fn rejoin_from_scratch(view: &View<'_>, name: &ReplicaName) -> Vec<Step> {
+fn rejoin_from_scratch(view: &View<'_>, name: &ReplicaName, why: &str) -> Vec<Step> {
     let primary = view.record.primary();
-    let minutes = moment_of(LAST).as_secs() / 60;
     let message = format!(
-        "{name} has not reconnected to {primary} for {minutes} minutes, so it leaves the group \
-         and rejoins; its databases catch up from the log; if the status lists one that cannot, \
-         drop it there"
+        "{name} {why}, so it leaves the group and rejoins; its databases catch up from the log; \
+         if the status lists one that cannot, drop it there"
     );
     vec![
         Step::Leave { replica: name.clone(), epoch: view.record.epoch, primary: primary.clone() },

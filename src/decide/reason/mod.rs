@@ -557,7 +557,7 @@ reasons! {
          unhealthy, or its certificate is rejected.",
         "Deletes the pod and keeps its volume.";
     RejoiningFromScratch: Note [],
-        "A replica failed to reconnect for five minutes.",
+        "A replica failed to reconnect for five minutes, or its sequence number is too high.",
         "Makes it leave the group and rejoin. Its databases catch up from the log.",
         "If the status lists a copy that cannot catch up, drop that copy to reseed it.";
     Reseeding: Note [],
