@@ -150,12 +150,14 @@ fn step(
 
 /// Whether a replica was promoted more often than the primary that a majority follows, in elections
 /// that nobody joined. If it connected, the primary might give up its role, and the highest number
-/// would be on a replica that lacks commits.
+/// would be on a replica that lacks commits. One that a forced failover left behind cannot block an
+/// election in this way, because its number is not counted.
 fn would_depose(view: &View<'_>, name: &ReplicaName) -> bool {
     let both = view.member(name).zip(view.primary());
-    both.is_some_and(|(it, own)| {
+    let is_ahead = both.is_some_and(|(it, own)| {
         it.role == Role::Resolving && it.number.major() > own.number.major()
-    }) && has_majority(view)
+    });
+    is_ahead && has_majority(view) && !view.record.left_behind.contains_key(name)
 }
 
 fn has_majority(view: &View<'_>) -> bool {
@@ -262,7 +264,7 @@ pub fn open_endpoints(view: &View<'_>) -> Vec<Step> {
 fn recover(view: &View<'_>, name: &ReplicaName, step: u32) -> Vec<Step> {
     let epoch = view.record.epoch;
     let primary = view.record.primary();
-    if would_depose(view, name) && may_lose(view, name) {
+    if would_depose(view, name) {
         let why = format!("has a higher sequence number than {primary}, which a majority follows");
         return rejoin_from_scratch(view, name, &why);
     }
