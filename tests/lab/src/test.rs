@@ -38,19 +38,29 @@ const PROGRAMS: [&str; 2] = ["--bins", "--example=lab"];
 /// Cargo has no way to leave out one program of tests. These patterns together match every name.
 const STORIES: &str = "--test=st*";
 const NOT_STORIES: [&str; 2] = ["--test=[!s]*", "--test=s[!t]*"];
-/// Stories that only `--long` runs. They wait out long timers, or repeat another story with other
-/// seeds or moments.
-const SLOW_STORIES: [&str; 10] = [
+/// Stories that only `--long` runs. They wait out long timers, or repeat other stories with twins or
+/// with other seeds or moments.
+const SLOW_STORIES: [&str; 20] = [
     "a_copy_that_the_new_link_refuses_is_restored_again_after_ten_minutes",
+    "a_day_without_log_backups_is_warned_of_once",
+    "a_failover_survives_a_crash_before_each_answer",
+    "a_hand_over_between_twins_keeps_the_last_change",
+    "a_hand_over_survives_a_crash_of_either_operator",
     "a_switchover_survives_a_crash_before_each_answer",
+    "an_era_has_one_leader_and_only_superseded_eras_lose_rows",
     "an_operator_that_dies_in_an_update_before_an_answer",
     "an_operator_that_was_away_for_hours",
     "bring_up_survives_a_crash_before_each_answer",
+    "failovers_cuts_and_dead_operators_in_either_region",
+    "histories::part_2",
     "histories::part_3",
     "histories::part_4",
     "histories::part_5",
+    "histories::part_6",
     "jobs_and_logins_follow_the_leader_of_twins",
+    "jobs_and_logins_follow_through_failovers_and_updates",
     "jobs_run_on_one_side_of_an_upgrade_whether_it_succeeds_or_not",
+    "the_leader_gets_a_new_version_only_after_its_follower",
 ];
 /// Tests on a cluster mostly wait, so two clusters share them. Each part takes about ten minutes.
 /// Only the east's may cut paths, take the power from a node or load an image, because these
@@ -113,23 +123,18 @@ pub(crate) fn run(
         run.settings.push(("QUORATE_PYTHON", python::interpreter(&cache, progress)?.into()));
         run.settings.push(("QUORATE_AZURITE", drivers::azurite(progress)?.into()));
         run.settings.push(("QUORATE_PROMTOOL", packages::promtool(&cache, progress)?.into()));
-        let release = run.trial_release();
         // The Rust compiler leaves a processor idle for minutes while it waits for single crates.
-        // The programs of the cluster and the release are built during that time.
+        // The programs of the cluster are built during that time.
         run.both(
             |run| if cluster_only { Ok(()) } else { run.compile() },
             |run| {
-                run.write(&release)?;
                 run.step("Go programs", |run| store::program(run.progress))?;
                 run.step("linters", |run| lint::run(run.progress))
             },
         )?;
         let images = run.images()?;
         let in_real_time = |run: &mut Run<'_>| {
-            run.both(
-                |run| run.without_cluster(cluster_only),
-                |run| run.try_release(&release, &images),
-            )?;
+            run.without_cluster(cluster_only)?;
             run.choose_drivers(if long { &Driver::ALL } else { &[Driver::Python] })?;
             let with_exporter = [images.as_slice(), &[images::exporter(progress)?]].concat();
             run.on_a_new_lab(cluster::up_with_twin, &with_exporter, Run::on_both_clusters)?;
@@ -143,6 +148,7 @@ pub(crate) fn run(
             None => run.stories(long, None).and_then(|()| in_real_time(run)),
         }?;
         if long {
+            run.try_trial_release(&images)?;
             run.try_azure(&images)?;
             run.try_platforms(&images)?;
             run.on_a_new_lab(cluster::up, &images, |run| {
@@ -164,11 +170,7 @@ pub(crate) fn only(layout: &Layout, part: Part, progress: Progress) -> Result<i3
         let images = if let Part::Lint | Part::Operators = part { vec![] } else { run.images()? };
         match part {
             Part::Lint => lint::run(progress),
-            Part::Release => {
-                let release = run.trial_release();
-                run.write(&release)?;
-                run.try_release(&release, &images)
-            }
+            Part::Release => run.try_trial_release(&images),
             Part::CargoInstall => run.try_cargo_install(&images),
             Part::Faults => run.on_a_new_lab(cluster::up, &images, Run::long_tests),
             Part::Operators => run.stories_with_releases(),
@@ -329,16 +331,18 @@ impl Run<'_> {
         self.step("the Helm chart", |run| run.tests(chart, "chart", None))
     }
 
-    /// A release for the tests. The folder of an earlier run is removed.
-    fn trial_release(&self) -> Release {
+    /// Writes a release and tries it. The folder of an earlier run is removed.
+    fn try_trial_release(&mut self, images: &[PathBuf]) -> Result<()> {
         let folder = self.logs.join("release");
         let _ = fs::remove_dir_all(&folder);
-        Release {
+        let release = Release {
             version: "0.0.0".into(),
             image: "lab.local/quorate".into(),
             folder,
             ..Release::default()
-        }
+        };
+        self.write(&release)?;
+        self.try_release(&release, images)
     }
 
     fn write(&mut self, release: &Release) -> Result<()> {
