@@ -150,8 +150,8 @@ fn step(
 
 /// Whether a replica was promoted more often than the primary that a majority follows, in elections
 /// that nobody joined. If it connected, the primary might give up its role, and the highest number
-/// would be on a replica that lacks commits. One that a forced failover left behind cannot block an
-/// election in this way, because its number is not counted.
+/// would be on a replica that lacks commits. One that a forced failover left behind is exempt: it
+/// may hold commits that only the user may discard, so it is not made to leave the group here.
 fn would_depose(view: &View<'_>, name: &ReplicaName) -> bool {
     let both = view.member(name).zip(view.primary());
     let is_ahead = both.is_some_and(|(it, own)| {
