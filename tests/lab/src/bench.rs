@@ -37,8 +37,8 @@ pub(crate) struct Bench {
     /// Numbers of regions over which upgrades run
     #[arg(long, value_delimiter = ',', default_values_t = [1, 2], value_parser = clap::value_parser!(u8).range(1..=2))]
     regions: Vec<u8>,
-    /// Measure upgrades with this program as the operator, such as a release build of an earlier
-    /// commit
+    /// Measure upgrades, and the restore with seeding, with this program as the operator, such as a
+    /// build of an earlier commit
     #[arg(long, value_name = "FILE")]
     operator: Option<PathBuf>,
     /// Sizes of the database that is imported and restored
@@ -98,10 +98,7 @@ pub(crate) fn run(layout: &Layout, options: &Bench, progress: Progress) -> Resul
                 };
                 json!({"upgrades": options.regions.iter().map(measure).collect::<Result<Vec<_>>>()?})
             }
-            Part::Imports => {
-                let Bench { megabytes, files, runs, .. } = options;
-                json!({"imports": imports::measure(layout, megabytes, *files, *runs, progress)?})
-            }
+            Part::Imports => json!({"imports": imports::measure(layout, options, progress)?}),
             Part::Groups => {
                 cluster::down(layout, false, progress)?;
                 progress.say("compiling a release build and measuring groups");

@@ -3,6 +3,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use serde_json::json;
+
 use crate::error::{AtPath as _, Error, Result};
 use crate::layout::Layout;
 use crate::progress::Progress;
@@ -92,6 +94,24 @@ pub(crate) fn deploy(layout: &Layout, progress: Progress) -> Result<()> {
         layout.region()
     ));
     Ok(())
+}
+
+/// Runs another build as the operator, until the next [`deploy`].
+pub(crate) fn replace_operator(east: &Layout, program: &Path, progress: Progress) -> Result<()> {
+    cluster::load(east, &images::other_operator("other", program)?, progress)?;
+    let container = json!({
+        "name": "quorate",
+        "image": "quorate:other",
+        "env": [{"name": "QUORATE_IMAGE", "value": "quorate:other"}],
+    });
+    let patch = json!({"spec": {"template": {"spec": {"containers": [container]}}}}).to_string();
+    cluster::running(east).try_for_each(|layout| {
+        kubectl::output(
+            &layout,
+            &["patch", "deployment/quorate", "--namespace", SYSTEM, "--patch", &patch],
+        )?;
+        wait_for_operator(&layout)
+    })
 }
 
 /// Waits until both pods of the operator are ready. An error has its last words.

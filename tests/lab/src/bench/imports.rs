@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 
 use serde_json::{Value, json};
 
-use super::timed;
+use super::{Bench, timed};
 use crate::error::{AtPath as _, Error, Result};
 use crate::layout::Layout;
 use crate::product::{ORDERS, SHOP};
@@ -23,31 +23,30 @@ const METHOD: &str = "Three replicas. A cutover lasts from the start of the tail
                       each replica, asked in turn, has applied it.";
 
 /// Measures on a new lab. After an error the lab stays up.
-pub(super) fn measure(
-    layout: &Layout,
-    megabytes: &[u16],
-    files: u32,
-    runs: u16,
-    progress: Progress,
-) -> Result<Value> {
+pub(super) fn measure(layout: &Layout, options: &Bench, progress: Progress) -> Result<Value> {
     let mut sizes = Vec::new();
     let mut folder = Value::Null;
     cluster::down(layout, true, progress)?;
     demo::installed(layout, cluster::up, progress, |layout, progress| {
         progress.say(METHOD);
-        for size in megabytes {
-            let measured = of_size(layout, *size, progress)?;
+        for size in &options.megabytes {
+            let measured = of_size(layout, *size, options.operator.as_deref(), progress)?;
             progress.say(measured.to_string());
             sizes.push(measured);
         }
-        folder = of_folder(layout, files, runs, progress)?;
+        folder = of_folder(layout, options.files, options.runs, progress)?;
         Ok(())
     })?;
     cluster::down(layout, true, progress)?;
     Ok(json!({"method": METHOD, "sizes": sizes, "folder": folder}))
 }
 
-fn of_size(layout: &Layout, megabytes: u16, progress: Progress) -> Result<Value> {
+fn of_size(
+    layout: &Layout,
+    megabytes: u16,
+    operator: Option<&Path>,
+    progress: Progress,
+) -> Result<Value> {
     let _ = fs::remove_file(demo::ledger(layout));
     source::start(layout, progress)?;
     fill(layout, megabytes)?;
@@ -61,12 +60,22 @@ fn of_size(layout: &Layout, megabytes: u16, progress: Progress) -> Result<Value>
     kubectl::output(layout, &["delete", "pods", "--all", "-n", source::NAMESPACE])?;
     source::wait(layout, "condition=Recoverable")?;
     demo_disaster::destroy(layout, progress)?;
+    let joined = restore(layout, true, progress)?;
+    if let Some(program) = operator {
+        product::replace_operator(layout, program, progress)?;
+        // The change of the leader must not count as time of the restore.
+        sleep(Duration::from_secs(10));
+    }
+    let seeded = restore(layout, false, progress)?;
+    if operator.is_some() {
+        product::deploy(layout, progress)?;
+    }
     Ok(json!({
         "megabytes": megabytes,
         "full_backup_bytes": bytes,
         "cutover_seconds": cutover,
-        "restore_and_join_seconds": restore(layout, true, progress)?,
-        "restore_and_seed_seconds": restore(layout, false, progress)?,
+        "restore_and_join_seconds": joined,
+        "restore_and_seed_seconds": seeded,
     }))
 }
 

@@ -12,7 +12,7 @@ use crate::demo_region::{exchange_cards, wait};
 use crate::demo_upgrade::{application, reaches};
 use crate::error::{Error, Result};
 use crate::layout::Layout;
-use crate::product::{SHOP, SYSTEM};
+use crate::product::SHOP;
 use crate::progress::Progress;
 use crate::{cluster, demo, images, kubectl, product};
 
@@ -36,7 +36,9 @@ pub(super) fn measure(
     let up = if regions == 1 { cluster::up } else { cluster::up_with_twin };
     demo::installed(layout, up, progress, |east, progress| {
         let clusters: Vec<_> = cluster::running(east).collect();
-        operator.into_iter().try_for_each(|program| replace_operator(east, program, progress))?;
+        operator
+            .into_iter()
+            .try_for_each(|program| product::replace_operator(east, program, progress))?;
         progress.say(METHOD);
         // An operator of format 2 takes SQL Server's own commits for a late writer, and rolls back.
         let configuration = json!(operator.map(|_| json!({"standin.commits_by_itself": "0"})));
@@ -65,19 +67,6 @@ fn in_words(parts: &Parts) -> String {
         .map(|(part, seconds)| format!("{part} {seconds:.2} s"))
         .collect::<Vec<_>>()
         .join(", ")
-}
-
-fn replace_operator(east: &Layout, program: &Path, progress: Progress) -> Result<()> {
-    cluster::load(east, &images::other_operator("other", program)?, progress)?;
-    let container = json!({"name": "quorate", "image": "quorate:other", "env": [{"name": "QUORATE_IMAGE", "value": "quorate:other"}]});
-    let patch = json!({"spec": {"template": {"spec": {"containers": [container]}}}}).to_string();
-    cluster::running(east).try_for_each(|layout| {
-        kubectl::output(
-            &layout,
-            &["patch", "deployment/quorate", "--namespace", SYSTEM, "--patch", &patch],
-        )?;
-        product::wait_for_operator(&layout)
-    })
 }
 
 fn group(layout: &Layout, version: u16) -> String {
