@@ -7,12 +7,12 @@ use super::{
     superseded::take_link,
 };
 use crate::{
-    decide::{Observation, diagnose::View, twin},
+    decide::{Observation, diagnose::View, observation::twin::OwnInstance, twin},
     model::{
-        Role,
+        DatabaseName, Lsn, Role,
         backup::BackupReport,
-        position::find,
-        twin::{CommitMode, Commits, LeaderChange, TwinRecord, TwinState},
+        position::{Position, find},
+        twin::{Commit, CommitMode, Commits, LeaderChange, TwinRecord, TwinState},
         version::major,
     },
 };
@@ -111,15 +111,16 @@ pub fn heard(pair: &Pair<'_>) -> Option<TwinRecord> {
 }
 
 /// Takes an era that the twin has handed over. The barrier proves that everything before it is
-/// here.
+/// here. A copy that has restarted may not show it while no group leads, so its log counts too.
 fn given(pair: &Pair<'_>, theirs: &TwinRecord) -> Option<TwinRecord> {
     let own = pair.fresh()?;
     let change = theirs.change.as_ref().filter(|change| !change.forced)?;
     let shows = |name| {
         own.facts.marks(name).is_some_and(|marks| marks.barrier.as_ref() == Some(&change.request))
     };
+    let has_all = |(name, last)| shows(name) || has_hardened(pair, name, last);
     let is_whole = pair.is_following() && pair.has_role(Role::Secondary);
-    (is_whole && change.commits.keys().all(shows)).then(|| TwinRecord {
+    (is_whole && change.commits.iter().all(has_all)).then(|| TwinRecord {
         era: theirs.era,
         led: theirs.era,
         required: theirs.required,
@@ -127,6 +128,21 @@ fn given(pair: &Pair<'_>, theirs: &TwinRecord) -> Option<TwinRecord> {
         change: Some(LeaderChange { request: change.request.clone(), ..LeaderChange::default() }),
         ..pair.to(TwinState::TakingOver)
     })
+}
+
+/// Whether the primary has the twin's log on disk beyond this commit.
+fn has_hardened(pair: &Pair<'_>, name: &DatabaseName, commit: &Commit) -> bool {
+    let Some(own) = pair.fresh() else { return false };
+    let Some((theirs, heartbeat)) = pair.attended() else { return false };
+    let is_same_log = theirs.link == pair.record.link
+        && find(&heartbeat.positions, name).is_some_and(|it| has_fork_of(own, it));
+    let hardened = own.facts.copy(name).filter(|copy| !copy.suspended).and_then(|it| it.hardened);
+    let is_known = commit.lsn != Lsn::default();
+    is_same_log && is_known && hardened.is_some_and(|hardened| hardened > commit.lsn)
+}
+
+fn has_fork_of(own: &OwnInstance, theirs: &Position) -> bool {
+    theirs.fork.is_some() && theirs.fork == own.facts.position(&theirs.database).fork
 }
 
 /// The next record of a group whose twin has no higher era.
@@ -342,9 +358,7 @@ fn consent_ends(pair: &Pair<'_>) -> Option<TwinRecord> {
     // A copy of another fork may seem to follow for a moment.
     let has_leaders_fork = |name| {
         let theirs = pair.attended().and_then(|(_, leader)| find(&leader.positions, name));
-        theirs.is_some_and(|theirs| {
-            theirs.fork.is_some() && theirs.fork == own.facts.position(name).fork
-        })
+        theirs.is_some_and(|theirs| has_fork_of(own, theirs))
     };
     let is_new = pair.has_databases() && pair.databases().all(has_leaders_fork);
     (is_over && (is_new || pair.has_lasted(HAND_OVER))).then(|| TwinRecord {

@@ -127,6 +127,26 @@ async fn a_hand_over_whose_path_breaks_goes_back_or_waits_for_a_person_and_never
     regions.nothing_is_lost(writers).await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_twin_that_restarts_before_it_has_read_of_the_hand_over_still_takes_over() {
+    let regions = Regions::linked(Setup::new(1_324), "Asynchronous").await;
+    let Regions { east, west, .. } = &regions;
+    let writers = regions.writers();
+    regions.takes_writes(east).await;
+    regions.hand_over(east, "west");
+    regions.until("writers are shut out", 30, || record(east)["state"] == "Fencing").await;
+    regions.cut_reading(west);
+    regions.until("it has stepped down", 30, || record(east)["state"] == "Following").await;
+    regions.power_off(west).await;
+    west.pass(seconds(20)).await;
+    regions.power_on(west);
+    west.pass(seconds(30)).await;
+    east.heal_all();
+    regions.takes_writes(west).await;
+    regions.follows(east).await;
+    regions.nothing_is_lost(writers).await;
+}
+
 /// One pair of groups hands over again and again. Each time one of the operators dies, at a later
 /// effect.
 #[test]
