@@ -21,6 +21,8 @@ const USUAL: u64 = 24;
 const LONG: u64 = 2_000;
 /// The number of test functions that share the histories, so that all cores have work.
 const PARTS: u64 = 6;
+/// The longest time until a new group is Ready.
+const BRING_UP: Duration = Duration::from_secs(120);
 /// The longest time after the last fault until everything is well again.
 const BOUND: Duration = Duration::from_secs(420);
 /// How long a new primary may refuse a restarted former one that connects by itself, before the
@@ -265,7 +267,9 @@ async fn history(seed: u64) {
     let switches = format!("{:?}", setup.switches);
     let stage = Stage::new(setup);
     stage.plane.history.note("engine", switches);
-    stage.becomes_ready().await;
+    // One slow connection alone may take as long as a whole bring-up otherwise may.
+    stage.becomes_ready_within(BRING_UP + slow.min(SLOW)).await;
+    stage.check(stage.events("DatabaseRemoved").is_empty(), "nobody has removed a database");
     let pause = Duration::from_millis(150);
     let clients = vec![stage.client(1, pause), stage.client_of(&stage.replicas()[0], 2, pause)];
     Play::new(&stage, "operator", random).faults().await;
@@ -294,6 +298,11 @@ fn part(part: u64) {
     for seed in (0..count).filter(|seed| seed % PARTS == part) {
         play(seed);
     }
+}
+
+#[test]
+fn a_new_database_that_a_secondary_reports_before_the_primary_is_not_called_removed() {
+    play(102);
 }
 
 #[test]

@@ -41,6 +41,13 @@ pub fn stays_outside(view: &View<'_>, name: &DatabaseName) -> bool {
     if view.observation.known_databases.contains(name) {
         return there.state != "ONLINE" || !holders.is_empty();
     }
+    // A slow primary's last answer may be from before the database was added.
+    let was_just_added = view.observation.members().any(|(_, _, group)| {
+        follows(group, view.record.primary()) && group.databases.contains_key(name)
+    });
+    if was_just_added {
+        return false;
+    }
     // The status may have been lost since it was removed.
     holders.len() == secondaries(view).count() && holders.iter().any(|it| view.facts(it).is_some())
 }
