@@ -1,5 +1,7 @@
 //! Random histories of two regions. The clients check at every row that an era has one leader, and
 //! that no group takes writes after it has recorded a higher era.
+//!
+//! `QUORATE_LONG=1 QUORATE_SEED=1416` plays one history of the long run.
 
 use super::regions::*;
 use crate::{
@@ -73,7 +75,8 @@ async fn recover(regions: &Regions) {
 fn histories(commit: &str, may_force: bool, first: u64) {
     let count = std::env::var("QUORATE_SEEDS")
         .map_or(if is_long() { 20 } else { 1 }, |count| count.parse().unwrap());
-    for seed in first..first + count {
+    let only = std::env::var("QUORATE_SEED").ok().map(|seed| seed.parse::<u64>().unwrap());
+    for seed in (first..first + count).filter(|seed| only.is_none_or(|only| only == *seed)) {
         println!("seed {seed}");
         in_a_world_of_its_own(async {
             let regions = Regions::linked(Setup::new(seed), commit).await;
