@@ -316,7 +316,7 @@ fn replica(
         Some(pod) => pod_facts(name, pod, &shared.stores, state, shared.wall()),
         None => PodFacts { trouble: state.missing_pods.why(), ..PodFacts::default() },
     };
-    Replica::new(mode, pod, probe)
+    Replica { probe_is_outdated: state.probes.is_outdated(name), ..Replica::new(mode, pod, probe) }
 }
 
 /// What Kubernetes reports about the pod of a replica. `Rollout::compare` sets `outdated` and

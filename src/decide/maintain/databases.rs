@@ -230,6 +230,7 @@ pub fn steps(view: &View<'_>) -> Vec<Step> {
             Some(there)
                 if there.in_group
                     || there.is_contained && !may_add
+                    || removed::may_be_just_added(view, name)
                     || removed::stays_outside(view, name) => {}
             Some(_)
                 if view

@@ -31,22 +31,25 @@ fn with_copies<'a>(view: &View<'a>, name: &DatabaseName) -> Vec<&'a ReplicaName>
     secondaries(view).filter(|(_, replica)| has(replica)).map(|(replica, _)| replica).collect()
 }
 
+/// Whether the primary's last answer may be from before a new database was added. A secondary can
+/// show its copy sooner.
+pub fn may_be_just_added(view: &View<'_>, name: &DatabaseName) -> bool {
+    let is_outdated = view.replica(view.record.primary()).is_some_and(|it| it.probe_is_outdated);
+    is_outdated && !view.observation.database_ids.contains_key(name)
+}
+
 /// Whether a database is on the primary, outside the group, and must not be added now.
 pub fn stays_outside(view: &View<'_>, name: &DatabaseName) -> bool {
     let is_listed = view.primary().is_none_or(|own| own.databases.contains_key(name));
     let there = view.observation.primary().and_then(|own| own.databases.get(name));
     let is_listed = is_listed || restore::awaits(view.observation, name);
     let Some(there) = there.filter(|there| !there.in_group && !is_listed) else { return false };
+    if may_be_just_added(view, name) {
+        return false;
+    }
     let holders = with_copies(view, name);
     if view.observation.known_databases.contains(name) {
         return there.state != "ONLINE" || !holders.is_empty();
-    }
-    // A slow primary's last answer may be from before the database was added.
-    let was_just_added = view.observation.members().any(|(_, _, group)| {
-        follows(group, view.record.primary()) && group.databases.contains_key(name)
-    });
-    if was_just_added {
-        return false;
     }
     // The status may have been lost since it was removed.
     holders.len() == secondaries(view).count() && holders.iter().any(|it| view.facts(it).is_some())

@@ -16,6 +16,9 @@ pub struct Replica {
     pub pod: Pod,
     /// The answer of its instance to the last probe.
     pub probe: Probe,
+    /// Whether the instance got a statement whose effect that answer may not show yet.
+    #[serde(default)]
+    pub probe_is_outdated: bool,
     /// How long the instance has not answered. Zero if it answers.
     pub silent_for: Duration,
     /// When the instance stopped answering, in seconds since 1970. Messages show this time, because
@@ -139,6 +142,7 @@ impl Replica {
             rejoining_for: zero,
             incomplete_for: zero,
             recovery_step: 0,
+            probe_is_outdated: false,
             health: InstanceHealth::default(),
         }
     }

@@ -43,6 +43,7 @@ impl World {
                 silent_for: instance.silent_for,
                 silent_since: matches!(probe, Probe::Silent { .. }).then_some(0),
                 probe,
+                probe_is_outdated: false,
                 admin_refused: None,
                 rejoining_for: instance.rejoining_for,
                 incomplete_for: instance.incomplete_for,
