@@ -55,7 +55,9 @@ pub fn databases(view: &View<'_>) -> Vec<DatabaseStatus> {
             Some(_) => "Synchronizing",
             None if serving.is_none() => "Unknown",
             None if removed::stays_outside(view, name) => "Removed",
-            None if view.observation.known_databases.contains(name) => "Missing",
+            None if view.observation.known_databases.contains(name) => {
+                if removed::may_be_just_added(view, name) { "Unknown" } else { "Missing" }
+            }
             None if restore::awaits(view.observation, name) => "Restoring",
             None => "Seeding",
         };
