@@ -7,11 +7,11 @@ use super::{
     superseded::take_link,
 };
 use crate::{
-    decide::{Observation, diagnose::View, observation::twin::OwnInstance, twin},
+    decide::{Observation, diagnose::View, twin},
     model::{
         DatabaseName, Lsn, Role,
         backup::BackupReport,
-        position::{Position, find},
+        position::find,
         twin::{Commit, CommitMode, Commits, LeaderChange, TwinRecord, TwinState},
         version::major,
     },
@@ -133,16 +133,17 @@ fn given(pair: &Pair<'_>, theirs: &TwinRecord) -> Option<TwinRecord> {
 /// Whether the primary has the twin's log on disk beyond this commit.
 fn has_hardened(pair: &Pair<'_>, name: &DatabaseName, commit: &Commit) -> bool {
     let Some(own) = pair.fresh() else { return false };
-    let Some((theirs, heartbeat)) = pair.attended() else { return false };
-    let is_same_log = theirs.link == pair.record.link
-        && find(&heartbeat.positions, name).is_some_and(|it| has_fork_of(own, it));
+    let is_same_log = pair.theirs().is_some_and(|theirs| theirs.link == pair.record.link)
+        && has_twins_fork(pair, name);
     let hardened = own.facts.copy(name).filter(|copy| !copy.suspended).and_then(|it| it.hardened);
     let is_known = commit.lsn != Lsn::default();
     is_same_log && is_known && hardened.is_some_and(|hardened| hardened > commit.lsn)
 }
 
-fn has_fork_of(own: &OwnInstance, theirs: &Position) -> bool {
-    theirs.fork.is_some() && theirs.fork == own.facts.position(&theirs.database).fork
+fn has_twins_fork(pair: &Pair<'_>, name: &DatabaseName) -> bool {
+    let ours = pair.fresh().and_then(|own| own.facts.position(name).fork);
+    let theirs = pair.attended().and_then(|(_, heartbeat)| find(&heartbeat.positions, name));
+    ours.is_some() && theirs.is_some_and(|theirs| theirs.fork == ours)
 }
 
 /// The next record of a group whose twin has no higher era.
@@ -356,11 +357,7 @@ fn consent_ends(pair: &Pair<'_>) -> Option<TwinRecord> {
         && pair.is_connected()
         && pair.databases().all(follows);
     // A copy of another fork may seem to follow for a moment.
-    let has_leaders_fork = |name| {
-        let theirs = pair.attended().and_then(|(_, leader)| find(&leader.positions, name));
-        theirs.is_some_and(|theirs| has_fork_of(own, theirs))
-    };
-    let is_new = pair.has_databases() && pair.databases().all(has_leaders_fork);
+    let is_new = pair.has_databases() && pair.databases().all(|name| has_twins_fork(pair, name));
     (is_over && (is_new || pair.has_lasted(HAND_OVER))).then(|| TwinRecord {
         change: Some(LeaderChange { discards: false, ..change }),
         ..pair.record.clone()
