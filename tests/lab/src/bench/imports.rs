@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 
 use serde_json::{Value, json};
 
-use super::{Bench, timed};
+use super::{Bench, placement, timed};
 use crate::error::{AtPath as _, Error, Result};
 use crate::layout::Layout;
 use crate::product::{ORDERS, SHOP};
@@ -18,9 +18,10 @@ use crate::{cgroups, cluster, demo, demo_disaster, images, kubectl, product, sto
 
 const METHOD: &str = "Three replicas. A cutover lasts from the start of the tail-log backup until \
                       the group is Ready and has acknowledged a write. A restore lasts from \
-                      applying the manifest until Ready; for seeding, the stand-in refuses to join \
-                      the restored copies. A log's delay lasts from the end of its backup until \
-                      each replica, asked in turn, has applied it.";
+                      applying the manifest until Ready; seeding is measured with the program of \
+                      --operator, or else by having the stand-in refuse to join restored copies. A \
+                      log's delay lasts from the end of its backup until each replica, asked in \
+                      turn, has applied it.";
 
 /// Measures on a new lab. After an error the lab stays up.
 pub(super) fn measure(layout: &Layout, options: &Bench, progress: Progress) -> Result<Value> {
@@ -63,12 +64,12 @@ fn of_size(
     let joined = restore(layout, true, progress)?;
     if let Some(program) = operator {
         product::replace_operator(layout, program, progress)?;
-        // The change of the leader must not count as time of the restore.
-        sleep(Duration::from_secs(10));
+        wait_for_leader(layout)?;
     }
     let seeded = restore(layout, false, progress)?;
     if operator.is_some() {
         product::deploy(layout, progress)?;
+        wait_for_leader(layout)?;
     }
     Ok(json!({
         "megabytes": megabytes,
@@ -77,6 +78,11 @@ fn of_size(
         "restore_and_join_seconds": joined,
         "restore_and_seed_seconds": seeded,
     }))
+}
+
+/// A change of the leading operator must not count as time of what is measured next.
+fn wait_for_leader(layout: &Layout) -> Result<()> {
+    shell::wait_until(90, "an operator to lead", || placement::leader(layout).map(|_| Look::Done))
 }
 
 /// The stand-in stores each of these rows in a page of 4 KiB.
