@@ -5,7 +5,7 @@
 //! one, and `QUORATE_LONG=1` plays many more of them.
 
 use crate::{
-    stage::{Setup, Stage, in_a_world_of_its_own, is_long},
+    stage::{Setup, Stage, ends::BRING_UP, in_a_world_of_its_own, is_long},
     world::{
         apiserver::link::{Act, Reach},
         random::Random,
@@ -21,8 +21,6 @@ const USUAL: u64 = 24;
 const LONG: u64 = 2_000;
 /// The number of test functions that share the histories, so that all cores have work.
 const PARTS: u64 = 6;
-/// The longest time until a new group is Ready.
-const BRING_UP: Duration = Duration::from_secs(120);
 /// The longest time after the last fault until everything is well again.
 const BOUND: Duration = Duration::from_secs(420);
 /// How long a new primary may refuse a restarted former one that connects by itself, before the

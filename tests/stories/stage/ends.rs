@@ -3,6 +3,8 @@
 use super::{Stage, clients::Writer, ledger::Told};
 use std::{collections::BTreeSet, time::Duration};
 
+/// The longest time until a new group is Ready.
+pub const BRING_UP: Duration = Duration::from_secs(120);
 /// How long the operator's own last writes need to come back through its watches.
 const ECHO: Duration = Duration::from_secs(10);
 /// The longest time until a replica of a Ready group can be read.
@@ -12,7 +14,7 @@ const REST: Duration = Duration::from_secs(60);
 
 impl Stage {
     pub async fn becomes_ready(&self) -> Duration {
-        self.becomes_ready_within(Duration::from_secs(120)).await
+        self.becomes_ready_within(BRING_UP).await
     }
 
     /// Waits until the group is Ready. Operators whose process has ended are started again, as
