@@ -11,6 +11,7 @@ use futures::FutureExt;
 use quorate::{
     decide::{Step, distributed::LinkStep},
     model::{Group, GroupName, Mode, SequenceNumber},
+    sql::position::FORK,
 };
 use std::time::Duration;
 use tokio::time::sleep;
@@ -29,6 +30,9 @@ questions! { ABOUT_REGIONS;
         "`quorum_of_a_link_holds`; else nothing on two sites prevents two writers" => link_demands_its_partner;
     "Is FAILOVER within the following side accepted while the distributed group is asynchronous?" yes,
         "`asynchronous_side_fails_over`; else a stage, or a follower, does not survive its primary" => follower_fails_over;
+    "Does a forwarder that restarts while no side leads show its fork and `last_hardened_lsn`?" either,
+        "`disconnected_forwarder_shows_lsn`; else a person has to end a hand-over that such a \
+         restart interrupts" => restarted_forwarder_shows_lsn;
 }
 
 const TABLE: &str = "CREATE TABLE shop.dbo.t (id int);";
@@ -120,6 +124,26 @@ async fn restarted_side_steps_down(instances: &Instances) -> Found {
     sleep(Duration::from_secs(15)).await;
     let role = instances.state_in(0, LINK).await?.role;
     yes_or_no(role == "SECONDARY", format!("it is {role}; {before}"))
+}
+
+async fn restarted_forwarder_shows_lsn(instances: &Instances) -> Found {
+    linked(instances).await?;
+    instances.person(0, &step_down()).await.map_err(said)?;
+    // SHUTDOWN also ends this connection, so an error is expected.
+    let _ = instances.person(2, "SHUTDOWN WITH NOWAIT;").await;
+    sleep(Duration::from_secs(1)).await;
+    let promote = format!(
+        "EXEC sp_set_session_context @key = N'external_cluster', @value = N'yes'; \
+         ALTER AVAILABILITY GROUP [{STAGE}] FAILOVER;"
+    );
+    insist(instances, 2, &promote).await?;
+    sleep(Duration::from_secs(30)).await;
+    let shown = format!(
+        "SELECT COUNT(r.last_hardened_lsn) FROM sys.databases AS d JOIN \
+         sys.dm_hadr_database_replica_states AS r ON r.database_id = d.database_id WHERE \
+         r.is_local = 1 AND {FORK} IS NOT NULL;"
+    );
+    answer(true, if instances.count(2, &shown).await? > 0 { "yes" } else { "no" })
 }
 
 async fn link_demands_its_partner(instances: &Instances) -> Found {

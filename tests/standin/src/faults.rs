@@ -300,6 +300,9 @@ pub struct Switches {
     /// FAILOVER within the secondary side is accepted while the distributed group is asynchronous,
     /// as the documentation says of Windows clusters. Otherwise it fails with 41142.
     pub asynchronous_side_fails_over: bool,
+    /// A forwarder shows its `last_hardened_lsn` while no global primary is connected. Otherwise
+    /// that is NULL. The documentation of the view says that values may be unavailable, and not when.
+    pub disconnected_forwarder_shows_lsn: bool,
     /// A copy that was left RESTORING when its distributed group was dropped can join a new one.
     /// Otherwise that fails with 1478, and only a copy that was restored from backups can, of which
     /// alone the documentation speaks.
@@ -483,6 +486,7 @@ const DEFAULTS: Switches = Switches {
     links_show_their_own_side: false,
     catalogs_are_empty: false,
     asynchronous_side_fails_over: true,
+    disconnected_forwarder_shows_lsn: false,
     dropped_copies_join_links: false,
     sick_primary_goes_offline: false,
     endpoint_stops_beside_sick_primary: false,

@@ -5,7 +5,11 @@ use crate::{
     stage::{Setup, Stage, in_a_world_of_its_own, is_long, seconds},
     world::effects::EDGES,
 };
-use quorate::cli::KubeSession;
+use quorate::{
+    cli::KubeSession,
+    decide::{Observation, Step, decide},
+    model::{Lsn, twin::TwinState},
+};
 use std::time::Duration;
 
 #[tokio::test(start_paused = true)]
@@ -127,11 +131,9 @@ async fn a_hand_over_whose_path_breaks_goes_back_or_waits_for_a_person_and_never
     regions.nothing_is_lost(writers).await;
 }
 
-#[tokio::test(start_paused = true)]
-async fn a_twin_that_restarts_before_it_has_read_of_the_hand_over_still_takes_over() {
-    let regions = Regions::linked(Setup::new(1_324), "Asynchronous").await;
-    let Regions { east, west, .. } = &regions;
-    let writers = regions.writers();
+/// The east hands over, and the west restarts before it has read of that.
+async fn restart_in_a_hand_over(regions: &Regions) {
+    let Regions { east, west, .. } = regions;
     regions.takes_writes(east).await;
     regions.hand_over(east, "west");
     regions.until("writers are shut out", 30, || record(east)["state"] == "Fencing").await;
@@ -142,6 +144,63 @@ async fn a_twin_that_restarts_before_it_has_read_of_the_hand_over_still_takes_ov
     regions.power_on(west);
     west.pass(seconds(30)).await;
     east.heal_all();
+}
+
+/// Whether the group would take over, if its copy had this LSN and this fork.
+fn takes_over(mut observation: Observation, hardened: Lsn, fork: Option<&str>) -> bool {
+    for instance in observation.twin.instances.values_mut() {
+        instance.is_fresh = true;
+        for database in instance.facts.databases.values_mut() {
+            database.fork = fork.map(Into::into);
+            database.own.iter_mut().for_each(|copy| copy.hardened = Some(hardened));
+        }
+    }
+    decide(&observation).steps().any(|step| {
+        matches!(step, Step::Record(it) if it.twin.as_ref().unwrap().state == TwinState::TakingOver)
+    })
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restarted_twin_that_cannot_show_the_last_commit_waits_for_a_person() {
+    let regions = Regions::linked(Setup::new(1_324), "Asynchronous").await;
+    let Regions { east, west, .. } = &regions;
+    let writers = regions.writers();
+    restart_in_a_hand_over(&regions).await;
+    west.pass(seconds(60)).await;
+    regions.check(has(west, "TwinFollows", "False", "NoLeader"), "nobody leads, and it is told");
+
+    let observation = super::reports::observed(west).await;
+    let reading = observation.twin.reading.clone().unwrap();
+    let last = reading.row.record.unwrap().change.unwrap().commits.pop_first().unwrap().1.lsn;
+    let beyond = serde_json::from_value(format!("{last}0").into()).unwrap();
+    let fork = reading.heartbeat.unwrap().positions.remove(0).fork;
+    for (hardened, fork, expected) in [
+        (beyond, fork.as_deref(), true),
+        (last, fork.as_deref(), false),
+        (beyond, Some("another"), false),
+        (beyond, None, false),
+    ] {
+        assert_eq!(
+            takes_over(observation.clone(), hardened, fork),
+            expected,
+            "{hardened} {fork:?}"
+        );
+    }
+
+    regions.force(west, "lead", (WEST, record(west)["era"].as_i64().unwrap()), false);
+    regions.succeeds(west, "lead").await;
+    regions.takes_writes(west).await;
+    regions.follows(east).await;
+    regions.nothing_is_lost(writers).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_twin_that_restarts_before_it_has_read_of_the_hand_over_still_takes_over() {
+    let setup = Setup::new(1_324).switch(|it| it.disconnected_forwarder_shows_lsn = true);
+    let regions = Regions::linked(setup, "Asynchronous").await;
+    let Regions { east, west, .. } = &regions;
+    let writers = regions.writers();
+    restart_in_a_hand_over(&regions).await;
     regions.takes_writes(west).await;
     regions.follows(east).await;
     regions.nothing_is_lost(writers).await;

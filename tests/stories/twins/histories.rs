@@ -1,7 +1,7 @@
 //! Random histories of two regions. The clients check at every row that an era has one leader, and
 //! that no group takes writes after it has recorded a higher era.
 //!
-//! `QUORATE_LONG=1 QUORATE_SEED=1416` plays one history of the long run.
+//! `QUORATE_SEED=1416` plays one seed, in both commit modes of a test.
 
 use super::regions::*;
 use crate::{
@@ -76,10 +76,12 @@ fn histories(commit: &str, may_force: bool, first: u64) {
     let count = std::env::var("QUORATE_SEEDS")
         .map_or(if is_long() { 20 } else { 1 }, |count| count.parse().unwrap());
     let only = std::env::var("QUORATE_SEED").ok().map(|seed| seed.parse::<u64>().unwrap());
-    for seed in (first..first + count).filter(|seed| only.is_none_or(|only| only == *seed)) {
+    for seed in only.map_or(first..first + count, |seed| seed..seed + 1) {
         println!("seed {seed}");
         in_a_world_of_its_own(async {
-            let regions = Regions::linked(Setup::new(seed), commit).await;
+            // Otherwise some hand-overs end only by force.
+            let setup = Setup::new(seed).switch(|it| it.disconnected_forwarder_shows_lsn = true);
+            let regions = Regions::linked(setup, commit).await;
             let (mut random, writers) = (Random::new(seed), regions.writers());
             regions.takes_writes(&regions.east).await;
             for step in 0..10 {

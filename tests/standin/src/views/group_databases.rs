@@ -101,10 +101,12 @@ fn flushed(position: u64) -> Value {
 /// `last_hardened_lsn`. It is NULL on a primary that commits asynchronously. A copy that is behind
 /// its primary shows less than the primary: seen (N), lab. For the primary, the documentation
 /// speaks of the least of all secondaries.
-fn last_hardened(group: &GroupMoment, copy: &CopyMoment, primary: bool) -> Value {
+fn last_hardened(state: &State, group: &GroupMoment, copy: &CopyMoment, primary: bool) -> Value {
     let synchronous =
         group.config.replicas.get(&group.me).is_some_and(|own| own.availability_mode == 1);
-    if primary && !synchronous { Value::Null } else { flushed(copy.hardened) }
+    let is_unavailable = followed_links(state, group).any(|link| !link.connected)
+        && !state.server.instance.faults().get().disconnected_forwarder_shows_lsn;
+    if primary && (!synchronous || is_unavailable) { Value::Null } else { flushed(copy.hardened) }
 }
 
 fn database_states(state: &State, _: &str) -> Rows {
@@ -146,10 +148,18 @@ fn database_states(state: &State, _: &str) -> Rows {
 /// Why a forwarder receives no log of a database from the other side. That the row of its own group
 /// shows this reason is inferred: the forwarder has no other row.
 fn stopped_forwarder(state: &State, group: &GroupMoment, database: &str) -> Option<u8> {
-    let links =
-        moments(state).filter(|link| link.config.distributed && link.me == group.config.name);
-    let mut followed = links.filter(|link| link.role == Role::Secondary);
-    followed.find_map(|link| link.databases.get(database)?.local.as_ref()?.suspended)
+    followed_links(state, group)
+        .find_map(|link| link.databases.get(database)?.local.as_ref()?.suspended)
+}
+
+/// The distributed groups of which this group is the secondary side.
+fn followed_links<'a>(
+    state: &'a State,
+    group: &GroupMoment,
+) -> impl Iterator<Item = &'a GroupMoment> {
+    moments(state).filter(|link| {
+        link.config.distributed && link.me == group.config.name && link.role == Role::Secondary
+    })
 }
 
 fn database_state(
@@ -193,7 +203,7 @@ fn database_state(
         other(now.clone()),
         other(flushed(copy.hardened)),
         other(now.clone()),
-        last_hardened(group, copy, primary),
+        last_hardened(state, group, copy, primary),
         other(now.clone()),
         other(lsn(copy.redone)),
         other(now),

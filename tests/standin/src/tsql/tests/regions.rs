@@ -104,6 +104,18 @@ async fn a_leader_without_its_partner_commits_alone_if_the_quorum_of_a_link_does
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_forwarder_without_a_leader_shows_its_hardened_lsn_only_when_switched_so() {
+    let shown = "SELECT COUNT(d.last_hardened_lsn) FROM sys.dm_hadr_database_replica_states AS d \
+                 WHERE d.is_local = 1";
+    let mut fleet = Fleet::synchronized().await;
+    fleet.until("s-0", shown, &["1"]).await;
+    fleet.fine("p-0", STEP_DOWN).await;
+    fleet.until("s-0", shown, &["0"]).await;
+    fleet.servers["s-0"].instance.faults().set(|it| it.disconnected_forwarder_shows_lsn = true);
+    fleet.until("s-0", shown, &["1"]).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_side_that_follows_may_need_a_synchronous_link_for_its_own_failover() {
     let mut fleet = Fleet::linked().await;
     fleet.servers["s-1"]
