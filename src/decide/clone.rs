@@ -89,12 +89,33 @@ pub(super) fn plan(observation: &Observation, usual: fn(&Observation) -> Plan) -
         epoch: facts.stored.epoch,
         although_connected: true,
     });
-    let plan = if has_own_member(observation) || only_stored(observation).next().is_some() {
+    let plan = if let Some(record) = interrupted(observation) {
+        setup::restore_access(observation, resume(observation, record, from))
+    } else if has_own_member(observation) || only_stored(observation).next().is_some() {
         without_copied(observation, usual)
     } else {
         setup::restore_access(observation, begin(observation, from))
     };
     plan.join_last_wave(stops.collect())
+}
+
+/// The record of an unfinished clone whose status was lost. An instance stores it before it drops
+/// the original's group.
+fn interrupted(observation: &Observation) -> Option<&Election> {
+    if observation.record.is_some() || has_own_member(observation) {
+        return None;
+    }
+    let stored = observation.answers().filter_map(|facts| facts.stored.settled.as_ref());
+    let own = stored.filter_map(|record| Some((record, cloned(observation, record)?)));
+    let (record, cloned) = own.max_by_key(|(record, _)| record.epoch)?;
+    (!cloned.copies.is_empty()).then_some(record)
+}
+
+fn resume(observation: &Observation, record: &Election, from: &str) -> Plan {
+    wait_for_all(observation, from).unwrap_or_else(|| {
+        let what = format!("continuing with the databases of {}", record.primary());
+        working(from, &what).record(record.clone()).announce()
+    })
 }
 
 /// A copied volume beside the group's own ones counts as a replica that is down, and keeps its

@@ -84,6 +84,28 @@ fn a_clone_begins_with_the_newest_copy_and_only_when_that_is_known() {
 }
 
 #[test]
+fn a_clone_that_loses_its_status_goes_on_with_the_choice_that_any_instance_has_stored() {
+    let recorded = |observation: &Observation| {
+        decide(observation).steps().find_map(|step| match step {
+            Step::Record(record) => Some(*record.clone()),
+            _ => None,
+        })
+    };
+    for (ordinal, has_left) in [(0, false), (1, false), (0, true), (1, true)] {
+        let mut observation = copied(&[0, 1, 2]);
+        let chosen = recorded(&observation).unwrap();
+        observation.record = None;
+        let instance = facts(&mut observation, ordinal);
+        instance.stored.epoch = chosen.epoch;
+        instance.stored.settled = Some(chosen.clone());
+        instance.group.take_if(|_| has_left);
+        assert_eq!(recorded(&observation), Some(chosen), "{ordinal} {has_left}");
+        silence(&mut observation, 2);
+        assert_eq!(recorded(&observation), None);
+    }
+}
+
+#[test]
 fn one_copied_volume_beside_the_own_ones_is_only_cut_off() {
     let plan = decide(&copied(&[2]));
     let sent: Vec<_> =
