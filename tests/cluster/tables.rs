@@ -98,7 +98,11 @@ impl Table {
             let last = self.who(Out::Primary, &primary);
             last.iter().for_each(|pod| fault("freeze", NAMESPACE, pod));
             frozen.extend(last);
-            nobody_is_promoted();
+            if frozen.len() == self.pods.len() {
+                nobody_is_reached();
+            } else {
+                failover_is_blocked();
+            }
         }
         frozen.iter().for_each(|pod| fault("thaw", NAMESPACE, pod));
         wait_for_condition(300, &GROUP, "Ready", "True");
@@ -136,7 +140,7 @@ impl Table {
                 says("Available", "False", "ConfigurationQuorumLost");
                 assert!(read().is_ok(), "{:?}", read());
             }
-            Seen::Nobody => nobody_is_promoted(),
+            Seen::Nobody => failover_is_blocked(),
         }
     }
 }
@@ -168,17 +172,24 @@ fn is_blocked(writer: &Writer) {
     assert_eq!(writer.acknowledged(), before, "a row was acknowledged");
 }
 
-fn nobody_is_promoted() {
+fn failover_is_blocked() {
     says("FailoverBlocked", "True", "TooFewAnswers");
+    nobody_is_promoted(" sequence numbers seen");
+}
+
+/// Frozen pods still run. If none answers, Quorate cannot tell that from being cut off itself.
+fn nobody_is_reached() {
+    says("Available", "Unknown", "CannotConnect");
+    nobody_is_promoted("cannot reach any instance");
+}
+
+fn nobody_is_promoted(why: &str) {
     let before = epoch(&group());
     sleep(Duration::from_secs(30));
     let group = group();
     assert_eq!(epoch(&group), before, "{}", group["status"]);
     let told = group["status"].to_string();
-    assert!(
-        told.contains(" sequence numbers seen") && told.contains("unreachable since"),
-        "{told}"
-    );
+    assert!(told.contains(why) && told.contains("unreachable since"), "{told}");
 }
 
 #[test]
