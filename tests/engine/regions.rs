@@ -30,7 +30,7 @@ questions! { ABOUT_REGIONS;
         "`quorum_of_a_link_holds`; else nothing on two sites prevents two writers" => link_demands_its_partner;
     "Is FAILOVER within the following side accepted while the distributed group is asynchronous?" yes,
         "`asynchronous_side_fails_over`; else a stage, or a follower, does not survive its primary" => follower_fails_over;
-    "Does a forwarder that restarts while no side leads show its fork and `last_hardened_lsn`?" either,
+    "Does a forwarder, restarted while no side leads, show its fork and `last_hardened_lsn`?" either,
         "`disconnected_forwarder_shows_lsn`; else a person has to end a hand-over that such a \
          restart interrupts" => restarted_forwarder_shows_lsn;
 }
