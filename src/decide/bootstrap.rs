@@ -81,6 +81,11 @@ fn restored(observation: &Observation) -> Option<Plan> {
     let newest = |record: &&Election| (record.epoch, record.twin.as_ref().map(|twin| twin.serial));
     let settled =
         answers.iter().filter_map(|facts| facts.stored.settled.as_ref()).max_by_key(newest)?;
+    // A clone stores its first record before the others join, so it does not know the voters.
+    let silent = observation.wanted().filter(|(_, replica)| replica.facts().is_none());
+    if let Some(silent) = list(silent.map(|(name, _)| name)).filter(|_| settled.bootstrapping) {
+        return Some(waiting_for(&silent));
+    }
     let has_epoch =
         |name: &&ReplicaName| observation.facts(name).is_some_and(|facts| facts.stored.epoch > 0);
     let voices = settled.voters.iter().filter(has_epoch).count() as u32;
@@ -93,10 +98,7 @@ fn restored(observation: &Observation) -> Option<Plan> {
         };
         let starting = observation.wanted().filter(|(_, replica)| is_starting(replica));
         if let Some(starting) = list(starting.map(|(name, _)| name)) {
-            let message = format!(
-                "the group already exists on the volumes; waiting for {starting} to respond"
-            );
-            return Some(Plan::new(Reason::WaitingForPods, message).recheck(WATCH));
+            return Some(waiting_for(&starting));
         }
         let message = format!(
             "the status has no election record; {voices} of {need} instances needed to restore it \
@@ -116,6 +118,12 @@ fn restored(observation: &Observation) -> Option<Plan> {
         record.epoch
     );
     Some(Plan::new(Reason::RecordRestored, message).record(record).announce().recheck_now())
+}
+
+fn waiting_for(silent: &str) -> Plan {
+    let message =
+        format!("the group already exists on the volumes; waiting for {silent} to respond");
+    Plan::new(Reason::WaitingForPods, message).recheck(WATCH)
 }
 
 /// Handles a group that exists in SQL Server but was never recorded. The operator takes over its
@@ -141,10 +149,34 @@ fn found(observation: &Observation) -> Option<Plan> {
             return Some(Plan::new(Reason::PrimaryAdopted, message).record(record).recheck(POLL));
         }
     }
+    if let Some(first) = unfinished(observation) {
+        let message = format!("continuing to set up the group on {first}");
+        let record = Election::first(first.clone(), observation.at);
+        return Some(Plan::new(Reason::CreatingGroup, message).record(record).recheck_now());
+    }
     let message = "the instances have a group, but the status has no election record and no \
                    primary has a majority. To fix: start the missing replicas, or promote one \
                    manually";
     Some(Plan::new(Reason::TooFewAnswers, message).recheck(WATCH))
+}
+
+/// The first primary of a group that has nothing to lose: all of its replicas answer, and none has
+/// a database in it.
+fn unfinished(observation: &Observation) -> Option<&ReplicaName> {
+    let first = observation.group.first()?;
+    let mut configured = observation.member(first)?.members.keys();
+    let all_answer = configured.all(|name| observation.facts(name).is_some());
+    (all_answer && !observation.has_had_databases()).then_some(first)
+}
+
+/// Adds the voters that have joined to a first record that is older than their JOIN.
+pub fn count_members(view: &View<'_>) -> Option<Plan> {
+    let mut record = view.record.bootstrapping.then(|| view.record.clone())?;
+    let members = view.observation.members().map(|(name, ..)| name);
+    members.filter(|name| view.mode_of(name).votes()).for_each(|name| record.count(name));
+    let message = "recording the replicas that have already joined";
+    (record != *view.record)
+        .then(|| Plan::new(Reason::CreatingGroup, message).record(record).recheck_now())
 }
 
 /// Decides while the first primary is recorded but is not a member of the group yet.

@@ -36,16 +36,17 @@ fn cloned<'a>(observation: &Observation, record: &'a Election) -> Option<&'a Clo
     record.cloned.as_deref().filter(|cloned| cloned.to == observation.group.namespace)
 }
 
-/// The same for the records that the instances have, if the object has none.
-fn only_stored(observation: &Observation) -> impl Iterator<Item = &Cloned> {
-    let replicas = observation.replicas.values().filter(|_| observation.record.is_none());
-    replicas.filter_map(|replica| cloned(observation, replica.facts()?.stored.settled.as_ref()?))
+/// The records of this clone that the instances have, if the object has none.
+fn only_stored(observation: &Observation) -> impl Iterator<Item = (&Election, &Cloned)> {
+    let answers = observation.answers().filter(|_| observation.record.is_none());
+    let records = answers.filter_map(|facts| facts.stored.settled.as_ref());
+    records.filter_map(|record| Some((record, cloned(observation, record)?)))
 }
 
 /// Whether the twin is this group's, and not that of an original. `None`: no instance has told yet.
 pub fn owns_twin(observation: &Observation) -> Option<bool> {
     observation.members().next()?;
-    Some(has_own_member(observation) && !only_stored(observation).any(|cloned| cloned.ignores_twin))
+    Some(has_own_member(observation) && !only_stored(observation).any(|(_, it)| it.ignores_twin))
 }
 
 /// Takes the original's twin out of the spec, and the ids of its databases out of a status that
@@ -102,13 +103,8 @@ pub(super) fn plan(observation: &Observation, usual: fn(&Observation) -> Plan) -
 /// The record of an unfinished clone whose status was lost. An instance stores it before it drops
 /// the original's group.
 fn interrupted(observation: &Observation) -> Option<&Election> {
-    if observation.record.is_some() || has_own_member(observation) {
-        return None;
-    }
-    let stored = observation.answers().filter_map(|facts| facts.stored.settled.as_ref());
-    let own = stored.filter_map(|record| Some((record, cloned(observation, record)?)));
-    let (record, cloned) = own.max_by_key(|(record, _)| record.epoch)?;
-    (!cloned.copies.is_empty()).then_some(record)
+    let (record, cloned) = only_stored(observation).max_by_key(|(record, _)| record.epoch)?;
+    (!cloned.copies.is_empty() && !has_own_member(observation)).then_some(record)
 }
 
 fn resume(observation: &Observation, record: &Election, from: &str) -> Plan {

@@ -68,6 +68,9 @@ fn with_own_volumes(observation: &Observation) -> Plan {
         return setup::restore_access(observation, bootstrap::without_record(observation));
     };
     let view = diagnose::View { observation, record };
+    if let Some(plan) = bootstrap::count_members(&view) {
+        return plan;
+    }
     if view.newest_epoch() > record.epoch {
         return detect::raise_epoch(&view);
     }

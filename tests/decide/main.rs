@@ -4,6 +4,7 @@
 
 mod any;
 mod backup;
+mod bring_up;
 mod clones;
 mod counterexamples;
 mod effort;
