@@ -14,7 +14,7 @@ use super::{
 use crate::{
     decide::{
         Observation,
-        backup::{Reason, recoverable},
+        backup::{Reason, recoverable, restore},
         observation::{JobFacts, JobState, Reported, RestoreFailure},
     },
     k8s::{self, Kube, upgrade::JobView},
@@ -144,8 +144,10 @@ impl BackupObserver {
             && self.jobs.len() == JobKind::VARIANTS.len()
             && !self.has_job();
         let changed = self.jobs.values().map(|(_, at)| *at).fold(since, Instant::max);
-        // The source is down from its tail-log backup until the end of the Job is noticed.
-        self.pause = if observation.is_importing() {
+        // After a tail-log backup or a disaster, clients wait until the end of the Job is noticed.
+        let runs =
+            matches!(self.jobs.get(&JobKind::Restore), Some((Some((_, JobState::Runs(_))), _)));
+        self.pause = if observation.is_importing() || runs && restore::is_new(observation) {
             SOON.0
         } else if is_calm {
             SELDOM

@@ -186,6 +186,18 @@ pub(super) fn steps(observation: &Observation) -> Vec<Step> {
     .collect()
 }
 
+/// Starts the Job of a new group while its replicas still join, because copies need no group. With
+/// a twin, what to restore depends on which side leads.
+pub fn start_early(observation: &Observation) -> Option<Step> {
+    let group = &observation.group;
+    let is_due = is_new(observation)
+        && !observation.has_had_databases()
+        && group.twin.is_none()
+        && !group.failover_only
+        && !awaits_certificates(observation);
+    restore_step(observation).filter(|step| is_due && matches!(step, Step::StartJob(_)))
+}
+
 fn import_step(observation: &Observation) -> Option<Step> {
     let is_over = |job: &Job| {
         jobs::outcome(observation, job).is_some()

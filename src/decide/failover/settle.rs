@@ -5,6 +5,7 @@ use super::{detect, opening};
 use crate::{
     decide::{
         Election, Plan, Reason, Step,
+        backup::restore,
         diagnose::{View, list},
         maintain::{databases, fence, housekeeping, membership, rejoin, routing, setup},
         timing::{POLL, VOTER_TIMEOUT},
@@ -40,6 +41,7 @@ pub fn settle(view: &View<'_>) -> Plan {
     let mut steps = rejoin::steps(view, databases::may_be_followed(view));
     steps.extend(setup::exchange(view.observation));
     steps.extend(membership::joins(view, &mut next));
+    steps.extend(restore::start_early(view.observation));
     let first = if next == *record { vec![] } else { vec![Step::Record(Box::new(next))] };
     Plan::new(Reason::Settling, message).wave(first).wave(steps).recheck(POLL)
 }

@@ -161,6 +161,9 @@ async fn after_a_disaster_all_replicas_are_restored_at_once_and_none_is_seeded()
     stage.pass(seconds(60)).await;
     burn(&stage).await;
     stage.change(|spec| spec["restoreFrom"] = json!({ "pointInTime": moment }));
+    let has_job = |stage: &Stage| !stage.plane.api.all("jobs", "shop").is_empty();
+    stage.until("the Job", seconds(120), has_job).await;
+    stage.check(stage.election()["state"] == "Elected", "it does not wait for the joins");
     stage.becomes_ready().await;
     for pod in stage.replicas() {
         assert_eq!(stage.rows_of(&pod).await, rows);
