@@ -144,12 +144,13 @@ impl Label {
     }
 }
 
-/// Other tasks run meanwhile, because a gigabyte takes seconds.
+/// Other tasks run meanwhile, because a gigabyte takes seconds. Without SHA instructions, `ring`
+/// is much faster than `sha2`.
 pub async fn checksum(bytes: &[u8]) -> [u8; 32] {
-    let mut sum = Sha256::new();
+    let mut sum = ring::digest::Context::new(&ring::digest::SHA256);
     for chunk in bytes.chunks(1 << 20) {
         sum.update(chunk);
         tokio::task::yield_now().await;
     }
-    sum.finalize().into()
+    sum.finish().as_ref().try_into().unwrap_or_default()
 }
