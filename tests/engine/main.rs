@@ -153,7 +153,7 @@ fn with_addresses() -> bool {
     let authorities = env::temp_dir().join(format!("quorate-engine-{}.pem", std::process::id()));
     fs::write(&authorities, given.authorities).unwrap();
     let asked = Command::new(env::current_exe().unwrap())
-        .arg("at rest")
+        .arg("sequence number at rest")
         .env("QUORATE_ENGINE", given.addresses.join(","))
         .env("QUORATE_ENGINE_PASSWORD", given.password)
         .env("QUORATE_ENGINE_CA", &authorities)

@@ -1,8 +1,8 @@
 //! Random histories. A group gets random faults while clients write. Then all faults end, and
 //! everything has to be well again.
 //!
-//! One seed is one history. `QUORATE_SEED=123 cargo test --test stories histories` plays a single
-//! one, and `QUORATE_LONG=1` plays many more of them.
+//! One seed is one history. `QUORATE_SEED=123 cargo test --test stories histories::part_` plays a
+//! single one, and `QUORATE_LONG=1` plays many more of them.
 
 use crate::{
     stage::{Setup, Stage, ends::BRING_UP, in_a_world_of_its_own, is_long},
@@ -278,7 +278,8 @@ fn play(seed: u64) {
     let told = std::panic::catch_unwind(AssertUnwindSafe(|| in_a_world_of_its_own(history(seed))));
     if let Err(panic) = told {
         eprintln!(
-            "seed {seed}; to replay: QUORATE_SEED={seed} cargo test --test stories histories"
+            "seed {seed}; to replay: QUORATE_SEED={seed} cargo test --test stories \
+             histories::part_"
         );
         std::panic::resume_unwind(panic);
     }
