@@ -80,6 +80,8 @@ async fn one_manifest_makes_a_group_on_the_first_day_and_again_from_its_bucket_a
     let (moment, early) = write(&stage, 1).await;
     beside(&stage, moment);
     stage.until("a second database", seconds(180), has_arrived).await;
+    // Otherwise the restore may be over before the replicas have joined.
+    stage.host.faults().set(|switches| switches.restores_take = (seconds(2), seconds(2)));
     for life in 2..4 {
         let (primary, client) = (stage.primary(), stage.client(life, SELDOM));
         assert!(stage.kill(&primary));
