@@ -5,8 +5,11 @@
 //! numbers. It promotes a replica with the highest number and takes the others OFFLINE. Then it
 //! opens the endpoints again and makes the others follow.
 
-use super::histories::History;
-use standin::{ddl::GroupStatement, group::roles::Role};
+use super::{cluster::DATABASE, histories::History};
+use standin::{
+    ddl::{GroupStatement, HadrStatement},
+    group::roles::Role,
+};
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -185,6 +188,24 @@ impl History {
             self.followers.insert(before);
         }
         Ok(())
+    }
+
+    /// Makes the replicas that still do not follow leave the group and join it again, as Quorate
+    /// does in the end. Nothing else helps one that has promised a higher number than the primary's.
+    pub async fn join_again(&mut self) {
+        for name in self.answering() {
+            if name == self.primary || self.follows(&name) {
+                continue;
+            }
+            self.lines.push(format!("{name} joins again"));
+            self.open(&name);
+            self.cluster.statement(&name, GroupStatement::Drop).await.unwrap();
+            self.cluster.join(&name).await.unwrap();
+            self.cluster.statement(&name, GroupStatement::GrantCreateAnyDatabase).await.unwrap();
+            // A former primary keeps what it had alone until it is resumed.
+            sleep(Duration::from_secs(5)).await;
+            let _ = self.cluster.running[&name].execute_hadr(DATABASE, HadrStatement::Resume).await;
+        }
     }
 
     async fn bring_back(&mut self, answering: &[String]) {

@@ -174,8 +174,18 @@ async fn history(
 }
 
 impl History {
+    async fn is_writable_after_a_minute(&mut self) -> Result<bool, String> {
+        let before = self.acknowledged.len();
+        for _ in 0..60 {
+            sleep(Duration::from_secs(1)).await;
+            self.drive().await?;
+        }
+        self.writes().await?;
+        Ok(self.acknowledged.len() > before)
+    }
+
     /// Ends all faults. Within a minute there has to be a primary that has every acknowledged write
-    /// and accepts another one.
+    /// and accepts another one. Where a promise may keep a replica away, it has a second minute.
     async fn calm(mut self) -> Result<(), String> {
         self.lines.push("faults stop".into());
         self.faults = false;
@@ -188,13 +198,14 @@ impl History {
                 self.cluster.start(&name).await;
             }
         }
-        let before = self.acknowledged.len();
-        for _ in 0..60 {
-            sleep(Duration::from_secs(1)).await;
-            self.drive().await?;
+        let mut is_writable = self.is_writable_after_a_minute().await?;
+        let has_promises =
+            self.cluster.switches.failover == FailoverEngine::MajorityBeforePromotion;
+        if !is_writable && has_promises && self.routed.contains(&self.primary) {
+            self.join_again().await;
+            is_writable = self.is_writable_after_a_minute().await?;
         }
-        self.writes().await?;
-        if self.acknowledged.len() == before {
+        if !is_writable {
             return Err(format!(
                 "nobody writes at the end\n{}\n{}",
                 self.lines.join("\n"),
