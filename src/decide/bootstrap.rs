@@ -25,29 +25,7 @@ pub fn without_record(observation: &Observation) -> Plan {
     {
         return Plan::new(reason, message).wave(steps).recheck(WATCH);
     }
-    let silent = observation.wanted().filter(|(_, replica)| replica.facts().is_none());
-    // One trouble is enough for a sentence, because the others are usually alike. The status names
-    // that of each replica.
-    let mut is_reported = false;
-    let waiting =
-        silent.map(|(name, replica)| match (replica.pod.trouble.as_str(), &replica.probe) {
-            ("", Probe::Silent { unasked: Some(Unasked::Certificate), .. }) => {
-                format!("{name} (runs with a certificate that Quorate rejects)")
-            }
-            ("", Probe::Silent { why, .. })
-                if replica.pod.running && observation.silence(replica) >= FIRST_START =>
-            {
-                format!(
-                    "{name} (running, but port 1433 is unreachable: {why}; check its log and that \
-                     NetworkPolicies admit the operator)"
-                )
-            }
-            (trouble, _) if trouble.is_empty() || std::mem::replace(&mut is_reported, true) => {
-                name.to_string()
-            }
-            (trouble, _) => format!("{name} ({trouble})"),
-        });
-    if let Some(waiting) = list(waiting) {
+    if let Some(waiting) = silent(observation) {
         let failing = observation
             .failing
             .iter()
@@ -74,6 +52,33 @@ pub fn without_record(observation: &Observation) -> Plan {
     }
 }
 
+/// Lists the replicas that do not answer, with the cause where it is known.
+pub fn silent(observation: &Observation) -> Option<String> {
+    let silent = observation.wanted().filter(|(_, replica)| replica.facts().is_none());
+    // One trouble is enough for a sentence, because the others are usually alike. The status names
+    // that of each replica.
+    let mut is_reported = false;
+    let waiting =
+        silent.map(|(name, replica)| match (replica.pod.trouble.as_str(), &replica.probe) {
+            ("", Probe::Silent { unasked: Some(Unasked::Certificate), .. }) => {
+                format!("{name} (runs with a certificate that Quorate rejects)")
+            }
+            ("", Probe::Silent { why, .. })
+                if replica.pod.running && observation.silence(replica) >= FIRST_START =>
+            {
+                format!(
+                    "{name} (running, but port 1433 is unreachable: {why}; check its log and that \
+                     NetworkPolicies admit the operator)"
+                )
+            }
+            (trouble, _) if trouble.is_empty() || std::mem::replace(&mut is_reported, true) => {
+                name.to_string()
+            }
+            (trouble, _) => format!("{name} ({trouble})"),
+        });
+    list(waiting)
+}
+
 /// Restores the record from the instances, if enough of them answer and one has stored a settled
 /// election.
 fn restored(observation: &Observation) -> Option<Plan> {
@@ -82,9 +87,11 @@ fn restored(observation: &Observation) -> Option<Plan> {
     let settled =
         answers.iter().filter_map(|facts| facts.stored.settled.as_ref()).max_by_key(newest)?;
     // A clone stores its first record before the others join, so it does not know the voters.
-    let silent = observation.wanted().filter(|(_, replica)| replica.facts().is_none());
-    if let Some(silent) = list(silent.map(|(name, _)| name)).filter(|_| settled.bootstrapping) {
-        return Some(waiting_for(&silent));
+    if let Some(silent) = silent(observation).filter(|_| settled.bootstrapping) {
+        return Some(match setup::refused(observation) {
+            Some((reason, message)) => Plan::new(reason, message).recheck(WATCH),
+            None => waiting_for(&silent),
+        });
     }
     let has_epoch =
         |name: &&ReplicaName| observation.facts(name).is_some_and(|facts| facts.stored.epoch > 0);
@@ -166,7 +173,10 @@ fn unfinished(observation: &Observation) -> Option<&ReplicaName> {
     let first = observation.group.first()?;
     let mut configured = observation.member(first)?.members.keys();
     let all_answer = configured.all(|name| observation.facts(name).is_some());
-    (all_answer && !observation.has_had_databases()).then_some(first)
+    // An instance that has just started may not list the group's databases yet.
+    let mut databases = observation.answers().flat_map(|facts| facts.databases.values());
+    let has_data = observation.has_had_databases() || databases.any(|it| it.in_group);
+    (all_answer && !has_data).then_some(first)
 }
 
 /// Adds the voters that have joined to a first record that is older than their JOIN.

@@ -6,7 +6,7 @@
 //! copied instance takes part in an election.
 
 use super::{
-    Election, Observation, Plan, Reason, Step,
+    Election, Observation, Plan, Reason, Step, bootstrap,
     diagnose::{View, list},
     failover::{
         gate::{self, Evidence, Preferences, Verdict},
@@ -154,11 +154,7 @@ fn wait_for_all(observation: &Observation, from: &str) -> Option<Plan> {
     if let Some((reason, message)) = setup::refused(observation) {
         return Some(Plan::new(reason, message).recheck(WATCH));
     }
-    let silent = observation.wanted().filter(|(_, replica)| replica.facts().is_none());
-    let silent = list(silent.map(|(name, replica)| match replica.pod.trouble.as_str() {
-        "" => name.to_string(),
-        trouble => format!("{name} ({trouble})"),
-    }))?;
+    let silent = bootstrap::silent(observation)?;
     Some(working(from, &format!("waiting for {silent} to respond")).recheck(WATCH))
 }
 

@@ -2,8 +2,9 @@
 
 use super::{
     three::{A, B, C},
-    world::{World, group},
+    world::{World, group, name},
 };
+use quorate_policy::decide::{Reason, decide, observation::Probe};
 
 /// The group after each pass between CREATE AVAILABILITY GROUP and the settled election, without
 /// its status. `is_clone`: the instances have stored the first record.
@@ -57,4 +58,33 @@ fn a_silent_replica_is_awaited_because_it_may_know_more() {
             assert_eq!(world.record, None);
         }
     }
+}
+
+#[test]
+fn the_wait_for_a_replica_names_the_trouble_of_its_pod() {
+    for mut world in interrupted(true) {
+        world.kill(C);
+        let mut observation = world.observe();
+        observation.replicas.get_mut(&name(C)).unwrap().pod.trouble = "Unschedulable".into();
+        let message = decide(&observation).message;
+        assert!(message.contains(&format!("{C} (Unschedulable)")), "{message}");
+    }
+}
+
+#[test]
+fn a_group_is_not_taken_for_new_while_only_sys_databases_shows_its_data() {
+    let mut world = World::new(group(3, false));
+    world.healthy();
+    world.record = None;
+    for replica in [A, B, C] {
+        world.instance(replica).settled = None;
+        world.restart(replica);
+    }
+    let mut observation = world.observe();
+    observation.known_databases.clear();
+    for replica in observation.replicas.values_mut() {
+        let Probe::Answered(facts) = &mut replica.probe else { panic!("it is silent") };
+        facts.group.as_mut().unwrap().databases.clear();
+    }
+    assert_eq!(decide(&observation).reason, Reason::TooFewAnswers);
 }
