@@ -145,8 +145,8 @@ impl BackupObserver {
             && !self.has_job();
         let changed = self.jobs.values().map(|(_, at)| *at).fold(since, Instant::max);
         // After a tail-log backup or a disaster, clients wait until the end of the Job is noticed.
-        let runs =
-            matches!(self.jobs.get(&JobKind::Restore), Some((Some((_, JobState::Runs(_))), _)));
+        let job = self.jobs.get(&JobKind::Restore);
+        let runs = matches!(job, Some((Some((_, JobState::Runs(why))), _)) if why.is_empty());
         self.pause = if observation.is_importing() || runs && restore::is_new(observation) {
             SOON.0
         } else if is_calm {

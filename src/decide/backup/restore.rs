@@ -195,7 +195,7 @@ pub fn start_early(observation: &Observation) -> Option<Step> {
         && group.twin.is_none()
         && !group.failover_only
         && !awaits_certificates(observation);
-    restore_step(observation).filter(|step| is_due && matches!(step, Step::StartJob(_)))
+    is_due.then(|| restore_step(observation))?.filter(|step| matches!(step, Step::StartJob(_)))
 }
 
 fn import_step(observation: &Observation) -> Option<Step> {
