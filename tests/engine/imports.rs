@@ -24,6 +24,9 @@ questions! { ABOUT_IMPORTS;
             => log_is_repeated;
     "Is a restored database added under another name than it was backed up with?" yes,
         "`kubectl quorate import` renames it last" => renamed_is_added;
+    "Does a replica join its group while it restores another database?" yes,
+        "`start_early` in `src/decide/backup/restore.rs`; else the restore has to wait for the joins"
+            => joins_during_restore;
 }
 
 const FULL: &str = "/exchange/more.bak";
@@ -152,4 +155,24 @@ async fn renamed_is_added(instances: &Instances) -> Found {
     let add = format!("ALTER DATABASE [early] MODIFY NAME = [more]; {ADD}");
     let error = instances.person(0, &add).await.err();
     yes_or_no(error.is_none(), error.map_or("no error".into(), said))
+}
+
+async fn joins_during_restore(instances: &Instances) -> Found {
+    fill(instances, SHOP).await?;
+    let backup = "BACKUP DATABASE [shop] TO DISK = N'shop.bak' WITH FORMAT, COPY_ONLY;";
+    instances.aside(2, backup).await.map_err(said)?;
+    instances.person(2, "DROP AVAILABILITY GROUP [orders];").await.map_err(said)?;
+    let restore = format!("RESTORE DATABASE [more] FROM DISK = N'shop.bak' WITH {BESIDE};");
+    let running = "SELECT COUNT(*) FROM sys.dm_exec_requests AS q WHERE q.percent_complete > 0;";
+    let join = async {
+        until_any(instances, 2, running).await?;
+        let joined = instances.join(2, true).await;
+        if instances.count(2, running).await? == 0 {
+            return Err("the restore ended before the JOIN did".to_owned());
+        }
+        Ok(joined)
+    };
+    let (restored, joined) = tokio::join!(instances.aside(2, &restore), join);
+    let error = joined?.err().or(restored.err().map(said));
+    yes_or_no(error.is_none(), error.unwrap_or("no error".into()))
 }
