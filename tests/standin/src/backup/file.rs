@@ -8,8 +8,8 @@ use super::chain::{Chain, Lsn};
 use crate::clock;
 use bytes::{Buf, Bytes};
 use jiff::tz::TimeZone;
+use ring::digest::{Context, SHA256, digest};
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 use uuid::Uuid;
 
 const MAGIC: &[u8] = b"STANDIN BACKUP 1";
@@ -128,7 +128,7 @@ pub struct Label {
 impl Label {
     pub fn write(&self) -> serde_json::Result<Bytes> {
         let text = serde_json::to_vec(self)?;
-        Ok([MAGIC, &(text.len() as u64).to_be_bytes(), &text, &Sha256::digest(&text)]
+        Ok([MAGIC, &(text.len() as u64).to_be_bytes(), &text, digest(&SHA256, &text).as_ref()]
             .concat()
             .into())
     }
@@ -139,15 +139,14 @@ impl Label {
         let mut rest = bytes.strip_prefix(MAGIC)?;
         let length = usize::try_from(rest.try_get_u64().ok()?).ok()?;
         let (text, rest) = rest.split_at_checked(length)?;
-        let rest = rest.strip_prefix(&<[u8; 32]>::from(Sha256::digest(text)))?;
+        let rest = rest.strip_prefix(digest(&SHA256, text).as_ref())?;
         Some((serde_json::from_slice(text).ok()?, bytes.len() - rest.len()))
     }
 }
 
-/// Other tasks run meanwhile, because a gigabyte takes seconds. Without SHA instructions, `ring`
-/// is much faster than `sha2`.
+/// Other tasks run meanwhile, because a gigabyte takes seconds.
 pub async fn checksum(bytes: &[u8]) -> [u8; 32] {
-    let mut sum = ring::digest::Context::new(&ring::digest::SHA256);
+    let mut sum = Context::new(&SHA256);
     for chunk in bytes.chunks(1 << 20) {
         sum.update(chunk);
         tokio::task::yield_now().await;
