@@ -216,15 +216,21 @@ impl History {
     }
 }
 
-async fn run(
-    seed: u64,
-    engine: FailoverEngine,
-    modes: &[&'static str],
-    commit_quorum: i64,
-    driver: Driver,
-) {
-    if let Err(story) = history(seed, engine, modes, commit_quorum, driver).await {
-        panic!("replay with QUORATE_SEED={seed}: {story}");
+/// Plays a history in a runtime of its own. Otherwise its instances would keep running beside those
+/// of all later histories.
+fn play<T>(history: impl Future<Output = T>) -> T {
+    let mut runtime = tokio::runtime::Builder::new_current_thread();
+    runtime.enable_time().start_paused(true).build().unwrap().block_on(history)
+}
+
+fn nothing_is_lost(usual_seeds: u64, modes: &[&'static str], commit_quorum: i64) {
+    for seed in seeds(usual_seeds) {
+        for engine in FailoverEngine::ALL {
+            let history = history(seed, engine, modes, commit_quorum, Driver::KeepsTheRules);
+            if let Err(story) = play(history) {
+                panic!("replay with QUORATE_SEED={seed}: {story}");
+            }
+        }
     }
 }
 
@@ -236,61 +242,35 @@ fn seeds(normal: u64) -> std::ops::Range<u64> {
     }
 }
 
-#[tokio::test(start_paused = true)]
-async fn nothing_acknowledged_is_lost_with_three_synchronous_replicas() {
-    for seed in seeds(15) {
-        for engine in FailoverEngine::ALL {
-            run(seed, engine, &[SYNC, SYNC, SYNC], 1, Driver::KeepsTheRules).await;
-        }
-    }
+#[test]
+fn nothing_acknowledged_is_lost_with_three_synchronous_replicas() {
+    nothing_is_lost(15, &[SYNC, SYNC, SYNC], 1);
 }
 
-#[tokio::test(start_paused = true)]
-async fn nothing_acknowledged_is_lost_without_a_commit_quorum() {
-    for seed in seeds(10) {
-        for engine in FailoverEngine::ALL {
-            run(seed, engine, &[SYNC, SYNC, SYNC], 0, Driver::KeepsTheRules).await;
-        }
-    }
+#[test]
+fn nothing_acknowledged_is_lost_without_a_commit_quorum() {
+    nothing_is_lost(10, &[SYNC, SYNC, SYNC], 0);
 }
 
-#[tokio::test(start_paused = true)]
-async fn nothing_acknowledged_is_lost_beside_a_configuration_only_replica() {
-    for seed in seeds(10) {
-        for engine in FailoverEngine::ALL {
-            run(seed, engine, &[SYNC, SYNC, WITNESS], 0, Driver::KeepsTheRules).await;
-        }
-    }
+#[test]
+fn nothing_acknowledged_is_lost_beside_a_configuration_only_replica() {
+    nothing_is_lost(10, &[SYNC, SYNC, WITNESS], 0);
 }
 
-#[tokio::test(start_paused = true)]
-async fn nothing_acknowledged_is_lost_with_a_commit_quorum_of_two() {
-    for seed in seeds(5) {
-        for engine in FailoverEngine::ALL {
-            run(seed, engine, &[SYNC, SYNC, SYNC], 2, Driver::KeepsTheRules).await;
-        }
-    }
+#[test]
+fn nothing_acknowledged_is_lost_with_a_commit_quorum_of_two() {
+    nothing_is_lost(5, &[SYNC, SYNC, SYNC], 2);
 }
 
-#[tokio::test(start_paused = true)]
-async fn nothing_acknowledged_is_lost_with_five_synchronous_replicas() {
-    for seed in seeds(3) {
-        for engine in FailoverEngine::ALL {
-            run(seed, engine, &[SYNC; 5], 2, Driver::KeepsTheRules).await;
-        }
-    }
+#[test]
+fn nothing_acknowledged_is_lost_with_five_synchronous_replicas() {
+    nothing_is_lost(3, &[SYNC; 5], 2);
 }
 
 /// Whether a broken driver loses an acknowledged write with one of the seeds.
 fn caught(driver: Driver) -> bool {
     (0..200).any(|seed| {
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .enable_time()
-            .start_paused(true)
-            .build()
-            .unwrap();
-        let story =
-            runtime.block_on(history(seed, FailoverEngine::Local, &[SYNC, SYNC, SYNC], 0, driver));
+        let story = play(history(seed, FailoverEngine::Local, &[SYNC, SYNC, SYNC], 0, driver));
         story.is_err_and(|story| story.contains("LOST"))
     })
 }
