@@ -197,15 +197,25 @@ impl History {
             if name == self.primary || self.follows(&name) {
                 continue;
             }
-            self.lines.push(format!("{name} joins again"));
-            self.open(&name);
-            self.cluster.statement(&name, GroupStatement::Drop).await.unwrap();
-            self.cluster.join(&name).await.unwrap();
-            self.cluster.statement(&name, GroupStatement::GrantCreateAnyDatabase).await.unwrap();
-            // A former primary keeps what it had alone until it is resumed.
-            sleep(Duration::from_secs(5)).await;
-            let _ = self.cluster.running[&name].execute_hadr(DATABASE, HadrStatement::Resume).await;
+            self.leave_and_join(&name).await;
         }
+    }
+
+    async fn leave_and_join(&mut self, name: &str) {
+        self.lines.push(format!("{name} joins again"));
+        self.cluster.statement(name, GroupStatement::Drop).await.unwrap();
+        self.open(name);
+        self.cluster.join(name).await.unwrap();
+        self.cluster.statement(name, GroupStatement::GrantCreateAnyDatabase).await.unwrap();
+        // A former primary keeps what it had alone until it is resumed.
+        sleep(Duration::from_secs(5)).await;
+        let _ = self.cluster.running[name].execute_hadr(DATABASE, HadrStatement::Resume).await;
+    }
+
+    /// Whether a replica was promoted more often than the primary, in elections that nobody joined.
+    /// If it connected, the primary would give up its role to a replica that lacks commits.
+    fn would_depose(&self, name: &str) -> bool {
+        self.cluster.number(name) >> 32 > self.cluster.number(&self.primary) >> 32
     }
 
     async fn bring_back(&mut self, answering: &[String]) {
@@ -221,6 +231,11 @@ impl History {
                     }
                 }
                 Some(Role::Secondary) if remembers => self.open(name),
+                Some(Role::Resolving) if self.would_depose(name) => {
+                    if !self.faults {
+                        self.leave_and_join(name).await;
+                    }
+                }
                 Some(Role::Resolving) => {
                     self.open(name);
                     let _ = self.cluster.statement(name, GroupStatement::SetRoleSecondary).await;
