@@ -7,12 +7,12 @@ use super::world::{Copy, Fate, World, group};
 use quorate_policy::decide::{Election, Reason, Step, observation::Diagnosis};
 use standin::faults::FailoverEngine;
 use std::{
-    collections::{HashSet, VecDeque, hash_map::DefaultHasher},
+    collections::{HashSet, VecDeque},
     fmt::{self, Write as _},
-    hash::{Hash, Hasher},
     sync::Arc,
     time::Duration,
 };
+use twox_hash::XxHash3_128;
 
 /// How often each event may still happen on one path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -53,29 +53,18 @@ struct State {
     path: Arc<Path>,
 }
 
-/// Hashes the text that is written to it.
-struct Digest(DefaultHasher, DefaultHasher);
-
-impl fmt::Write for Digest {
-    fn write_str(&mut self, text: &str) -> fmt::Result {
-        text.hash(&mut self.0);
-        (text, 7).hash(&mut self.1);
-        Ok(())
-    }
-}
-
 impl State {
     /// Identifies a state by everything that decides what may follow it. Ages count only as
     /// precisely as the rules ask for them.
     fn key(&self) -> u128 {
-        let mut digest = Digest(DefaultHasher::new(), DefaultHasher::new());
+        let mut text = String::new();
         let world = &self.world;
-        let _ = write!(digest, "{:?}{:?}{:?}", self.left, world.acknowledged, world.cuts);
-        let _ = write!(digest, "{:?}{:?}", world.open, world.clients);
+        let _ = write!(text, "{:?}{:?}{:?}", self.left, world.acknowledged, world.cuts);
+        let _ = write!(text, "{:?}{:?}", world.open, world.clients);
         for step in &world.mail {
             let _ = match step {
-                Step::Record(record) => write!(digest, "{:?}", timeless(record)),
-                other => write!(digest, "{other:?}"),
+                Step::Record(record) => write!(text, "{:?}", timeless(record)),
+                other => write!(text, "{other:?}"),
             };
         }
         for instance in world.instances.values() {
@@ -88,17 +77,17 @@ impl State {
                 .as_ref()
                 .map(|copy| Copy { proposed: Duration::ZERO, ..copy.clone() });
             let _ = write!(
-                digest,
+                text,
                 "{:?}{copy:?}",
                 (instance.up, instance.unreachable, instance.diagnosis, &instance.partners)
             );
             let _ = write!(
-                digest,
+                text,
                 "{:?}",
                 (instance.stopped, &instance.session, instance.pending.is_some(), ended)
             );
             let _ = write!(
-                digest,
+                text,
                 "{:?}{:?}",
                 (
                     instance.epoch,
@@ -114,8 +103,8 @@ impl State {
             );
         }
         let record = world.record.as_ref().map(timeless);
-        let _ = write!(digest, "{record:?}{:?}{:?}", world.ages(), world.routed.read_write);
-        u128::from(digest.0.finish()) << 64 | u128::from(digest.1.finish())
+        let _ = write!(text, "{record:?}{:?}{:?}", world.ages(), world.routed.read_write);
+        XxHash3_128::oneshot(text.as_bytes())
     }
 
     fn next(&self, what: String, change: impl FnOnce(&mut Self)) -> Self {

@@ -31,6 +31,10 @@ use quorate_policy::{
 use std::{collections::BTreeSet, time::Duration};
 use world::{Fate, World, group, name};
 
+/// The searches copy the whole model for every state, so they use a faster allocator.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn three() -> World {
     let mut world = World::new(group(3, false));
     world.healthy();
