@@ -215,7 +215,8 @@ impl History {
     /// Whether a replica was promoted more often than the primary, in elections that nobody joined.
     /// If it connected, the primary would give up its role to a replica that lacks commits.
     fn would_depose(&self, name: &str) -> bool {
-        self.cluster.number(name) >> 32 > self.cluster.number(&self.primary) >> 32
+        let promotions = |name| self.cluster.number(name) >> 32;
+        self.driver != Driver::IgnoresNumbers && promotions(name) > promotions(&self.primary)
     }
 
     async fn bring_back(&mut self, answering: &[String]) {
