@@ -2,7 +2,7 @@
 //! everything has to be well again.
 //!
 //! One seed is one history. `QUORATE_SEED=123 cargo test --test stories histories::part_` plays a
-//! single one, and `QUORATE_LONG=1` plays many more of them.
+//! single one, `QUORATE_SEED=100..200` a range, and `QUORATE_LONG=1` many more than usual.
 
 use crate::{
     stage::{Setup, Stage, ends::BRING_UP, in_a_world_of_its_own, is_long},
@@ -13,7 +13,7 @@ use crate::{
 };
 use serde_json::json;
 use standin::faults::{FailoverEngine, Switches};
-use std::{panic::AssertUnwindSafe, time::Duration};
+use std::{ops::Range, panic::catch_unwind, time::Duration};
 
 /// The number of histories in a normal run.
 const USUAL: u64 = 24;
@@ -275,33 +275,39 @@ async fn history(seed: u64) {
 }
 
 fn play(seed: u64) {
-    let told = std::panic::catch_unwind(AssertUnwindSafe(|| in_a_world_of_its_own(history(seed))));
-    if let Err(panic) = told {
-        eprintln!(
-            "seed {seed}; to replay: QUORATE_SEED={seed} cargo test --test stories \
-             histories::part_"
-        );
-        std::panic::resume_unwind(panic);
+    in_a_world_of_its_own(history(seed));
+}
+
+/// The seeds of this run.
+fn seeds() -> Range<u64> {
+    let Ok(chosen) = std::env::var("QUORATE_SEED") else {
+        return 0..if is_long() { LONG } else { USUAL };
+    };
+    let number = |text: &str| text.parse::<u64>().expect("QUORATE_SEED is like 123 or 100..200");
+    match chosen.split_once("..") {
+        Some((first, end)) => number(first)..number(end),
+        None => number(&chosen)..number(&chosen) + 1,
     }
 }
 
+/// Plays all histories of a part, also those after one that fails.
 fn part(part: u64) {
-    let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
-    if let Some(seed) = number("QUORATE_SEED") {
-        if seed % PARTS == part {
-            play(seed);
-        }
-        return;
-    }
-    let count = if is_long() { LONG } else { USUAL };
-    for seed in (0..count).filter(|seed| seed % PARTS == part) {
-        play(seed);
-    }
+    let own = seeds().filter(|seed| seed % PARTS == part);
+    let failed: Vec<_> = own.filter(|seed| catch_unwind(|| play(*seed)).is_err()).collect();
+    assert!(
+        failed.is_empty(),
+        "seeds {failed:?}; to replay one: QUORATE_SEED=N cargo test --test stories histories::part_"
+    );
 }
 
 #[test]
 fn a_new_database_that_a_secondary_reports_before_the_primary_is_not_called_removed() {
     play(102);
+}
+
+#[test]
+fn a_history_does_not_end_on_a_status_from_before_its_last_fault() {
+    [455, 659, 1_153].into_iter().for_each(play);
 }
 
 #[test]

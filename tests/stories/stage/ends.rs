@@ -1,12 +1,14 @@
 //! How a story ends: the group is Ready in time and at rest, and the tables match the ledger.
 
 use super::{Stage, clients::Writer, ledger::Told};
-use std::{collections::BTreeSet, time::Duration};
+use std::{cell::Cell, collections::BTreeSet, time::Duration};
 
 /// The longest time until a new group is Ready.
 pub const BRING_UP: Duration = Duration::from_secs(120);
 /// How long the operator's own last writes need to come back through its watches.
 const ECHO: Duration = Duration::from_secs(10);
+/// How long the status of a group with fast instances may still say Ready after a fault.
+const NOTICED: Duration = Duration::from_secs(5);
 /// The longest time until a replica of a Ready group can be read.
 const READABLE: Duration = Duration::from_secs(60);
 /// How long a group at rest must not write anything.
@@ -20,11 +22,28 @@ impl Stage {
     /// Waits until the group is Ready. Operators whose process has ended are started again, as
     /// Kubernetes does with pods.
     pub async fn becomes_ready_within(&self, bound: Duration) -> Duration {
-        self.until("ready", bound, |stage| {
-            stage.restart_ended();
-            stage.is_ready() && stage.primary() == stage.routed()
+        self.until("ready", bound, Self::is_ready_and_routed).await
+    }
+
+    fn is_ready_and_routed(&self) -> bool {
+        self.restart_ended();
+        self.is_ready() && self.primary() == self.routed()
+    }
+
+    /// Waits until the group is Ready and stays so. Right after a fault, Ready may rest on probes
+    /// from before it, and a statement may still wait for its turn at a slow instance.
+    async fn stays_ready_within(&self, bound: Duration) {
+        let switches = self.host.faults().get();
+        let steady = NOTICED + 4 * (switches.looks_take.1 + switches.role_statements_take.1);
+        let not_ready_at = Cell::new(self.plane.clock.elapsed());
+        self.until("ready, and staying so", bound + steady, |stage| {
+            let now = stage.plane.clock.elapsed();
+            if !stage.is_ready_and_routed() {
+                not_ready_at.set(now);
+            }
+            now - not_ready_at.get() >= steady
         })
-        .await
+        .await;
     }
 
     /// Whether the group has two replicas, no third voter and commit quorum 0. Then the operator
@@ -116,8 +135,7 @@ impl Stage {
                 })
         };
         let took = self.until("an operator leads, every request is answered", bound, settled).await;
-        self.pass(Duration::from_secs(2)).await;
-        self.becomes_ready_within(bound - took).await;
+        self.stays_ready_within(bound - took).await;
         if !writers.is_empty() {
             let before = self.ledger.acknowledged();
             let more = |stage: &Self| stage.ledger.acknowledged() > before;
