@@ -154,6 +154,27 @@ fn an_equal_number_from_an_election_that_nobody_joined_elects_nobody() {
     is_acknowledged(&mut world, C, 2);
 }
 
+/// As in counterexample 6, but A has raised its number further than the primary that came after it.
+/// That primary restarts before A has joined it.
+#[test]
+fn a_higher_number_from_elections_that_nobody_joined_does_not_block_the_others() {
+    let mut world = three(FailoverEngine::Local);
+    world.restart(A);
+    assert_eq!(until_a_failover_lands(&mut world), name(A));
+    world.isolate(A);
+    world.until("another primary", LATER, |w, plan| {
+        w.state() == "Settled" && plan.waves.is_empty() && w.primaries().len() == 2
+    });
+    is_acknowledged(&mut world, B, 1);
+    world.restart(A);
+    world.instance(A).copy.as_mut().unwrap().number = SequenceNumber::new(5, 0);
+    world.restart(B);
+    world.heal();
+    settles_down(&mut world);
+    assert_eq!(world.primaries(), [B]);
+    is_acknowledged(&mut world, B, 2);
+}
+
 /// Counterexample 7: the old primary is elected again, and clients still have its address.
 #[test]
 fn clients_reach_no_primary_before_a_majority_follows_it() {

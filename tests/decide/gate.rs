@@ -31,6 +31,7 @@ fn answer(number: i64) -> Vote {
     Vote {
         mode: Mode::Synchronous,
         number: SequenceNumber(number),
+        settled_epoch: Some(2),
         ready: true,
         version: [16, 0, 4225],
         cordoned: false,
@@ -134,6 +135,26 @@ fn a_replica_that_was_never_seen_following_is_an_answer_but_no_candidate() {
     let verdict =
         judge(&lineage, &evidence(2, &[(1, answer(9)), (2, answer(9))]), Preferences::default());
     assert_eq!(elected(&verdict), Some("orders-1"));
+}
+
+/// `orders-2` has the highest number, and is not recorded as a follower.
+#[test]
+fn a_replica_that_missed_the_last_election_is_left_out_if_the_other_answers_suffice() {
+    let mut lineage = record(3, 1);
+    lineage.last_mut().followers.remove(&replica(2));
+    for (settled_epoch, others, expected) in [
+        (Some(1), [0, 1].as_slice(), Some("orders-0")),
+        (None, &[0, 1], Some("orders-0")),
+        (Some(1), &[1], None),
+        (Some(2), &[0, 1], None),
+        // The record is older than this replica, which may have been forced since.
+        (Some(3), &[0, 1], None),
+    ] {
+        let mut answers: Vec<_> = others.iter().map(|i| (*i, answer(8))).collect();
+        answers.push((2, Vote { settled_epoch, ..answer(9) }));
+        let verdict = judge(&lineage, &evidence(2, &answers), Preferences::default());
+        assert_eq!(elected(&verdict), expected, "{settled_epoch:?} beside {others:?}");
+    }
 }
 
 /// In a group of two voters with a commit quorum, both have every acknowledged write. Without one,

@@ -20,6 +20,8 @@ use std::collections::BTreeMap;
 pub struct Vote {
     pub mode: Mode,
     pub number: SequenceNumber,
+    /// The epoch of the last settled election that the replica has stored. `None`: it has none.
+    pub settled_epoch: Option<u64>,
     /// Whether the replica's own copy marks every database as ready for failover, it fails no
     /// health check, and its pod is not being deleted.
     pub ready: bool,
@@ -74,8 +76,7 @@ pub enum Verdict {
 
 /// Decides which replica an election promotes.
 pub fn judge(record: &Election, evidence: &Evidence, preferences: Preferences<'_>) -> Verdict {
-    let usable: BTreeMap<_, _> =
-        evidence.answers.iter().filter(|(_, answer)| answer.number.usable()).collect();
+    let usable = usable(record, evidence);
     let Some(highest) = usable.values().map(|answer| answer.number).max() else {
         return refuse(
             Reason::TooFewAnswers,
@@ -149,6 +150,20 @@ pub fn judge(record: &Election, evidence: &Evidence, preferences: Preferences<'_
             refuse(Reason::EngineRefused, message)
         }
     }
+}
+
+/// The answers that are compared.
+///
+/// A replica that missed the last settled election may have raised its number alone, above that of
+/// every candidate. Rule 2 holds for any `need` answers, so it is left out if the others suffice.
+fn usable<'a>(record: &Election, evidence: &'a Evidence) -> BTreeMap<&'a ReplicaName, &'a Vote> {
+    let all = evidence.answers.iter().filter(|(_, answer)| answer.number.usable());
+    let last_settled = all.clone().filter_map(|(_, answer)| answer.settled_epoch).max();
+    let candidates = record.eligible();
+    let current = all
+        .clone()
+        .filter(|(name, answer)| candidates.contains(name) || answer.settled_epoch == last_settled);
+    if current.clone().count() as u32 >= evidence.need { current.collect() } else { all.collect() }
 }
 
 fn names(votes: &[(&ReplicaName, &Vote)]) -> String {

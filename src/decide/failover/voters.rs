@@ -52,6 +52,7 @@ pub fn answer(view: &View<'_>, name: &ReplicaName, facts: &Facts, group: &GroupF
     Vote {
         mode: view.mode_of(name),
         number: group.number,
+        settled_epoch: facts.stored.settled.as_ref().map(|settled| settled.epoch),
         ready: group.databases.values().all(|database| database.failover_ready)
             && !view.is_leaving(name)
             && health::symptom(view.observation, name).is_none(),

@@ -17,7 +17,7 @@ use tokio::time::sleep;
 #[derive(Clone, Copy, PartialEq)]
 pub enum Driver {
     KeepsTheRules,
-    /// Promotes the first replica that answers, whatever its number is.
+    /// Promotes the first replica that answers, and lets any follow, whatever their numbers are.
     IgnoresNumbers,
     /// Promotes a replica at once, without cutting off a majority first.
     SkipsTheCut,
@@ -64,14 +64,18 @@ impl History {
         if counted.len() < need {
             return Ok(());
         }
-        let highest = counted.iter().map(|name| self.cluster.number(name)).max().unwrap_or(0);
+        let is_candidate =
+            |name: &&String| self.followers.contains(*name) || **name == self.primary;
+        // Any majority will do. One of candidates alone has no number that a replica raised alone.
+        let mut compared: Vec<_> = counted.iter().filter(is_candidate).collect();
+        if compared.len() < need {
+            compared = counted.iter().collect();
+        }
+        let highest = compared.iter().map(|name| self.cluster.number(name)).max().unwrap_or(0);
         let candidates = counted.iter().filter(|name| {
             self.driver == Driver::IgnoresNumbers || self.cluster.number(name) == highest
         });
-        let candidates: Vec<_> = candidates
-            .filter(|name| self.followers.contains(*name) || **name == self.primary)
-            .cloned()
-            .collect();
+        let candidates: Vec<_> = candidates.filter(is_candidate).cloned().collect();
         for candidate in candidates {
             let accepted = self.failover(&candidate).await;
             self.lines.push(format!("failover {candidate} of {counted:?}: {accepted}"));
@@ -209,13 +213,15 @@ impl History {
         self.cluster.statement(name, GroupStatement::GrantCreateAnyDatabase).await.unwrap();
         // A former primary keeps what it had alone until it is resumed.
         sleep(Duration::from_secs(5)).await;
-        let _ = self.cluster.running[name].execute_hadr(DATABASE, HadrStatement::Resume).await;
+        let resumed =
+            self.cluster.running[name].execute_hadr(DATABASE, HadrStatement::Resume).await;
+        self.lines.push(format!("{name} resumes: {resumed:?}"));
     }
 
     /// Whether a replica was promoted more often than the primary, in elections that nobody joined.
     /// If it connected, the primary would give up its role to a replica that lacks commits.
     fn would_depose(&self, name: &str) -> bool {
-        let promotions = |name| self.cluster.number(name) >> 32;
+        let promotions = |name| self.cluster.group(name).config.major();
         self.driver != Driver::IgnoresNumbers && promotions(name) > promotions(&self.primary)
     }
 
@@ -233,6 +239,7 @@ impl History {
                 }
                 Some(Role::Secondary) if remembers => self.open(name),
                 Some(Role::Resolving) if self.would_depose(name) => {
+                    // `leave_and_join` expects every statement to succeed.
                     if !self.faults {
                         self.leave_and_join(name).await;
                     }
