@@ -25,6 +25,8 @@ pub const ASKED_FOR: Duration = Duration::from_secs(15);
 pub const ROLE_CHANGE: Duration = Duration::from_secs(60);
 /// How long a candidate that accepted FAILOVER may take to leave its old role.
 pub const FAILOVER_SHOWS: Duration = Duration::from_secs(10);
+/// How long replicas may need to connect after an endpoint has started (evariops).
+pub const RECONNECT: Duration = Duration::from_secs(120);
 /// How long the operator waits for a silent candidate to which no voter is connected.
 pub const CANDIDATE_SILENT: Duration = Duration::from_secs(7);
 /// How long an instance may be silent while the operator assumes that it is only busy.

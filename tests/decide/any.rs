@@ -80,6 +80,7 @@ fn observation(tape: &mut Tape) -> Observation {
             epoch: record.epoch,
             answer,
             over: record.epoch.is_multiple_of(2),
+            sent_after: Duration::ZERO,
         });
     observation.request = tape.pick(&[false, true]).then(|| Request {
         uid: tape.pick(&["now", "later"]).into(),

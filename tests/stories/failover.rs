@@ -70,6 +70,20 @@ fn a_frozen_primary_is_replaced_after_the_session_timeout_and_acknowledges_nothi
     with_each_engine(frozen);
 }
 
+/// Each election stops the endpoints, and a FAILOVER that needs a majority gives up before they are
+/// connected again.
+#[tokio::test(start_paused = true)]
+async fn a_failover_that_gives_up_before_the_replicas_connect_is_repeated() {
+    let stage = Stage::ready(Setup::new(3).engine(FailoverEngine::MajorityBeforePromotion)).await;
+    stage.writes_rows(1).await;
+    stage.host.faults().set(|switches| switches.connects_after = (seconds(100), seconds(100)));
+    stage.freeze("orders-0");
+    stage.routed_elsewhere("orders-0", seconds(300)).await;
+    stage.host.faults().set(|switches| switches.connects_after = (seconds(5), seconds(10)));
+    stage.thaw("orders-0");
+    stage.ends_well(seconds(60), vec![stage.client(2, OFTEN)]).await;
+}
+
 async fn cut_off_from_the_operator(engine: FailoverEngine) {
     let stage = Stage::ready(Setup::new(4).engine(engine)).await;
     let client = stage.client(1, OFTEN);

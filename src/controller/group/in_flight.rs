@@ -62,6 +62,7 @@ pub struct InFlight {
     accepted: Vec<(Step, Instant)>,
     /// What is known of the last FAILOVER.
     failover: Option<FailoverMemo>,
+    failover_sent: Option<Instant>,
     /// `Some` once the elected instance has shown PENDING_FAILOVER. The inner value says since when
     /// it no longer does.
     pending: Option<Option<Instant>>,
@@ -138,14 +139,17 @@ impl InFlight {
             };
             memo.over = self.pending.flatten().is_some_and(|gone| now - gone >= VIEWS_DIFFER);
         }
+        if let (Some(memo), Some(sent)) = (&mut self.failover, self.failover_sent) {
+            memo.sent_after = observation.election_age.saturating_sub(now - sent);
+        }
         observation.failover = self.failover;
     }
 
     /// A step is about to be sent.
     pub fn sending(&mut self, step: &Step) {
         if let Step::Failover { epoch, .. } = step {
-            self.failover =
-                Some(FailoverMemo { epoch: *epoch, answer: FailoverAnswer::Unknown, over: false });
+            self.failover = Some(FailoverMemo::new(*epoch, FailoverAnswer::Unknown));
+            self.failover_sent = Some(Instant::now());
             self.pending = None;
         }
     }
@@ -239,6 +243,6 @@ impl InFlight {
             Err(error) if error.is_doubtful() => FailoverAnswer::Unknown,
             Err(error) => error.number().map_or(FailoverAnswer::Unknown, FailoverAnswer::Refused),
         };
-        self.failover = Some(FailoverMemo { epoch, answer, over });
+        self.failover = Some(FailoverMemo { over, ..FailoverMemo::new(epoch, answer) });
     }
 }

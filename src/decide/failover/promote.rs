@@ -7,7 +7,7 @@ use crate::{
         diagnose::View,
         maintain::{rejoin, setup},
         observation::{Facts, FailoverAnswer, GroupFacts},
-        timing::{CANDIDATE_SILENT, FAILOVER_SHOWS, POLL, REFUSED, ROLE_CHANGE},
+        timing::{CANDIDATE_SILENT, FAILOVER_SHOWS, POLL, RECONNECT, REFUSED, ROLE_CHANGE},
     },
     model::{ReplicaName, Role, SequenceNumber},
 };
@@ -30,11 +30,12 @@ pub fn elected(view: &View<'_>, candidate: &ReplicaName, number: Option<Sequence
     if group.role == Role::Primary {
         return settle(view);
     }
-    let age = view.observation.election_age;
     let message =
         format!("election {}: waiting for {candidate} to become primary", view.record.epoch);
     let wait = Plan::new(Reason::Promoting, message).recheck(POLL);
     let memo = view.observation.failover.filter(|memo| memo.epoch == view.record.epoch);
+    let sent_after = memo.map(|memo| memo.sent_after).unwrap_or_default();
+    let age = view.observation.election_age.saturating_sub(sent_after);
     // It is not documented that PENDING_FAILOVER is visible during the whole promotion. But if it
     // was visible and is not any more, the promotion has failed. A restart of the instance also
     // ends the promotion.
@@ -71,12 +72,38 @@ pub fn elected(view: &View<'_>, candidate: &ReplicaName, number: Option<Sequence
         _ if may_start_endpoint(view, facts) => {
             start_endpoint_first(view, candidate, number, "accepted FAILOVER but kept its role")
         }
+        Some(FailoverAnswer::Accepted)
+            if sent_after < RECONNECT && may_repeat(view, facts, group) =>
+        {
+            let message = format!(
+                "election {}: {candidate} did not become primary; repeating FAILOVER, because the \
+                 replicas may not have been connected yet",
+                view.record.epoch
+            );
+            let again = failover(view, view.record, candidate, number);
+            Plan::new(Reason::Promoting, message).wave([again]).recheck(POLL)
+        }
         _ => {
             let record = view.record.clone().refused();
             let why = format!("{candidate} was elected but did not become primary");
             given_up(&View { record: &record, ..*view }, &why)
         }
     }
+}
+
+/// Whether a candidate whose promotion has failed gets another FAILOVER in the same election.
+///
+/// SQL Server may need a majority for the promotion, and give up before the replicas are connected.
+/// A new election would stop their endpoints again, and fail in the same way. Early in an outage,
+/// another candidate is still the better chance.
+fn may_repeat(view: &View<'_>, facts: &Facts, group: &GroupFacts) -> bool {
+    let times = view.record.times;
+    let is_long_outage = times.elected.zip(times.suspected).is_some_and(|(elected, suspected)| {
+        elected.saturating_sub(suspected) >= RECONNECT.as_millis() as i64
+    });
+    let has_given_up =
+        group.role == Role::Resolving && !group.pending_failover && !facts.stored.promoted_before;
+    is_long_outage && has_given_up && view.record.cause.forced.is_none()
 }
 
 /// Lets the other secondaries accept the first connection of the new primary, unless another

@@ -229,6 +229,15 @@ pub struct FailoverMemo {
     /// seconds.
     #[serde(default)]
     pub over: bool,
+    /// For how long the replica had been elected when the statement was sent.
+    #[serde(default)]
+    pub sent_after: Duration,
+}
+
+impl FailoverMemo {
+    pub const fn new(epoch: u64, answer: FailoverAnswer) -> Self {
+        Self { epoch, answer, over: false, sent_after: Duration::ZERO }
+    }
 }
 
 /// How an instance answered FAILOVER.

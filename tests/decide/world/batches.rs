@@ -154,8 +154,7 @@ impl World {
             .is_some_and(|r| r.epoch > epoch || (r.primary() == who && r.epoch == epoch));
         assert!(recorded, "FAILOVER without a recorded election\n{}", self.history.join("\n"));
         let refuse = |world: &mut Self, number| {
-            world.operator.memo =
-                Some(FailoverMemo { epoch, answer: FailoverAnswer::Refused(number), over: false });
+            world.remember_failover(epoch, FailoverAnswer::Refused(number));
             false
         };
         let instance = &self.instances[who];
@@ -178,8 +177,7 @@ impl World {
         instance.promoted = Some(instance.started);
         let copy = instance.copy.as_mut().unwrap();
         (copy.role, copy.follows, copy.accepted) = (Role::Resolving, None, None);
-        self.operator.memo =
-            Some(FailoverMemo { epoch, answer: FailoverAnswer::Accepted, over: false });
+        self.remember_failover(epoch, FailoverAnswer::Accepted);
         true
     }
 

@@ -133,11 +133,23 @@ impl World {
         )
     }
 
+    /// The age of an election counts from the last change of this.
+    fn election_key(&self) -> Option<(u64, (&'static str, bool))> {
+        self.record.as_ref().map(|r| (r.epoch, (r.state(), r.starts_endpoint_first)))
+    }
+
+    pub(super) fn remember_failover(&mut self, epoch: u64, answer: FailoverAnswer) {
+        let observed = self.operator.election;
+        let current = observed.filter(|(of, state, _)| Some((*of, *state)) == self.election_key());
+        let sent_after = current.map_or(Duration::ZERO, |(_, _, since)| self.clock - since);
+        self.operator.memo = Some(FailoverMemo { sent_after, ..FailoverMemo::new(epoch, answer) });
+    }
+
     /// Observes and decides as the current operator. Returns the plan, and the version of the
     /// record on which it is based.
     pub fn look(&mut self) -> (Plan, u64) {
         self.engine();
-        let key = self.record.as_ref().map(|r| (r.epoch, (r.state(), r.starts_endpoint_first)));
+        let key = self.election_key();
         if self.operator.election.map(|(epoch, state, _)| (epoch, state)) != key {
             self.operator.election = key.map(|(epoch, state)| (epoch, state, self.clock));
         }
@@ -182,11 +194,7 @@ impl World {
                     }
                     Fate::Hangs => {
                         if let Step::Failover { epoch, .. } = step {
-                            self.operator.memo = Some(FailoverMemo {
-                                epoch: *epoch,
-                                answer: FailoverAnswer::Unknown,
-                                over: false,
-                            });
+                            self.remember_failover(*epoch, FailoverAnswer::Unknown);
                         }
                         self.mail.push(step.clone());
                         good = false;
