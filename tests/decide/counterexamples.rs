@@ -175,6 +175,26 @@ fn a_higher_number_from_elections_that_nobody_joined_does_not_block_the_others()
     is_acknowledged(&mut world, B, 2);
 }
 
+/// SQL Server accepts each FAILOVER, and gives it up after a minute.
+#[test]
+fn failover_is_repeated_only_late_in_an_outage_and_then_another_election_follows() {
+    let mut world = three(FailoverEngine::Local);
+    world.failover_takes = None;
+    world.promotes_taken_offline = true;
+    world.isolate(A);
+    let first = epoch(&world) + 1;
+    let begin = world.clock;
+    let mut sent = [0; 4];
+    while epoch(&world) < first + 4 {
+        assert!(world.clock - begin < Duration::from_secs(600), "{}", world.history.join("\n"));
+        let plan = world.pass();
+        if plan.steps().any(is_failover) {
+            sent[(epoch(&world) - first) as usize] += 1;
+        }
+    }
+    assert_eq!(sent, [1, 1, 3, 3]);
+}
+
 /// Counterexample 7: the old primary is elected again, and clients still have its address.
 #[test]
 fn clients_reach_no_primary_before_a_majority_follows_it() {
