@@ -44,9 +44,6 @@ pub(crate) struct Bench {
     /// Sizes of the database that is imported and restored
     #[arg(long, value_delimiter = ',', default_values_t = [10, 1_000], value_parser = clap::value_parser!(u16).range(1..=1_000))]
     megabytes: Vec<u16>,
-    /// CPU limit of each replica in a restore, such as 500m, so that none uses the share of another
-    #[arg(long)]
-    cpu: Option<String>,
     /// Old backup files in the folder that an import follows
     #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(..=1_000_000))]
     files: u32,

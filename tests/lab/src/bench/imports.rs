@@ -31,7 +31,7 @@ pub(super) fn measure(layout: &Layout, options: &Bench, progress: Progress) -> R
     demo::installed(layout, cluster::up, progress, |layout, progress| {
         progress.say(METHOD);
         for size in &options.megabytes {
-            let measured = of_size(layout, *size, options, progress)?;
+            let measured = of_size(layout, *size, options.operator.as_deref(), progress)?;
             progress.say(measured.to_string());
             sizes.push(measured);
         }
@@ -39,10 +39,15 @@ pub(super) fn measure(layout: &Layout, options: &Bench, progress: Progress) -> R
         Ok(())
     })?;
     cluster::down(layout, true, progress)?;
-    Ok(json!({"method": METHOD, "cpu_limit": options.cpu, "sizes": sizes, "folder": folder}))
+    Ok(json!({"method": METHOD, "sizes": sizes, "folder": folder}))
 }
 
-fn of_size(layout: &Layout, megabytes: u16, options: &Bench, progress: Progress) -> Result<Value> {
+fn of_size(
+    layout: &Layout,
+    megabytes: u16,
+    operator: Option<&Path>,
+    progress: Progress,
+) -> Result<Value> {
     let _ = fs::remove_file(demo::ledger(layout));
     source::start(layout, progress)?;
     fill(layout, megabytes)?;
@@ -56,13 +61,13 @@ fn of_size(layout: &Layout, megabytes: u16, options: &Bench, progress: Progress)
     kubectl::output(layout, &["delete", "pods", "--all", "-n", source::NAMESPACE])?;
     source::wait(layout, "condition=Recoverable")?;
     demo_disaster::destroy(layout, progress)?;
-    let joined = restore(layout, options, true, progress)?;
-    if let Some(program) = &options.operator {
+    let joined = restore(layout, true, progress)?;
+    if let Some(program) = operator {
         product::replace_operator(layout, program, progress)?;
         wait_for_leader(layout)?;
     }
-    let seeded = restore(layout, options, false, progress)?;
-    if options.operator.is_some() {
+    let seeded = restore(layout, false, progress)?;
+    if operator.is_some() {
         product::deploy(layout, progress)?;
         wait_for_leader(layout)?;
     }
@@ -98,11 +103,7 @@ fn fill(layout: &Layout, megabytes: u16) -> Result<()> {
 }
 
 /// Restores the group from its own backups, checks its rows, and destroys it again.
-fn restore(layout: &Layout, options: &Bench, copies_join: bool, progress: Progress) -> Result<f64> {
-    let mut resources = source::resources();
-    if let Some(Value::Object(limits)) = resources.get_mut("limits") {
-        limits.extend(options.cpu.iter().map(|cpu| ("cpu".into(), json!(cpu))));
-    }
+fn restore(layout: &Layout, copies_join: bool, progress: Progress) -> Result<f64> {
     let manifest = format!(
         "
 apiVersion: quorate.dev/v1alpha1
@@ -114,10 +115,11 @@ spec:
   synchronous: {{replicas: 3}}
   databases: [{{name: {ORDERS}}}]
   storage: {{size: 10Gi}}
-  resources: {resources}
+  resources: {}
   configuration: {}
   restoreFrom: {{store: {}}}",
         images::STANDIN,
+        source::resources(),
         source::switches(copies_join),
         store::offer(layout, SHOP, progress)?
     );
