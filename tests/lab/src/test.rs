@@ -266,6 +266,9 @@ impl Run<'_> {
         self.build.environment(format.args(["fmt", "--all", "--check"]));
         let log = self.logs.join("format.log");
         self.step("format", |run| shell::long_job(&mut format, &log, "format", run.progress))?;
+        // Tests have no trust store, so they cannot download the packages of other platforms, which
+        // `cargo metadata` reads.
+        self.step("packages", |run| shell::output(&mut run.build.command(&["fetch", "--locked"])))?;
         // The tests inside the libraries run for seconds, but their code takes minutes to optimize.
         let units = [
             "test",
