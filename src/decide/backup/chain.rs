@@ -190,7 +190,8 @@ impl Chain {
     pub fn needs_data(&self) -> bool {
         let Some(data) = self.data.last() else { return true };
         let is_newer = self.last_log().is_none_or(|log| data.files.epoch > log.files.epoch);
-        !is_newer && self.runs.last().is_some_and(|run| data.last < run.first)
+        let is_missed = |run: &LogChain| data.last <= run.last && run.after(data).is_none();
+        !is_newer && self.runs.last().is_some_and(is_missed)
     }
 
     fn span(&self, run: &LogChain) -> Option<Span> {

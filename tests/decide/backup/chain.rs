@@ -110,6 +110,17 @@ fn of_two_epochs_at_one_position_the_newer_leads_on() {
     plans(&[&old[..], &[in_epoch(2, full(400, 15))]].concat(), &[(LATEST, "400")]);
 }
 
+/// Somebody else took the new primary's first log backup, which ended where the old one's last did.
+#[test]
+fn logs_of_an_older_epoch_do_not_bridge_a_gap_after_a_newer_full_backup() {
+    let old = [full(100, 5), log(200, 1, 10), log(300, 10, 20)];
+    let new = [full(400, 8), log(500, 20, 25), full(600, 27)].map(|it| in_epoch(2, it));
+    let before_the_bridge = [&old[..], &new[..2]].concat();
+    assert!(Chain::new(&before_the_bridge).needs_data());
+    plans(&before_the_bridge, &[(LATEST, "")]);
+    plans(&[old, new].concat(), &[(LATEST, "600")]);
+}
+
 #[test]
 fn an_idle_database_reaches_as_far_as_it_was_seen_idle_unless_a_later_log_knows_better() {
     let all = [
