@@ -61,7 +61,9 @@ fn the_log_that_ends_where_the_anchor_does_stays() {
 /// for its details.
 fn receipts(events: &[(u8, i64, u64)]) -> Vec<Receipt> {
     let (mut all, mut now, mut end, mut epoch) = (Vec::new(), 0, 2, 1);
-    let (mut starts, mut bases) = (vec![1], vec![0]);
+    let mut starts = vec![1];
+    // When each full backup began, and where it ends.
+    let mut bases = vec![(0, 0)];
     for (event, pause, detail) in events.iter().copied() {
         now += pause;
         end += detail % 3;
@@ -71,7 +73,7 @@ fn receipts(events: &[(u8, i64, u64)]) -> Vec<Receipt> {
                 Some(Receipt { keep: (event == 2).then_some(detail as u32), ..full(now, end) })
             }
             3 | 4 => {
-                Some(diff(now, end, bases[bases.len().saturating_sub(1 + detail as usize / 4)]))
+                Some(diff(now, end, bases[bases.len().saturating_sub(1 + detail as usize / 4)].0))
             }
             5 => Some(idle(now, start)),
             6..=13 => Some(log(now, start, end)),
@@ -79,13 +81,15 @@ fn receipts(events: &[(u8, i64, u64)]) -> Vec<Receipt> {
         };
         all.extend(receipt.map(|receipt| in_epoch(epoch, receipt)));
         match event {
-            0..=2 => bases.push(now),
+            0..=2 => bases.push((now, end)),
             // 14 is a stranger's log backup.
             6..=14 => starts.push(end),
             // A failover to a replica that has not seen the last log backups.
             15 => {
                 starts.truncate(starts.len().saturating_sub(detail as usize / 2).max(1));
                 (epoch, end) = (epoch + 1, starts.last().unwrap() + 1);
+                // A differential backup cannot rest on a full one that its primary never saw.
+                bases.retain(|(_, last)| *last < end);
             }
             _ => {}
         }
