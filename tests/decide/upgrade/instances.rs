@@ -44,7 +44,12 @@ impl World {
                     if !leads || side != STAGE || self.promoted {
                         return false;
                     }
-                    self.sides[side].restoring = Some(true);
+                    if self.has_databases(STAGE) {
+                        self.sides[side].restoring = Some(true);
+                    } else {
+                        // The seeding ends with its link.
+                        self.seeding = None;
+                    }
                 }
                 self.sides[side].nodes[ordinal].link = false;
             }
