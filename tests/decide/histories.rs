@@ -129,7 +129,11 @@ fn run(seed: u64, mut world: World) {
         plan.reason == quorate_policy::decide::Reason::Healthy && w.primaries().len() == 1
     });
     let again = world.history.iter().any(|line| line.contains("Leave {"));
-    assert!(again || took < Duration::from_secs(120), "seed {seed}: healthy after {took:?}");
+    assert!(
+        again || took < Duration::from_secs(120),
+        "{}\nseed {seed}: healthy after {took:?}",
+        world.history.join("\n")
+    );
     let primary = super::world::name(&world.primaries()[0]);
     assert!(
         world.acknowledged.iter().all(|row| world.instances[&primary].log.contains(row)),
@@ -170,6 +174,13 @@ fn two_replicas_with_commit_quorum_lose_nothing_and_come_back() {
         desired.commit_quorum = Some(1);
         run(seed, World::new(desired));
     }
+}
+
+/// The operator restarts during a promotion that cannot end, because a higher number has turned up.
+#[test]
+fn a_promotion_that_was_overtaken_is_not_begun_again() {
+    run(515, World::new(group(3, false)));
+    run(1_040, World::new(group(2, true)));
 }
 
 #[test]

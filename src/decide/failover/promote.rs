@@ -60,12 +60,17 @@ pub fn elected(view: &View<'_>, candidate: &ReplicaName, number: Option<Sequence
         }
         return given_up(view, &format!("{candidate} was elected but is no longer primary"));
     };
+    // A voter that was not counted has answered with a higher number, and the promotion has not
+    // ended in time. Another FAILOVER would only wait as long again.
+    let is_overtaken = view.observation.election_age >= FAILOVER_SHOWS
+        && view.record.cause.forced.is_none()
+        && view.highest_elsewhere().is_some_and(|highest| highest > number);
     match memo.map(|memo| memo.answer) {
         Some(FailoverAnswer::Refused(error)) => refused(view, candidate, facts, group, error),
         // An operator recorded the election and ended before it sent FAILOVER, or its answer is not
         // known. The batch can be sent again, because it still checks the same epoch and sequence
         // number.
-        None if !group.pending_failover => {
+        None if !group.pending_failover && !is_overtaken => {
             wait.wave([failover(view, view.record, candidate, number)])
         }
         _ if age < FAILOVER_SHOWS => wait,
@@ -73,7 +78,7 @@ pub fn elected(view: &View<'_>, candidate: &ReplicaName, number: Option<Sequence
             start_endpoint_first(view, candidate, number, "accepted FAILOVER but kept its role")
         }
         Some(FailoverAnswer::Accepted)
-            if sent_after < RECONNECT && may_repeat(view, facts, group) =>
+            if sent_after < RECONNECT && !is_overtaken && may_repeat(view, facts, group) =>
         {
             let message = format!(
                 "election {}: {candidate} did not become primary; repeating FAILOVER, because the \
