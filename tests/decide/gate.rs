@@ -164,11 +164,9 @@ fn of_two_replicas_with_a_commit_quorum_either_is_a_candidate_seen_following_or_
     for (quorum, expected) in [(0, None), (1, Some("orders-1"))] {
         let mut lineage = record(2, quorum);
         lineage.last_mut().followers.clear();
-        let verdict = judge(
-            &lineage,
-            &evidence(2, &[(0, answer(8)), (1, answer(9))]),
-            Preferences::default(),
-        );
+        let behind = Vote { settled_epoch: Some(1), ..answer(9) };
+        let answers = evidence(quorum::need(2, quorum), &[(0, answer(8)), (1, behind)]);
+        let verdict = judge(&lineage, &answers, Preferences::default());
         assert_eq!(elected(&verdict), expected, "commit quorum {quorum}");
     }
 }

@@ -92,10 +92,7 @@ pub fn judge(record: &Election, evidence: &Evidence, preferences: Preferences<'_
     let holders: Vec<_> =
         usable.into_iter().filter(|(_, answer)| answer.number == highest).collect();
     let eligible = record.eligible();
-    // With two voters and a commit quorum, SQL Server acknowledges a commit only when both replicas
-    // have it. If a replica raised its number alone, that number hides no commit. The replica may
-    // then be promoted even if it was never observed following a primary.
-    let both = record.voters.len() == 2 && record.commit_quorum > 0;
+    let both = both_have_every_commit(record);
     let synchronous =
         holders.iter().copied().filter(|(_, answer)| answer.mode == Mode::Synchronous);
     let (known, phantoms): (Vec<_>, Vec<_>) =
@@ -152,12 +149,22 @@ pub fn judge(record: &Election, evidence: &Evidence, preferences: Preferences<'_
     }
 }
 
+/// With two voters and a commit quorum, SQL Server acknowledges a commit only when both replicas
+/// have it. If a replica raised its number alone, that number hides no commit. The replica may then
+/// be promoted even if it was never observed following a primary.
+fn both_have_every_commit(record: &Election) -> bool {
+    record.voters.len() == 2 && record.commit_quorum > 0
+}
+
 /// The answers that are compared.
 ///
 /// A replica that missed the last settled election may have raised its number alone, above that of
 /// every candidate. Rule 2 holds for any `need` answers, so it is left out if the others suffice.
 fn usable<'a>(record: &Election, evidence: &'a Evidence) -> BTreeMap<&'a ReplicaName, &'a Vote> {
     let all = evidence.answers.iter().filter(|(_, answer)| answer.number.usable());
+    if both_have_every_commit(record) {
+        return all.collect();
+    }
     let last_settled = all.clone().filter_map(|(_, answer)| answer.settled_epoch).max();
     let candidates = record.eligible();
     let current = all
