@@ -239,10 +239,16 @@ fn groups_missing(observation: &UpgradeObservation) -> Plan {
 /// Reports how the upgrade ended, or begins another attempt if something was corrected after a
 /// rollback.
 fn over(observation: &UpgradeObservation, record: &Record) -> Plan {
+    // Replicas that did not answer when the link was dropped still have its definition.
+    let stage = observation.stage.found.iter().filter(|_| record.step == UpgradeStep::Succeeded);
+    let groups = observation.production.found.iter().chain(stage);
+    let link = observation.link();
+    let leftovers: Vec<_> = groups.flat_map(|group| links::drops(group, &link)).collect();
     if let Some(plan) =
         geo::empty(observation, record).or_else(|| retry::if_corrected(observation, record))
     {
-        return plan;
+        // Another attempt may wait for a person. Production must not keep the link that long.
+        return if plan.waves.is_empty() { plan.wave(leftovers) } else { plan };
     }
     let message = match &record.failure {
         Some(failure) => {
@@ -282,11 +288,6 @@ fn over(observation: &UpgradeObservation, record: &Record) -> Plan {
         Some(_) => Reason::RolledBack,
         None => Reason::Retired,
     };
-    // Replicas that did not answer when the link was dropped still have its definition.
-    let stage = observation.stage.found.iter().filter(|_| record.step == UpgradeStep::Succeeded);
-    let groups = observation.production.found.iter().chain(stage);
-    let link = observation.link();
-    let leftovers: Vec<_> = groups.flat_map(|group| links::drops(group, &link)).collect();
     let forgets = if leftovers.is_empty() && record.step == UpgradeStep::Succeeded {
         forgets(observation)
     } else {

@@ -98,18 +98,23 @@ fn history(seed: u64) -> UpgradeStep {
     world.step()
 }
 
+/// A replica of production is down during the rollback, and the retry then waits for a person.
+#[test]
+fn production_loses_the_link_although_the_stage_is_kept() {
+    assert_eq!(history(1_104), UpgradeStep::RolledBack);
+}
+
 #[test]
 fn whatever_dies_an_upgrade_ends_on_one_side_and_loses_nothing() {
     let count = crate::effort::cases(20, 400, 20_000);
     let mut ends = std::collections::BTreeMap::new();
+    let mut failed = Vec::new();
     for seed in 0..count {
         match std::panic::catch_unwind(|| history(seed)) {
             Ok(step) => *ends.entry(step).or_insert(0) += 1,
-            Err(panic) => {
-                eprintln!("seed {seed}");
-                std::panic::resume_unwind(panic);
-            }
+            Err(_) => failed.push(seed),
         }
     }
+    assert!(failed.is_empty(), "seeds {failed:?}");
     assert!(ends.len() == 2 && ends.values().all(|times| *times > count / 20), "{ends:?}");
 }
