@@ -135,15 +135,7 @@ fn a_statement_that_is_older_than_the_election_does_nothing() {
 /// joined the first one.
 #[test]
 fn an_equal_number_from_an_election_that_nobody_joined_elects_nobody() {
-    let mut world = three(FailoverEngine::Local);
-    world.restart(A);
-    assert_eq!(until_a_failover_lands(&mut world), name(A));
-    world.isolate(A);
-    world.until("another primary", LATER, |w, plan| {
-        let settled = w.state() == "Settled";
-        settled && plan.waves.is_empty() && w.primaries().len() == 2
-    });
-    is_acknowledged(&mut world, B, 1);
+    let mut world = a_was_promoted_alone();
     let number = world.instances[&name(C)].copy.as_ref().unwrap().number;
     world.kill(B);
     world.heal();
@@ -152,47 +144,6 @@ fn an_equal_number_from_an_election_that_nobody_joined_elects_nobody() {
     world.until("elected", LATER, |w, _| w.primaries().len() == 1 && w.clients.len() == 1);
     assert_eq!(world.primaries(), [C]);
     is_acknowledged(&mut world, C, 2);
-}
-
-/// As in counterexample 6, but A has raised its number further than the primary that came after it.
-/// That primary restarts before A has joined it.
-#[test]
-fn a_higher_number_from_elections_that_nobody_joined_does_not_block_the_others() {
-    let mut world = three(FailoverEngine::Local);
-    world.restart(A);
-    assert_eq!(until_a_failover_lands(&mut world), name(A));
-    world.isolate(A);
-    world.until("another primary", LATER, |w, plan| {
-        w.state() == "Settled" && plan.waves.is_empty() && w.primaries().len() == 2
-    });
-    is_acknowledged(&mut world, B, 1);
-    world.restart(A);
-    world.instance(A).copy.as_mut().unwrap().number = SequenceNumber::new(5, 0);
-    world.restart(B);
-    world.heal();
-    settles_down(&mut world);
-    assert_eq!(world.primaries(), [B]);
-    is_acknowledged(&mut world, B, 2);
-}
-
-/// SQL Server accepts each FAILOVER, and gives it up after a minute.
-#[test]
-fn failover_is_repeated_only_late_in_an_outage_and_then_another_election_follows() {
-    let mut world = three(FailoverEngine::Local);
-    world.failover_takes = None;
-    world.promotes_taken_offline = true;
-    world.isolate(A);
-    let first = epoch(&world) + 1;
-    let begin = world.clock;
-    let mut sent = [0; 4];
-    while epoch(&world) < first + 4 {
-        assert!(world.clock - begin < Duration::from_secs(600), "{}", world.history.join("\n"));
-        let plan = world.pass();
-        if plan.steps().any(is_failover) {
-            sent[(epoch(&world) - first) as usize] += 1;
-        }
-    }
-    assert_eq!(sent, [1, 1, 3, 3]);
 }
 
 /// Counterexample 7: the old primary is elected again, and clients still have its address.

@@ -144,7 +144,8 @@ fn a_replica_that_missed_the_last_election_is_left_out_if_the_other_answers_suff
     lineage.last_mut().followers.remove(&replica(2));
     for (settled_epoch, others, expected) in [
         (Some(1), [0, 1].as_slice(), Some("orders-0")),
-        (None, &[0, 1], Some("orders-0")),
+        // Nothing shows that it missed the election.
+        (None, &[0, 1], None),
         (Some(1), &[1], None),
         (Some(2), &[0, 1], None),
         // The record is older than this replica, which may have been forced since.

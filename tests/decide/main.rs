@@ -17,6 +17,7 @@ mod health;
 mod histories;
 mod parts;
 mod passwords;
+mod promotions;
 mod three;
 mod unfollowed;
 mod updates;

@@ -60,6 +60,20 @@ pub fn until_a_failover_lands(world: &mut World) -> ReplicaName {
     candidate
 }
 
+/// A was elected, and was cut off before any replica followed it. B is primary now, and has a row
+/// that A lacks.
+pub fn a_was_promoted_alone() -> World {
+    let mut world = three(FailoverEngine::Local);
+    world.restart(A);
+    assert_eq!(until_a_failover_lands(&mut world), name(A));
+    world.isolate(A);
+    world.until("another primary", LATER, |w, plan| {
+        w.state() == "Settled" && plan.waves.is_empty() && w.primaries().len() == 2
+    });
+    is_acknowledged(&mut world, B, 1);
+    world
+}
+
 pub fn deliver_all(world: &mut World) {
     while !world.mail.is_empty() {
         world.deliver(0);

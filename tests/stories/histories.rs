@@ -307,7 +307,7 @@ fn a_new_database_that_a_secondary_reports_before_the_primary_is_not_called_remo
 
 #[test]
 fn a_history_does_not_end_on_a_status_from_before_its_last_fault() {
-    [455, 659, 1_153].into_iter().for_each(play);
+    [455, 659, 734, 1_153].into_iter().for_each(play);
 }
 
 #[test]

@@ -6,7 +6,8 @@
 //! 1. A committed configuration is stored on a majority of the voters.
 //! 2. The old primary cannot commit anything any more. After that, `need` voters answer, so that at
 //!    least one of them knows the last committed configuration.
-//! 3. Only a replica with the highest sequence number may be promoted.
+//! 3. Only a replica with the highest sequence number may be promoted. One that is no candidate and
+//!    missed a settled election is not compared if `need` others answer.
 //! 4. SQL Server checks in that replica's own copy whether its databases were synchronized.
 
 use crate::{
@@ -77,7 +78,7 @@ pub enum Verdict {
 /// Decides which replica an election promotes.
 pub fn judge(record: &Election, evidence: &Evidence, preferences: Preferences<'_>) -> Verdict {
     let usable = usable(record, evidence);
-    let Some(highest) = usable.values().map(|answer| answer.number).max() else {
+    let Some(highest) = highest(record, evidence) else {
         return refuse(
             Reason::TooFewAnswers,
             format!("0 of {} sequence numbers seen", evidence.need),
@@ -91,12 +92,10 @@ pub fn judge(record: &Election, evidence: &Evidence, preferences: Preferences<'_
     }
     let holders: Vec<_> =
         usable.into_iter().filter(|(_, answer)| answer.number == highest).collect();
-    let eligible = record.eligible();
-    let both = both_have_every_commit(record);
     let synchronous =
         holders.iter().copied().filter(|(_, answer)| answer.mode == Mode::Synchronous);
     let (known, phantoms): (Vec<_>, Vec<_>) =
-        synchronous.partition(|(name, _)| both || eligible.contains(*name));
+        synchronous.partition(|(name, _)| is_candidate(record, name));
     if known.is_empty() {
         return nobody(highest, &names(&holders), &names(&phantoms));
     }
@@ -149,11 +148,18 @@ pub fn judge(record: &Election, evidence: &Evidence, preferences: Preferences<'_
     }
 }
 
-/// With two voters and a commit quorum, SQL Server acknowledges a commit only when both replicas
-/// have it. If a replica raised its number alone, that number hides no commit. The replica may then
-/// be promoted even if it was never observed following a primary.
-fn both_have_every_commit(record: &Election) -> bool {
-    record.voters.len() == 2 && record.commit_quorum > 0
+/// The highest sequence number among the answers that are compared.
+pub fn highest(record: &Election, evidence: &Evidence) -> Option<SequenceNumber> {
+    usable(record, evidence).values().map(|answer| answer.number).max()
+}
+
+/// Whether the record allows promoting a replica.
+fn is_candidate(record: &Election, name: &ReplicaName) -> bool {
+    // With two voters and a commit quorum, SQL Server acknowledges a commit only when both replicas
+    // have it. If a replica raised its number alone, that number hides no commit. The replica may
+    // then be promoted even if it was never observed following a primary.
+    let both_have_every_commit = record.voters.len() == 2 && record.commit_quorum > 0;
+    both_have_every_commit || record.eligible().contains(name)
 }
 
 /// The answers that are compared.
@@ -162,14 +168,12 @@ fn both_have_every_commit(record: &Election) -> bool {
 /// every candidate. Rule 2 holds for any `need` answers, so it is left out if the others suffice.
 fn usable<'a>(record: &Election, evidence: &'a Evidence) -> BTreeMap<&'a ReplicaName, &'a Vote> {
     let all = evidence.answers.iter().filter(|(_, answer)| answer.number.usable());
-    if both_have_every_commit(record) {
-        return all.collect();
-    }
     let last_settled = all.clone().filter_map(|(_, answer)| answer.settled_epoch).max();
-    let candidates = record.eligible();
-    let current = all
-        .clone()
-        .filter(|(name, answer)| candidates.contains(name) || answer.settled_epoch == last_settled);
+    let has_missed_it = |answer: &Vote| {
+        answer.settled_epoch.zip(last_settled).is_some_and(|(own, last)| own < last)
+    };
+    let current =
+        all.clone().filter(|(name, answer)| is_candidate(record, name) || !has_missed_it(answer));
     if current.clone().count() as u32 >= evidence.need { current.collect() } else { all.collect() }
 }
 

@@ -1,6 +1,11 @@
 //! One replica is elected. These rules check whether it accepts FAILOVER and becomes primary.
 
-use super::{opening::elect_again, settle::settle, voters::failover};
+use super::{
+    gate::{self, Evidence},
+    opening::elect_again,
+    settle::settle,
+    voters::{answer, failover},
+};
 use crate::{
     decide::{
         Election, Plan, Reason, Step, bootstrap,
@@ -64,13 +69,17 @@ pub fn elected(view: &View<'_>, candidate: &ReplicaName, number: Option<Sequence
     // ended in time. Another FAILOVER would only wait as long again.
     let is_overtaken = view.observation.election_age >= FAILOVER_SHOWS
         && view.record.cause.forced.is_none()
-        && view.highest_elsewhere().is_some_and(|highest| highest > number);
+        && highest_now(view).is_some_and(|highest| highest > number);
     match memo.map(|memo| memo.answer) {
         Some(FailoverAnswer::Refused(error)) => refused(view, candidate, facts, group, error),
+        None if is_overtaken => given_up(
+            view,
+            &format!("{candidate} was elected, but another voter has a higher number"),
+        ),
         // An operator recorded the election and ended before it sent FAILOVER, or its answer is not
         // known. The batch can be sent again, because it still checks the same epoch and sequence
         // number.
-        None if !group.pending_failover && !is_overtaken => {
+        None if !group.pending_failover => {
             wait.wave([failover(view, view.record, candidate, number)])
         }
         _ if age < FAILOVER_SHOWS => wait,
@@ -94,6 +103,14 @@ pub fn elected(view: &View<'_>, candidate: &ReplicaName, number: Option<Sequence
             given_up(&View { record: &record, ..*view }, &why)
         }
     }
+}
+
+/// The highest sequence number that another election would compare.
+fn highest_now(view: &View<'_>) -> Option<SequenceNumber> {
+    let answers = view
+        .answering()
+        .map(|(name, facts, group)| (name.clone(), answer(view, name, facts, group)));
+    gate::highest(view.record, &Evidence { need: view.need(), answers: answers.collect() })
 }
 
 /// Whether a candidate whose promotion has failed gets another FAILOVER in the same election.

@@ -74,8 +74,8 @@ const MUTANTS: &[Mutant] = &[
     Mutant {
         without: "lineage",
         file: "src/decide/failover/gate.rs",
-        from: "eligible.contains(*name)",
-        to: "eligible.contains(*name) || true",
+        from: "record.eligible().contains(name)",
+        to: "record.eligible().contains(name) || true",
         story: "an_equal_number_from_an_election_that_nobody_joined_elects_nobody",
     },
     Mutant {

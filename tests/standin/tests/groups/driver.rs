@@ -66,7 +66,8 @@ impl History {
         }
         let is_candidate =
             |name: &&String| self.followers.contains(*name) || **name == self.primary;
-        // Any majority will do. One of candidates alone has no number that a replica raised alone.
+        // A replica that is no candidate may have raised its number alone. Any majority will do, so
+        // it is compared only if there are too few candidates.
         let mut compared: Vec<_> = counted.iter().filter(is_candidate).collect();
         if compared.len() < need {
             compared = counted.iter().collect();
