@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 /// The role of a replica, from `sys.dm_hadr_availability_replica_states.role`.
 #[derive(
-    Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::Display, strum::FromRepr,
+    Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, strum::Display, strum::FromRepr,
 )]
 #[repr(u8)]
 #[strum(serialize_all = "UPPERCASE")]
@@ -32,6 +32,7 @@ impl Role {
     Eq,
     PartialOrd,
     Ord,
+    Hash,
     Serialize,
     Deserialize,
     strum::Display,

@@ -21,6 +21,7 @@ use quorate_policy::{
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
+    sync::LazyLock,
     time::Duration,
 };
 
@@ -53,11 +54,19 @@ impl Tape {
     }
 }
 
+/// A healthy group of each shape.
+static HEALTHY: LazyLock<Vec<Observation>> = LazyLock::new(|| {
+    let healthy = |(synchronous, witness)| {
+        let mut world = World::new(group(synchronous, witness));
+        world.healthy();
+        world.observe()
+    };
+    [3, 2, 1, 4, 5].into_iter().flat_map(|it| [(it, false), (it, true)]).map(healthy).collect()
+});
+
 /// The observation of a healthy group in which any value may be changed.
 fn observation(tape: &mut Tape) -> Observation {
-    let mut world = World::new(group(tape.pick(&[3, 2, 1, 4, 5]), tape.pick(&[false, true])));
-    world.healthy();
-    let mut observation = world.observe();
+    let mut observation = tape.pick(&HEALTHY);
     let names: Vec<_> = observation.replicas.keys().cloned().collect();
     let all: BTreeSet<_> = names.iter().cloned().collect();
     let record = observation.record.take().unwrap();
@@ -80,7 +89,7 @@ fn observation(tape: &mut Tape) -> Observation {
             epoch: record.epoch,
             answer,
             over: record.epoch.is_multiple_of(2),
-            sent_after: Duration::ZERO,
+            sent_after: tape.time(),
         });
     observation.request = tape.pick(&[false, true]).then(|| Request {
         uid: tape.pick(&["now", "later"]).into(),

@@ -4,11 +4,12 @@
 //! batches that take effect late or never, and a few faults and writes.
 
 use super::world::{Copy, Fate, World, group};
-use quorate_policy::decide::{Election, Reason, Step, observation::Diagnosis};
+use quorate_policy::decide::{Election, Plan, Step, observation::Diagnosis};
 use standin::faults::FailoverEngine;
 use std::{
     collections::{HashSet, VecDeque},
-    fmt::{self, Write as _},
+    fmt,
+    hash::{Hash, Hasher},
     sync::Arc,
     time::Duration,
 };
@@ -46,6 +47,19 @@ impl fmt::Display for Path {
     }
 }
 
+/// Collects bytes for a hash of 128 bits. A collision would silently skip a state.
+struct Key(Vec<u8>);
+
+impl Hasher for Key {
+    fn write(&mut self, bytes: &[u8]) {
+        self.0.extend_from_slice(bytes);
+    }
+
+    fn finish(&self) -> u64 {
+        unreachable!("the search hashes the bytes itself")
+    }
+}
+
 #[derive(Clone)]
 struct State {
     world: World,
@@ -57,71 +71,50 @@ impl State {
     /// Identifies a state by everything that decides what may follow it. Ages count only as
     /// precisely as the rules ask for them.
     fn key(&self) -> u128 {
-        let mut text = String::new();
+        let mut key = Key(Vec::with_capacity(4_096));
         let world = &self.world;
-        let _ = write!(text, "{:?}{:?}{:?}", self.left, world.acknowledged, world.cuts);
-        let _ = write!(text, "{:?}{:?}", world.open, world.clients);
-        for step in &world.mail {
-            let _ = match step {
-                Step::Record(record) => write!(text, "{:?}", timeless(record)),
-                other => write!(text, "{other:?}"),
-            };
-        }
+        (self.left, &world.acknowledged, &world.cuts, &world.open, &world.clients).hash(&mut key);
+        world.routed.read_write.hash(&mut key);
         for instance in world.instances.values() {
             let settled = instance.settled.as_ref().map(|record| record.epoch);
             let again = [15, 30, 50].map(|seconds| instance.rejoining_for.as_secs() >= seconds);
             let late = instance.silent_for.as_secs() < 3;
             let ended = instance.ended.is_some_and(|ended| ended > instance.started);
-            let copy = instance
-                .copy
-                .as_ref()
-                .map(|copy| Copy { proposed: Duration::ZERO, ..copy.clone() });
-            let _ = write!(
-                text,
-                "{:?}{copy:?}",
-                (instance.up, instance.unreachable, instance.diagnosis, &instance.partners)
-            );
-            let _ = write!(
-                text,
-                "{:?}",
-                (instance.stopped, &instance.session, instance.pending.is_some(), ended)
-            );
-            let _ = write!(
-                text,
-                "{:?}{:?}",
-                (
-                    instance.epoch,
-                    instance.follows,
-                    instance.promoted.is_some(),
-                    instance.taken_offline,
-                    instance.promised,
-                    settled,
-                    again,
-                    late
-                ),
-                (&instance.databases, &instance.log)
-            );
+            let diagnosis = instance.diagnosis.map(|diagnosis| diagnosis as u8);
+            let copy = instance.copy.clone().map(|copy| Copy { proposed: Duration::ZERO, ..copy });
+            (settled, again, late, ended, diagnosis, copy).hash(&mut key);
+            (instance.up, instance.unreachable, instance.stopped).hash(&mut key);
+            (&instance.partners, &instance.session).hash(&mut key);
+            (instance.epoch, instance.follows, instance.promised).hash(&mut key);
+            (instance.pending.is_some(), instance.promoted.is_some()).hash(&mut key);
+            (instance.taken_offline, &instance.databases, &instance.log).hash(&mut key);
         }
+        // The policy's own types have no hash.
         let record = world.record.as_ref().map(timeless);
-        let _ = write!(text, "{record:?}{:?}{:?}", world.ages(), world.routed.read_write);
-        XxHash3_128::oneshot(text.as_bytes())
+        format!("{record:?}{:?}{:?}", world.mail, world.ages()).hash(&mut key);
+        XxHash3_128::oneshot(&key.0)
     }
 
     fn next(&self, what: String, change: impl FnOnce(&mut Self)) -> Self {
         let mut next = self.clone();
-        next.world.history.clear();
         next.path = Arc::new(Path::After(self.path.clone(), what));
         change(&mut next);
+        next.world.history = vec![];
         next
     }
 
-    /// Runs one pass. The first `at` effects take effect, and the later ones meet `fate`.
-    fn pass(&self, at: usize, fate: Fate) -> (Self, usize, Reason) {
-        let (mut effects, mut reason) = (0, Reason::Healthy);
-        let next = self.next(String::new(), |next| {
-            let (plan, version) = next.world.look();
-            reason = plan.reason;
-            next.world.carry_out(&plan, version, |step| {
+    /// Carries out a plan. The first `at` effects take effect, and the later ones meet `fate`.
+    /// Returns the number of effects, too.
+    fn pass(&self, plan: &Plan, at: usize, fate: Fate) -> (Self, usize) {
+        let reason = plan.reason;
+        let words = match fate {
+            Fate::Lands => format!("pass: {reason}"),
+            Fate::Hangs => format!("pass: {reason}, no answer from effect {} on", at + 1),
+            Fate::Ends => format!("pass: {reason}, the operator ends before effect {}", at + 1),
+        };
+        let mut effects = 0;
+        let next = self.next(words, |next| {
+            next.world.carry_out(plan, self.world.version, |step| {
                 let counts = matters(step);
                 effects += usize::from(counts);
                 if counts && effects > at { fate } else { Fate::Lands }
@@ -132,21 +125,18 @@ impl State {
                 plan.recheck
             });
         });
-        let words = match fate {
-            Fate::Lands => format!("pass: {reason}"),
-            Fate::Hangs => format!("pass: {reason}, no answer from effect {} on", at + 1),
-            Fate::Ends => format!("pass: {reason}, the operator ends before effect {}", at + 1),
-        };
-        (Self { path: Arc::new(Path::After(self.path.clone(), words)), ..next }, effects, reason)
+        (next, effects)
     }
 
     fn successors(&self) -> Vec<Self> {
-        let (whole, effects, _) = self.pass(usize::MAX, Fate::Lands);
+        let mut decided = self.clone();
+        let (plan, _) = decided.world.look();
+        let (whole, effects) = decided.pass(&plan, usize::MAX, Fate::Lands);
         let mut found = vec![whole];
         if self.left.operator > 0 {
             for at in 0..effects {
                 for fate in [Fate::Ends, Fate::Hangs] {
-                    let (mut next, ..) = self.pass(at, fate);
+                    let (mut next, _) = decided.pass(&plan, at, fate);
                     next.left.operator -= 1;
                     found.push(next);
                 }

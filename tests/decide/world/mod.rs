@@ -80,7 +80,7 @@ pub struct Instance {
     pub log: Vec<u32>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Copy {
     pub role: Role,
     pub number: SequenceNumber,
@@ -107,7 +107,7 @@ pub struct Copy {
 }
 
 /// A write that is not acknowledged yet.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Write {
     pub at: ReplicaName,
     /// All replicas that ever hardened it.
@@ -335,12 +335,15 @@ impl World {
     }
 
     /// Fails the test if a rule of the protocol is broken.
-    pub fn check(&self) {
+    pub fn check(&mut self) {
         let written = serde_json::to_value(&self.record).unwrap();
         assert!(!has_empty_map(&written), "an empty map is null once it is written: {written}");
+        // `broken` copies the world, of which a long history would be the largest part.
+        let history = std::mem::take(&mut self.history);
         if let Some(broken) = self.broken() {
-            panic!("{broken}\n{}", self.history.join("\n"));
+            panic!("{broken}\n{}", history.join("\n"));
         }
+        self.history = history;
     }
 }
 

@@ -153,10 +153,14 @@ impl World {
         if self.operator.election.map(|(epoch, state, _)| (epoch, state)) != key {
             self.operator.election = key.map(|(epoch, state)| (epoch, state, self.clock));
         }
-        let lost = decide::diagnose::primary_is_lost(&self.observe());
+        let mut observation = self.observe();
+        let lost = decide::diagnose::primary_is_lost(&observation);
         self.operator.suspected_since =
             if lost { self.operator.suspected_since.or(Some(self.clock)) } else { None };
-        let plan = decide::decide(&self.observe());
+        if !lost {
+            observation.suspected_for = Duration::ZERO;
+        }
+        let plan = decide::decide(&observation);
         self.operator.rejoined_for = self
             .instances
             .iter()
