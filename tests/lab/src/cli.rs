@@ -92,7 +92,7 @@ enum Command {
         /// Run only the tests on the cluster
         #[arg(long)]
         cluster: bool,
-        /// Run only one part of the tests on the cluster
+        /// Run only one part of `--long`
         #[arg(long, value_name = "PART", conflicts_with_all = ["long", "cluster"])]
         only: Option<test::Part>,
     },

@@ -94,6 +94,10 @@ pub(crate) enum Part {
     Faults,
     /// Play the stories in which released operators take part; needs the Git history
     Operators,
+    /// Play all stories, with every case and seed; takes hours
+    Stories,
+    /// Run the other tests that need no cluster, with every case and seed
+    WithoutCluster,
     /// Lint the Python, Go and shell files
     Lint,
 }
@@ -119,10 +123,7 @@ pub(crate) fn run(
     progress: Progress,
 ) -> Result<i32> {
     counted(layout, long, progress, |run| {
-        let cache = binaries::cache()?;
-        run.settings.push(("QUORATE_PYTHON", python::interpreter(&cache, progress)?.into()));
-        run.settings.push(("QUORATE_AZURITE", drivers::azurite(progress)?.into()));
-        run.settings.push(("QUORATE_PROMTOOL", packages::promtool(&cache, progress)?.into()));
+        run.install_tools()?;
         // The Rust compiler leaves a processor idle for minutes while it waits for single crates.
         // The programs of the cluster are built during that time.
         run.both(
@@ -167,9 +168,21 @@ pub(crate) fn run(
 
 pub(crate) fn only(layout: &Layout, part: Part, progress: Progress) -> Result<i32> {
     counted(layout, true, progress, |run| {
-        let images = if let Part::Lint | Part::Operators = part { vec![] } else { run.images()? };
+        let images = match part {
+            Part::Lint | Part::Operators | Part::Stories | Part::WithoutCluster => vec![],
+            _ => run.images()?,
+        };
         match part {
             Part::Lint => lint::run(progress),
+            Part::Stories => {
+                run.install_tools()?;
+                run.stories(true, None)
+            }
+            Part::WithoutCluster => {
+                run.install_tools()?;
+                run.compile()?;
+                run.without_cluster(false)
+            }
             Part::Release => run.try_trial_release(&images),
             Part::CargoInstall => run.try_cargo_install(&images),
             Part::Faults => run.on_a_new_lab(cluster::up, &images, Run::long_tests),
@@ -258,6 +271,15 @@ impl Run<'_> {
             (Err(one), Err(other)) => Err(Error::refused(format!("{one}\n\n{other}"))),
             (one, other) => one.and(other),
         }
+    }
+
+    /// Installs the programs without which tests would be skipped, and names them to the tests.
+    fn install_tools(&mut self) -> Result<()> {
+        let cache = binaries::cache()?;
+        self.settings.push(("QUORATE_PYTHON", python::interpreter(&cache, self.progress)?.into()));
+        self.settings.push(("QUORATE_AZURITE", drivers::azurite(self.progress)?.into()));
+        self.settings.push(("QUORATE_PROMTOOL", packages::promtool(&cache, self.progress)?.into()));
+        Ok(())
     }
 
     /// Checks the format, runs the unit tests, and compiles all others.
