@@ -331,12 +331,11 @@ pub fn restored(observation: &Observation, before: Before<'_>) -> Option<Restore
 /// What has happened between two statuses.
 pub fn events(before: Before<'_>, after: &AvailabilityGroupStatus) -> Vec<(Reason, String)> {
     let mut events = Vec::new();
-    let restored = after
-        .restored
-        .as_ref()
-        .filter(|now| before.and_then(|status| status.restored.as_ref()) != Some(now))
-        // An import has its own events.
-        .filter(|_| condition_of(Some(after), ConditionType::Imported).is_none());
+    let earlier = before.and_then(|status| status.restored.as_ref());
+    // An import has its own events. It is the first thing that its group restores.
+    let is_import =
+        earlier.is_none() && condition_of(Some(after), ConditionType::Imported).is_some();
+    let restored = after.restored.as_ref().filter(|now| earlier != Some(now) && !is_import);
     events.extend(
         restored
             .and_then(from_status)

@@ -122,8 +122,8 @@ pub fn advance(view: &View<'_>, record: &mut Election, quorum: u32, has_logins: 
     if is_abandoned(observation) || !twin::takes_writes(observation) {
         return vec![];
     }
-    note_progress(view, next);
-    let mut steps = on_secondaries(view, cutover);
+    let mut steps = note_progress(view, next);
+    steps.extend(on_secondaries(view, cutover));
     if cutover.opened.is_none() {
         steps.extend(on_primary(view, cutover));
         if has_logins && may_open(view, cutover, quorum) {
@@ -144,14 +144,16 @@ fn is_abandoned(observation: &Observation) -> bool {
         && observation.import_from().is_some_and(|it| it.cutover == CutoverMode::TailLog)
 }
 
-fn note_progress(view: &View<'_>, cutover: &mut CutoverRecord) {
+/// Returns an event for each copy that is given up because SQL Server refused it.
+fn note_progress(view: &View<'_>, cutover: &mut CutoverRecord) -> Vec<Step> {
     let observation = view.observation;
     let primary = view.record.primary();
+    let mut events = Vec::new();
     for (name, database) in &mut cutover.databases {
         let refusal = |replica: &ReplicaName| {
             let failure =
                 observation.failure(replica.as_str(), Work::JoinRestored(name.clone()))?;
-            Some((failure.number?, failure.lasting))
+            Some((failure.number?, failure))
         };
         database.needs_backup |= refusal(primary).is_some_and(|(number, _)| number == NEEDS_BACKUP);
         // Without FULL recovery there was no log chain that the copies could go on with.
@@ -159,9 +161,22 @@ fn note_progress(view: &View<'_>, cutover: &mut CutoverRecord) {
             copy(view, primary, name).is_some_and(|it| it.state == "ONLINE" && !it.full_recovery);
         database.needs_backup |= is_simple;
         database.copies.retain(|replica| {
-            let is_refused = refusal(replica).is_some_and(|(number, lasting)| {
-                CANNOT_JOIN.contains(&number) || lasting >= REFUSED && !NOT_YET.contains(&number)
+            if replica == primary {
+                return true;
+            }
+            let refused = refusal(replica).filter(|(number, failure)| {
+                CANNOT_JOIN.contains(number)
+                    || failure.lasting >= REFUSED && !NOT_YET.contains(number)
             });
+            if let Some((_, failure)) = refused.filter(|_| is_added(view, name)) {
+                let message = format!(
+                    "SQL Server refused to join the restored copy of {name} on {replica} ({}); \
+                     seeding instead",
+                    failure.why
+                );
+                events.push(Step::EmitEvent { reason: Reason::CopyNotRestored, message });
+                return false;
+            }
             let started = view.process_of(replica).map_or(0, |it| it.started).max(cutover.began);
             let may_hide = observation.since(started / 1_000) < HIDDEN;
             let is_lost = view.facts(replica).is_some_and(|it| {
@@ -169,7 +184,7 @@ fn note_progress(view: &View<'_>, cutover: &mut CutoverRecord) {
             });
             let is_recovered =
                 copy(view, replica, name).is_some_and(|it| !it.in_group && it.state != "RESTORING");
-            replica == primary || !(is_lost || is_added(view, name) && (is_refused || is_recovered))
+            !(is_lost || is_added(view, name) && is_recovered)
         });
     }
     let names = || cutover.databases.keys();
@@ -187,6 +202,7 @@ fn note_progress(view: &View<'_>, cutover: &mut CutoverRecord) {
                 && (!view.is_following(replica) || cutover.databases.iter().any(is_outside))
         });
     }
+    events
 }
 
 fn step(view: &View<'_>, replica: &ReplicaName, name: &DatabaseName, step: CutoverStep) -> Step {

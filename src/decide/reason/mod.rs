@@ -295,7 +295,7 @@ reasons! {
         "An obsolete database copy blocks a new one.",
         "Drops it. The event says why that is safe.";
     CopyNotRestored: Warning [],
-        "The restore of a new group failed on a secondary.",
+        "A secondary of a new group could not restore its copy, or SQL Server refused to join it.",
         "Seeds that replica from the primary, which takes longer.",
         "Fix the reported error if it also stops the seeding.";
     VolumesDeleted: Note [],

@@ -50,6 +50,18 @@ async fn a_live_database_moves_in_without_seeding_and_survives_a_failover_at_onc
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_restore_after_an_import_has_its_own_event() {
+    let (stage, source) = following(joining(importing(recovery::setup(5700)))).await;
+    source.backup("TAIL").await;
+    arrives(&stage).await;
+    says(&stage, "Recoverable", "Continuous", 120).await;
+    assert!(stage.events("Restored").is_empty());
+    let copy = json!({"name": "before", "restoreFrom": {"database": "orders"}});
+    stage.change(|spec| spec["databases"].as_array_mut().unwrap().push(copy));
+    stage.until("the event", seconds(120), |stage| stage.events("Restored").len() == 1).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_engine_that_refuses_restored_copies_gets_them_by_seeding_before_any_write() {
     let (stage, source) =
         following(importing(Setup::new(5702)).switch(|it| it.shows_restored_log_chain = true))
@@ -59,6 +71,9 @@ async fn an_engine_that_refuses_restored_copies_gets_them_by_seeding_before_any_
     assert!(stage.rows_on("orders-0").await.is_err());
     arrives(&stage).await;
     assert!(was_seeded(&stage).await && stage.events("CopyDropped").len() == 2);
+    let refusals = stage.events("CopyNotRestored");
+    let has_error = |it: &String| it.contains("SQL Server refused to join") && it.contains("1478");
+    stage.check(refusals.len() == 2 && refusals.iter().all(has_error), &format!("{refusals:?}"));
 }
 
 #[tokio::test(start_paused = true)]
