@@ -1,8 +1,15 @@
 //! Primaries that answer but would never accept a write again, because their voters are ahead of
-//! them.
+//! them, and voters that are only slow to connect.
 
-use super::{SOON, three::*, world::name};
-use quorate_policy::{decide::maintain::rejoin, model::Role};
+use super::{
+    SOON,
+    three::*,
+    world::{World, group, name},
+};
+use quorate_policy::{
+    decide::{Step, maintain::rejoin},
+    model::Role,
+};
 use standin::faults::FailoverEngine;
 use std::time::Duration;
 
@@ -50,6 +57,54 @@ fn a_primary_whose_voters_promised_more_is_promoted_again() {
         plan.waves.is_empty() && w.clients.iter().any(|who| w.clone().write(who, 1))
     });
     settles_down(&mut world);
+}
+
+/// B and C connect only 100 s after each election.
+#[test]
+fn late_in_an_outage_a_new_primary_waits_for_slow_connections() {
+    let mut world = three(FailoverEngine::MajorityBeforeAcknowledging);
+    world.cuts.insert((name(B), name(C)));
+    world.kill(A);
+    let begin = world.clock;
+    let mut opened = begin;
+    while world.clock - opened < Duration::from_secs(100) {
+        assert!(world.clock - begin < Duration::from_secs(300), "{}", world.history.join("\n"));
+        world.pass();
+        if world.state() == "Open" {
+            opened = world.clock;
+        }
+    }
+    world.heal();
+    world.until("settled", SOON, |w, _| w.state() == "Settled");
+    let primary = world.recorded();
+    is_acknowledged(&mut world, &primary, 1);
+}
+
+/// B cannot connect to A.
+#[test]
+fn the_endpoint_of_the_primary_is_restarted_only_if_no_commit_depends_on_it() {
+    for (synchronous, witness, quorum, expected) in [
+        (2, false, 0, [B, A].as_slice()),
+        (2, true, 0, &[B, A]),
+        (3, false, 0, &[B]),
+        (3, false, 1, &[B]),
+        (5, false, 0, &[B]),
+    ] {
+        let mut world = World::new(group(synchronous, witness));
+        world.group.commit_quorum = Some(quorum);
+        world.healthy();
+        world.cuts.insert((name(A), name(B)));
+        let end = world.clock + LATER;
+        let mut restarted = Vec::new();
+        while world.clock < end {
+            for step in world.pass().steps() {
+                if let Step::RestartEndpoint { replica, .. } = step {
+                    restarted.push(replica.to_string());
+                }
+            }
+        }
+        assert_eq!(restarted, expected, "{synchronous} replicas, commit quorum {quorum}");
+    }
 }
 
 /// A connection may take two minutes to come up. It then does so after the second recovery step,

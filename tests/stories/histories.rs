@@ -2,7 +2,7 @@
 //! everything has to be well again.
 //!
 //! One seed is one history. `QUORATE_SEED=123 cargo test --test stories histories::part_` plays a
-//! single one, `QUORATE_SEED=100..200` a range, and `QUORATE_LONG=1` many more than usual.
+//! single one, `QUORATE_SEED=7,100..200` several, and `QUORATE_LONG=1` many more than usual.
 
 use crate::{
     stage::{Setup, Stage, ends::BRING_UP, in_a_world_of_its_own, is_long},
@@ -13,7 +13,7 @@ use crate::{
 };
 use serde_json::json;
 use standin::faults::{FailoverEngine, Switches};
-use std::{ops::Range, panic::catch_unwind, time::Duration};
+use std::{panic::catch_unwind, time::Duration};
 
 /// The number of histories in a normal run.
 const USUAL: u64 = 24;
@@ -279,20 +279,21 @@ fn play(seed: u64) {
 }
 
 /// The seeds of this run.
-fn seeds() -> Range<u64> {
+fn seeds() -> Vec<u64> {
     let Ok(chosen) = std::env::var("QUORATE_SEED") else {
-        return 0..if is_long() { LONG } else { USUAL };
+        return (0..if is_long() { LONG } else { USUAL }).collect();
     };
-    let number = |text: &str| text.parse::<u64>().expect("QUORATE_SEED is like 123 or 100..200");
-    match chosen.split_once("..") {
+    let number = |text: &str| text.trim().parse::<u64>().expect("QUORATE_SEED is like 7,100..200");
+    let range = |text: &str| match text.split_once("..") {
         Some((first, end)) => number(first)..number(end),
-        None => number(&chosen)..number(&chosen) + 1,
-    }
+        None => number(text)..number(text) + 1,
+    };
+    chosen.split(',').flat_map(range).collect()
 }
 
 /// Plays all histories of a part, also those after one that fails.
 fn part(part: u64) {
-    let own = seeds().filter(|seed| seed % PARTS == part);
+    let own = seeds().into_iter().filter(|seed| seed % PARTS == part);
     let failed: Vec<_> = own.filter(|seed| catch_unwind(|| play(*seed)).is_err()).collect();
     assert!(
         failed.is_empty(),
@@ -308,6 +309,11 @@ fn a_new_database_that_a_secondary_reports_before_the_primary_is_not_called_remo
 #[test]
 fn a_history_does_not_end_on_a_status_from_before_its_last_fault() {
     [455, 659, 734, 1_153].into_iter().for_each(play);
+}
+
+#[test]
+fn one_replica_that_is_slow_to_connect_does_not_take_the_group_down() {
+    play(1_171);
 }
 
 #[test]

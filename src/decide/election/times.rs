@@ -1,6 +1,6 @@
 //! How long each part of a change of the primary took.
 
-use crate::model::election::Times;
+use crate::{decide::timing::RECONNECT, model::election::Times};
 use std::time::Duration;
 
 /// A part of a change of the primary. Each part begins when the previous one ends.
@@ -30,6 +30,14 @@ pub enum Part {
 }
 
 impl Times {
+    /// Whether the candidate was elected so late in an outage that slow connections may be why
+    /// earlier ones failed. Every election interrupts them again.
+    pub fn is_long_outage(&self) -> bool {
+        self.elected.zip(self.suspected).is_some_and(|(elected, suspected)| {
+            elected.saturating_sub(suspected) >= RECONNECT.as_millis() as i64
+        })
+    }
+
     /// How long each part took. `routed` is when the Services led to the new primary. Parts whose
     /// end was not recorded are missing. The times may come from different clocks, and a part that
     /// would be negative counts as zero.

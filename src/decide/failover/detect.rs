@@ -11,7 +11,7 @@ use crate::{
         diagnose::{View, utc},
         election::{Cause, Leadership, OldPrimary},
         maintain::{connection, housekeeping, session_timeout},
-        timing::{LISTENING, POLL, WATCH},
+        timing::{LISTENING, POLL, RECONNECT, WATCH},
     },
     model::{FailoverMode, ReplicaName, Role},
 };
@@ -92,7 +92,7 @@ fn adopt(view: &View<'_>) -> Option<Plan> {
 /// answer to judge it.
 ///
 /// No majority follows such a primary. In addition, either another voter has a higher number, or a
-/// change of the configuration has been waiting on the primary for a minute.
+/// change of the configuration has been waiting on the primary for too long.
 pub fn unfollowed(view: &View<'_>) -> Option<String> {
     /// Microsoft's agent for Pacemaker waits as long before it takes such a primary OFFLINE.
     const PENDING: Duration = Duration::from_secs(60);
@@ -113,7 +113,9 @@ pub fn unfollowed(view: &View<'_>) -> Option<String> {
              {highest}"
         ));
     }
-    (own.commit_pending_for >= PENDING).then(|| {
+    let awaits_connections = promoted && view.record.times.is_long_outage();
+    let limit = if awaits_connections { PENDING + RECONNECT } else { PENDING };
+    (own.commit_pending_for >= limit).then(|| {
         format!(
             "{primary} reports PRIMARY without a majority, and its configuration change has been \
              pending for {} s",

@@ -119,13 +119,9 @@ fn highest_now(view: &View<'_>) -> Option<SequenceNumber> {
 /// A new election would stop their endpoints again, and fail in the same way. Early in an outage,
 /// another candidate is still the better chance.
 fn may_repeat(view: &View<'_>, facts: &Facts, group: &GroupFacts) -> bool {
-    let times = view.record.times;
-    let is_long_outage = times.elected.zip(times.suspected).is_some_and(|(elected, suspected)| {
-        elected.saturating_sub(suspected) >= RECONNECT.as_millis() as i64
-    });
     let has_given_up =
         group.role == Role::Resolving && !group.pending_failover && !facts.stored.promoted_before;
-    is_long_outage && has_given_up && view.record.cause.forced.is_none()
+    view.record.times.is_long_outage() && has_given_up && view.record.cause.forced.is_none()
 }
 
 /// Lets the other secondaries accept the first connection of the new primary, unless another

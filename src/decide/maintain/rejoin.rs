@@ -13,7 +13,7 @@ use crate::{
         health,
         observation::{Facts, GroupFacts, Replica},
     },
-    model::{ReplicaName, Role},
+    model::{Mode, ReplicaName, Role},
 };
 use std::{collections::BTreeSet, time::Duration};
 
@@ -274,9 +274,7 @@ fn recover(view: &View<'_>, name: &ReplicaName, step: u32) -> Vec<Step> {
         return rejoin_from_scratch(view, name, &why);
     }
     let mut steps = vec![Step::RestartEndpoint { replica: name.clone(), epoch, offline: true }];
-    let copies =
-        |own: &GroupFacts| own.databases.values().any(|database| !database.seeding.is_empty());
-    if view.primary().is_some_and(|own| own.commit_quorum == 0 && !copies(own)) {
+    if may_disconnect_primary(view, name) {
         let message = format!(
             "{name} cannot reconnect to {primary}: restarting both endpoints; other secondaries \
              disconnect for a few seconds"
@@ -285,6 +283,19 @@ fn recover(view: &View<'_>, name: &ReplicaName, step: u32) -> Vec<Step> {
         steps.push(Step::EmitEvent { reason: Reason::EndpointRestarted, message });
     }
     steps
+}
+
+/// Whether no commit and no running copy depends on the primary's connections. Even with commit
+/// quorum 0, commits wait for a synchronized secondary until a majority has recorded its loss. A
+/// primary whose endpoint restarts has no majority.
+fn may_disconnect_primary(view: &View<'_>, rejoining: &ReplicaName) -> bool {
+    let Some(own) = view.primary() else { return false };
+    let is_seeding = own.databases.values().any(|database| !database.seeding.is_empty());
+    let mut others =
+        own.members.iter().filter(|(name, _)| ![rejoining, view.record.primary()].contains(name));
+    own.commit_quorum == 0
+        && !is_seeding
+        && !others.any(|(_, member)| member.mode == Mode::Synchronous && member.connected)
 }
 
 /// Whether the operator may discard what only this replica has. After a forced failover it may do
