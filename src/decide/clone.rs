@@ -9,7 +9,7 @@ use super::{
     Election, Observation, Plan, Reason, Step, bootstrap,
     diagnose::{View, list},
     failover::{
-        gate::{self, Evidence, Preferences, Verdict},
+        gate::{self, Preferences, Verdict},
         voters,
     },
     maintain::setup,
@@ -209,10 +209,7 @@ fn begin(observation: &Observation, from: &str) -> Plan {
 /// The replica that an election among the copies would promote. The last primary has all that it
 /// sent, so it is preferred, unless its volume was copied before another one.
 fn first_primary(view: &View<'_>) -> Result<ReplicaName, String> {
-    let answers = view
-        .answering()
-        .map(|(name, facts, group)| (name.clone(), voters::answer(view, name, facts, group)));
-    let evidence = Evidence { need: view.need(), answers: answers.collect() };
+    let evidence = voters::all_answers(view);
     let last = view.record.primary();
     let is_behind = evidence.answers.get(last).is_none_or(|own| {
         let mut logs = evidence.answers.values().flat_map(|other| &other.log);

@@ -89,7 +89,7 @@ impl State {
             (instance.pending.is_some(), instance.promoted.is_some()).hash(&mut key);
             (instance.taken_offline, &instance.databases, &instance.log).hash(&mut key);
         }
-        // The policy's own types have no hash.
+        // Records and steps do not implement `Hash`.
         let record = world.record.as_ref().map(timeless);
         format!("{record:?}{:?}{:?}", world.mail, world.ages()).hash(&mut key);
         XxHash3_128::oneshot(&key.0)

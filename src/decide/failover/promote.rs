@@ -1,10 +1,10 @@
 //! One replica is elected. These rules check whether it accepts FAILOVER and becomes primary.
 
 use super::{
-    gate::{self, Evidence},
+    gate,
     opening::elect_again,
     settle::settle,
-    voters::{answer, failover},
+    voters::{all_answers, failover},
 };
 use crate::{
     decide::{
@@ -69,7 +69,7 @@ pub fn elected(view: &View<'_>, candidate: &ReplicaName, number: Option<Sequence
     // ended in time. Another FAILOVER would only wait as long again.
     let is_overtaken = view.observation.election_age >= FAILOVER_SHOWS
         && view.record.cause.forced.is_none()
-        && highest_now(view).is_some_and(|highest| highest > number);
+        && gate::highest(view.record, &all_answers(view)).is_some_and(|highest| highest > number);
     match memo.map(|memo| memo.answer) {
         Some(FailoverAnswer::Refused(error)) => refused(view, candidate, facts, group, error),
         None if is_overtaken => given_up(
@@ -103,14 +103,6 @@ pub fn elected(view: &View<'_>, candidate: &ReplicaName, number: Option<Sequence
             given_up(&View { record: &record, ..*view }, &why)
         }
     }
-}
-
-/// The highest sequence number that another election would compare.
-fn highest_now(view: &View<'_>) -> Option<SequenceNumber> {
-    let answers = view
-        .answering()
-        .map(|(name, facts, group)| (name.clone(), answer(view, name, facts, group)));
-    gate::highest(view.record, &Evidence { need: view.need(), answers: answers.collect() })
 }
 
 /// Whether a candidate whose promotion has failed gets another FAILOVER in the same election.

@@ -7,7 +7,7 @@
 //! | is at rest | [`Step::StoreEpoch`] only |
 //! | hands over | the old primary goes OFFLINE first, then it is at rest |
 
-use super::gate::Vote;
+use super::gate::{Evidence, Vote};
 use crate::{
     decide::{
         Election, Plan, Reason, Step,
@@ -39,12 +39,20 @@ pub fn counted(view: &View<'_>, old_primary: OldPrimary) -> Counted {
     voters.map(|(name, facts, group)| (name.clone(), answer(view, name, facts, group))).collect()
 }
 
+/// What all voters answer now, whether or not an election has counted them.
+pub fn all_answers(view: &View<'_>) -> Evidence {
+    let answers = view
+        .answering()
+        .map(|(name, facts, group)| (name.clone(), answer(view, name, facts, group)));
+    Evidence { need: view.need(), answers: answers.collect() }
+}
+
 /// Whether the endpoint of a voter is stopped and no connection is left.
 fn is_cut(facts: &Facts, group: &GroupFacts) -> bool {
     facts.is_endpoint_stopped() && facts.setup.connections == 0 && !group.connected
 }
 
-pub fn answer(view: &View<'_>, name: &ReplicaName, facts: &Facts, group: &GroupFacts) -> Vote {
+fn answer(view: &View<'_>, name: &ReplicaName, facts: &Facts, group: &GroupFacts) -> Vote {
     let ends = group
         .databases
         .iter()
