@@ -222,6 +222,25 @@ async fn a_secondary_whose_log_was_truncated_meanwhile_is_copied_again_and_that_
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_refused_seeding_that_should_replace_an_old_copy_is_named_and_repeated() {
+    let setup = Setup::new(89).switch(|switches| switches.log_held_for_absent_replicas = false);
+    let stage = Stage::ready(setup).await;
+    let client = stage.client(1, seconds(1));
+    let deny = "ALTER AVAILABILITY GROUP [orders] DENY CREATE ANY DATABASE;";
+    stage.connection("dba", &direct("orders-2")).in_master().run(deny).await.unwrap();
+    stage.isolate("orders-2");
+    stage.pass(seconds(30)).await;
+    let person = stage.connection("person", &stage.read_write());
+    person.run("BACKUP LOG [orders] TO DISK = N'/backup/1.trn'").await.unwrap();
+    stage.heal_all();
+    let is_named = |stage: &Stage| stage.message("Ready").contains("seeding orders failed");
+    stage.until("the failure is named", seconds(60), is_named).await;
+    // The operator reads the time of the last log backup once a minute.
+    stage.pass(seconds(70)).await;
+    stage.ends_well(seconds(60), vec![client]).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_secondary_that_was_away_while_the_log_was_kept_for_it_is_not_copied_again() {
     let stage = Stage::ready(Setup::new(87)).await;
     let client = stage.client(1, OFTEN);

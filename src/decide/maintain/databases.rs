@@ -293,14 +293,21 @@ pub fn may_be_followed(view: &View<'_>) -> bool {
 }
 
 /// Whether a member follows the primary but lacks a copy of a database, and no copy is on its way.
+/// An old copy does not count if it is behind and the seeding that should replace it has failed.
 pub fn lacks_copy(view: &View<'_>, name: &ReplicaName) -> bool {
     let Some(Facts { group: Some(group), databases, .. }) = view.facts(name) else { return false };
+    let mode = view.mode_of(name);
+    let was_not_replaced = |database: &DatabaseName| {
+        let original = view.primary().and_then(|own| own.databases.get(database));
+        original.is_some_and(|it| it.seeding_failed.contains_key(name) && !keeps_up(it, name, mode))
+    };
     follows(group, view.record.primary())
-        && view.mode_of(name).holds_data()
-        && group
-            .databases
-            .iter()
-            .any(|(database, copy)| copy.local.is_none() || !databases.contains_key(database))
+        && mode.holds_data()
+        && group.databases.iter().any(|(database, copy)| {
+            copy.local.is_none()
+                || !databases.contains_key(database)
+                || !copy.suspended && was_not_replaced(database)
+        })
         && copied_to(view, name).next().is_none()
 }
 
@@ -314,21 +321,22 @@ pub fn is_incomplete(view: &View<'_>, name: &ReplicaName) -> bool {
         && (lacks_copy(view, name) || behind && copied_to(view, name).next().is_none())
 }
 
-/// Whether a replica is in order. It is the primary, or it follows the primary with every database,
-/// as far as its mode allows. In a group that follows another group, no copy is ever SYNCHRONIZED,
-/// not even on its own primary.
+/// Whether a replica is in order. It is the primary, or it follows the primary with every database.
 pub fn is_in_order(view: &View<'_>, name: &ReplicaName) -> bool {
     let Some(own) = view.primary() else { return false };
     let mode = view.mode_of(name);
-    let in_order = |database: &GroupDatabase| {
-        let leads = database.local.as_deref() == Some(SYNCHRONIZED);
-        let state = database.remote.get(name).map(String::as_str);
-        state == Some(SYNCHRONIZED)
-            || state == Some(SYNCHRONIZING) && (mode == Mode::Asynchronous || !leads)
-    };
     name == view.record.primary()
         || view.is_following(name)
-            && (!mode.holds_data() || own.databases.values().all(|copy| in_order(copy)))
+            && (!mode.holds_data() || own.databases.values().all(|it| keeps_up(it, name, mode)))
+}
+
+/// Whether a replica has a database of the primary as far as its mode allows. In a group that
+/// follows another group, no copy is ever SYNCHRONIZED, not even on its own primary.
+fn keeps_up(database: &GroupDatabase, name: &ReplicaName, mode: Mode) -> bool {
+    let leads = database.local.as_deref() == Some(SYNCHRONIZED);
+    let state = database.remote.get(name).map(String::as_str);
+    state == Some(SYNCHRONIZED)
+        || state == Some(SYNCHRONIZING) && (mode == Mode::Asynchronous || !leads)
 }
 
 /// The end of a sentence about a replica whose copies are suspended. Empty if none is.
