@@ -5,7 +5,9 @@
 //! single one, `QUORATE_SEED=7,100..200` several, and `QUORATE_LONG=1` many more than usual.
 
 use crate::{
-    stage::{Setup, Stage, ends::BRING_UP, in_a_world_of_its_own, is_long},
+    stage::{
+        Setup, Stage, dba::drop_blocking_copy, ends::BRING_UP, in_a_world_of_its_own, is_long,
+    },
     world::{
         apiserver::link::{Act, Reach},
         random::Random,
@@ -262,6 +264,8 @@ async fn history(seed: u64) {
         setup.switches.returns_by_itself.is_some() && setup.switches.stuck_41104.is_some();
     let slow = if setup.switches.connects_after.1 == SLOW { 3 * SLOW } else { Duration::ZERO };
     let bound = slow + if refused { BOUND + REFUSED } else { BOUND };
+    let may_need_a_dba =
+        !setup.switches.log_held_for_absent_replicas && setup.switches.old_copies_block_seeding;
     let switches = format!("{:?}", setup.switches);
     let stage = Stage::new(setup);
     stage.plane.history.note("engine", switches);
@@ -271,7 +275,17 @@ async fn history(seed: u64) {
     let pause = Duration::from_millis(150);
     let clients = vec![stage.client(1, pause), stage.client_of(&stage.replicas()[0], 2, pause)];
     Play::new(&stage, "operator", random).faults().await;
-    stage.ends_well(bound, clients).await;
+    let dba = async {
+        loop {
+            stage.pass(Duration::from_secs(10)).await;
+            drop_blocking_copy(&stage).await;
+        }
+    };
+    tokio::select! {
+        biased;
+        () = stage.ends_well(bound, clients) => {}
+        () = dba, if may_need_a_dba => {}
+    }
 }
 
 fn play(seed: u64) {

@@ -13,6 +13,7 @@
 //! | [`log`] | adds the log of operators and instances to the history |
 
 pub mod clients;
+pub mod dba;
 pub mod ends;
 pub mod faults;
 pub mod health;

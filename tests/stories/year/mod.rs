@@ -16,7 +16,8 @@ use crate::{
     histories, recovery,
     releases::recording::Recording,
     stage::{
-        Setup, Stage, in_a_world_of_its_own, is_long, ledger::Told, seconds, snapshots::Snapshot,
+        Setup, Stage, dba, in_a_world_of_its_own, is_long, ledger::Told, seconds,
+        snapshots::Snapshot,
     },
     twins::regions::{self, Regions},
     world::{bucket::Bucket, random::Random},
@@ -97,7 +98,7 @@ async fn wait(stage: &Stage, what: &str, holds: impl Fn(&Stage) -> bool) {
             stage.fail(&format!("not within {BOUND:?} in {}: {what}; {told:?}", stage.namespace));
         }
         stage.restart_ended();
-        Box::pin(people::drop_blocking_copy(stage)).await;
+        Box::pin(dba::drop_blocking_copy(stage)).await;
         stage.pass(Duration::from_millis(500)).await;
     }
 }

@@ -31,25 +31,6 @@ pub async fn drop_database(stage: &Stage, name: &str) {
     }
 }
 
-/// Follows the advice for a replica that has joined from scratch: nothing proves to Quorate that
-/// its old copy may go.
-pub async fn drop_blocking_copy(stage: &Stage) {
-    let is_named = |pod: &String| {
-        stage
-            .message("Ready")
-            .contains(&format!("these copies are not in the group: orders on {pod}."))
-            && stage.events("RejoiningFromScratch").iter().any(|event| event.starts_with(pod))
-    };
-    let Some(pod) = stage.replicas().into_iter().find(is_named) else { return };
-    stage.pass(seconds(120)).await;
-    if is_named(&pod) {
-        let answer =
-            stage.connection("dba", &direct(&pod)).in_master().run("DROP DATABASE [orders];").await;
-        stage.plane.history.note("story", format!("a DBA drops the copy on {pod}: {answer:?}"));
-        stage.pass(seconds(5)).await;
-    }
-}
-
 fn is_finished(request: &Value) -> bool {
     condition_of(request, "Succeeded").is_some_and(|(status, _)| status != "Unknown")
 }
