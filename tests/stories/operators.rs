@@ -115,6 +115,21 @@ async fn no_event_of_any_watch_arrives_and_the_primary_is_replaced_all_the_same(
     with(13, |link| link.set_courier(|_| Delivery::Drop)).await;
 }
 
+/// The Services select no pod during the election, and the operator's cache never shows that.
+#[tokio::test(start_paused = true)]
+async fn a_primary_that_is_elected_again_gets_its_clients_back_although_an_event_was_lost() {
+    let setup = Setup::new(25).spec(|spec| spec["failover"]["mode"] = "Manual".into());
+    let stage = Stage::ready(setup).await;
+    stage.pass(seconds(60)).await;
+    stage.link("operator").set_courier(|change| {
+        let pod = &change.object["spec"]["selector"]["statefulset.kubernetes.io/pod-name"];
+        if pod.is_string() && pod != "orders-0" { Delivery::Drop } else { Delivery::Pass }
+    });
+    assert!(stage.kill("orders-0"));
+    stage.until("routed to no pod", seconds(60), |stage| stage.routed() != "orders-0").await;
+    stage.becomes_ready_within(seconds(45)).await;
+}
+
 #[tokio::test(start_paused = true)]
 async fn conflicts_and_errors_of_the_api_server_are_borne() {
     for (seed, code) in [(14, 409), (15, 429), (16, 500), (17, 504)] {

@@ -242,6 +242,9 @@ impl Executor for Actor<'_> {
             StepResult::Instance(answer) => return answered(step, answer, self.state),
             StepResult::Kubernetes(answer) => answer,
         };
+        if matches!(step, Step::Route(_) | Step::Label { .. } | Step::SetReadiness { .. }) {
+            self.state.lost_events.written();
+        }
         match step {
             // It may have been stored even after an error, so all are read again.
             Step::KeepCertificate { .. } => self.state.credentials.endpoint_certificates = None,

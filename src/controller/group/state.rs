@@ -2,8 +2,8 @@
 //! restart the operator probes the instances to find out what earlier statements did.
 
 use super::{
-    apply::Applied, idle::Rest, in_flight::InFlight, missing_pods::Missing, rollout::Rollout,
-    spec::Spec, stale_pods::StalePods, status::LastStatus, timers::Timers,
+    apply::Applied, idle::Rest, in_flight::InFlight, lost_events::LostEvents,
+    missing_pods::Missing, rollout::Rollout, spec::Spec, status::LastStatus, timers::Timers,
     upgrade_check::UpgradeCheck, writes::Repeats,
 };
 use crate::{
@@ -38,7 +38,7 @@ pub struct State {
     pub queries: Queries,
     pub timers: Timers,
     pub missing_pods: Missing,
-    pub stale_pods: StalePods,
+    pub lost_events: LostEvents,
     pub upgrade: UpgradeCheck,
     pub update: Rollout,
     pub backups: BackupObserver,
@@ -96,6 +96,7 @@ impl State {
     pub fn has_work(&self) -> bool {
         self.probes.is_pending()
             || self.applied.is_retry_due()
+            || self.lost_events.is_due()
             || self.diagnostics.is_due()
             || self.queries.is_due()
             || self.update.is_due()
