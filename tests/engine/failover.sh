@@ -21,6 +21,8 @@ client() {
         --ledger "$files/ledger" "$@"
 }
 
+# Compiles the client, so that it writes by the time the primary is killed.
+cargo lab --help > /dev/null
 client --seconds 90 &
 writer=$!
 sleep 20
