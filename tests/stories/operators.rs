@@ -2,7 +2,10 @@
 
 use crate::{
     stage::{Setup, Stage, seconds, with_each_engine},
-    world::apiserver::link::{Act, Delivery, Link, Reach},
+    world::apiserver::{
+        link::{Act, Delivery, Link, Reach},
+        request::Verb,
+    },
 };
 use standin::faults::FailoverEngine;
 use std::time::Duration;
@@ -131,6 +134,28 @@ async fn a_primary_that_is_elected_again_gets_its_clients_back_although_an_event
 }
 
 #[tokio::test(start_paused = true)]
+async fn services_that_cannot_be_read_after_a_switchover_are_reported_and_read_less_often() {
+    let stage = Stage::ready(Setup::new(26)).await;
+    stage.pass(seconds(60)).await;
+    let (tell, reads) = std::sync::mpsc::channel();
+    stage.link("operator").expect(u32::MAX, Act::Answer(503), move |request| {
+        // The other Services are read for routing, too.
+        request.verb == Verb::Get && request.name == "orders-twin" && tell.send(()).is_ok()
+    });
+    stage.ask("move", "orders-1");
+    let is_told = |stage: &Stage| stage.message("Ready").contains("its pods and Services fails");
+    stage.until("reported", seconds(120), is_told).await;
+    stage.pass(seconds(90)).await;
+    stage.check(moved(&stage) && !stage.events("StepFails").is_empty(), "moved, with an event");
+    reads.try_iter().for_each(drop);
+    stage.pass(seconds(120)).await;
+    let count = reads.try_iter().count();
+    stage.check((3..=5).contains(&count), &format!("{count} reads in two minutes"));
+    stage.link("operator").forgive();
+    stage.becomes_ready_within(seconds(45)).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn conflicts_and_errors_of_the_api_server_are_borne() {
     for (seed, code) in [(14, 409), (15, 429), (16, 500), (17, 504)] {
         with(seed, |link| link.expect(6, Act::Answer(code), |request| request.verb.writes())).await;
@@ -166,7 +191,6 @@ async fn without_an_api_server_nothing_changes_and_writes_go_on() {
 
 #[tokio::test(start_paused = true)]
 async fn at_rest_no_pod_is_listed_and_throttled_lists_slow_down() {
-    use crate::world::apiserver::{link::Act, request::Verb};
     let stage = Stage::ready(Setup::new(5_220)).await;
     stage.pass(seconds(90)).await;
     let (tell, requests) = std::sync::mpsc::channel();

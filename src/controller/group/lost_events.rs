@@ -3,7 +3,11 @@
 
 use crate::{
     api::Kind,
-    controller::{runtime::background::Background, shared::Shared, watch::cache::Cache},
+    controller::{
+        runtime::{background::Background, backoff::Tries, failures::Failures},
+        shared::Shared,
+        watch::cache::Cache,
+    },
     k8s::{Error, Kube},
     model::Group,
     resources,
@@ -17,11 +21,16 @@ use tokio::time::sleep;
 const EVERY: Duration = Duration::from_secs(30);
 /// An event that has not arrived after this time counts as lost.
 const LOST: Duration = Duration::from_secs(5);
+/// A store that differs this often in a row is behind, although events arrive.
+const READS: usize = 3;
+
+/// Whether the stores of pods and of Services are behind.
+type Comparison = [Result<bool, Error>; 2];
 
 #[derive(Default)]
 pub struct LostEvents {
-    /// Answers whether a store is behind.
-    comparison: Background<Result<bool, Error>>,
+    comparison: Background<Comparison>,
+    failed: Option<Tries>,
     /// Whether an event may have been lost since the last comparison began.
     is_needed: bool,
 }
@@ -35,33 +44,40 @@ impl LostEvents {
 
     /// Whether a group at rest needs a pass, to begin a comparison or to take its answer.
     pub fn is_due(&self) -> bool {
-        self.is_needed && self.comparison.is_due(LOST) || self.comparison.is_due(Duration::MAX)
+        let is_wanted = self.failed.map_or(self.is_needed, Tries::is_due);
+        self.comparison.is_running() || is_wanted && self.comparison.is_older(LOST)
     }
 
     /// Reads the objects by name, in the background, and asks for a list if a store stays behind.
-    pub async fn check(&mut self, shared: &Shared, group: &Group, is_working: bool) {
+    pub async fn check(
+        &mut self,
+        shared: &Shared,
+        group: &Group,
+        is_working: bool,
+        failures: &mut Failures,
+    ) {
         self.is_needed |= is_working;
-        if !self.is_needed && !self.is_due() {
+        if !self.is_due() {
             return;
         }
-        let compare = || {
+        let every = if is_working && self.failed.is_none() { EVERY } else { LOST };
+        let begin = || {
             self.is_needed = false;
-            let answer = is_any_behind(shared, group);
-            async { Some(answer.await) }
+            let comparison = compare(shared, group);
+            async { Some(comparison.await) }
         };
-        self.comparison.ask(if is_working { EVERY } else { LOST }, compare).await;
-        match self.comparison.take() {
-            Some(Ok(true)) => shared.stores.list_again(),
-            Some(Err(_)) => self.is_needed = true,
-            Some(Ok(false)) | None => {}
+        self.comparison.ask(every, begin).await;
+        let Some(comparison) = self.comparison.take() else { return };
+        if comparison.iter().any(|is_behind| matches!(is_behind, Ok(true))) {
+            shared.stores.list_again();
         }
+        let error = comparison.into_iter().find_map(Result::err);
+        self.failed = error.is_some().then(|| self.failed.map_or_else(Tries::first, Tries::again));
+        failures.work("reading its pods and Services", error.map(|error| error.to_string()));
     }
 }
 
-fn is_any_behind(
-    shared: &Shared,
-    group: &Group,
-) -> impl Future<Output = Result<bool, Error>> + use<> {
+fn compare(shared: &Shared, group: &Group) -> impl Future<Output = Comparison> + use<> {
     let kube = shared.kube.clone();
     let pods = shared.stores.pods.clone();
     let services = shared.stores.services.clone();
@@ -73,8 +89,10 @@ fn is_any_behind(
         resources::twin_service(group),
     ];
     async move {
-        Ok(is_behind::<Pod, _>(&kube, &pods, &namespace, &replicas).await?
-            || is_behind::<Service, _>(&kube, &services, &namespace, &routed).await?)
+        [
+            is_behind::<Pod, _>(&kube, &pods, &namespace, &replicas).await,
+            is_behind::<Service, _>(&kube, &services, &namespace, &routed).await,
+        ]
     }
 }
 
@@ -85,12 +103,16 @@ async fn is_behind<K: Kind, V>(
     names: &[String],
 ) -> Result<bool, Error> {
     for name in names {
-        let known = store.version(namespace, name);
-        let live = kube.get::<K>(namespace, name).await?;
-        let live = live.filter(|object| object.labels().contains_key(resources::GROUP));
-        if live.and_then(|object| object.resource_version()) != known {
+        for read in 1..=READS {
+            let known = store.version(namespace, name);
+            let live = kube.get::<K>(namespace, name).await?;
+            let live = live.filter(|object| object.labels().contains_key(resources::GROUP));
+            if live.and_then(|object| object.resource_version()) == known {
+                break;
+            }
             sleep(LOST).await;
-            if store.version(namespace, name) == known {
+            // An event that has arrived meanwhile may be older than the one that is missing.
+            if store.version(namespace, name) == known || read == READS {
                 return Ok(true);
             }
         }

@@ -64,7 +64,7 @@ pub async fn observe(shared: &Shared, key: &Key, state: &mut State) -> Result<Ob
     state.credentials.maintain(&shared.kube, &group, &snapshot, &mut state.failures).await;
     state.missing_pods.ask(&shared.kube, &group, &snapshot).await;
     let is_working = state.pace.reason().is_some_and(|reason| !reason.is_idle());
-    state.lost_events.check(shared, &group, is_working).await;
+    state.lost_events.check(shared, &group, is_working, &mut state.failures).await;
     state.update.images.ask(&shared.kube, &group).await;
     state.update.placements.ask(&shared.kube, &group).await;
     if let Err(error) = state.upgrade.ask(shared, stored::upgrade_of(&object)).await {

@@ -65,7 +65,7 @@ impl InstanceObserver {
 impl ManagedObserver {
     /// Whether a pass is due although the group is at rest.
     pub fn is_due(&self) -> bool {
-        self.secrets.is_due(Duration::MAX)
+        self.secrets.is_running()
             || self.read_at.is_some_and(|at| at.elapsed() >= SECRETS)
             || self
                 .instances

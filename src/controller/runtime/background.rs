@@ -88,6 +88,15 @@ impl<T: Send + 'static> Background<T> {
         self.task = None;
     }
 
+    pub fn is_running(&self) -> bool {
+        self.task.is_some()
+    }
+
+    /// Whether no query was started within this time.
+    pub fn is_older(&self, age: Duration) -> bool {
+        self.at.is_none_or(|at| at.elapsed() >= age)
+    }
+
     /// Whether the next pass has an answer to take, or has to repeat a query that is older than
     /// `every`.
     pub fn is_due(&self, every: Duration) -> bool {
@@ -115,7 +124,7 @@ impl<T: Send + 'static> Background<T> {
     {
         let timeout = if self.task.is_none() { timeout } else { PENDING };
         if self.task.is_none() {
-            if self.at.is_some_and(|at| at.elapsed() < every) {
+            if !self.is_older(every) {
                 return;
             }
             self.at = Some(Instant::now());
