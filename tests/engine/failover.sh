@@ -26,6 +26,11 @@ cargo lab --help > /dev/null
 client --seconds 90 &
 writer=$!
 sleep 20
+if ! grep --quiet '^acknowledged ' "$files/ledger"; then
+    echo "no row was written in 20 seconds" >&2
+    wait "$writer"
+    exit 1
+fi
 "$@" "$primary"
 echo "killed $primary"
 wait "$writer"
