@@ -5,6 +5,8 @@
 //! | [`operator`] | starts, stops, crashes and cuts off operators |
 //! | [`faults`] | causes faults of replicas and nodes |
 //! | [`clients`] | has clients that write and keep a ledger |
+//! | [`dba`] | does what the status asks of a DBA |
+//! | [`worker`] | has a background worker that writes to the stage of an upgrade |
 //! | [`health`] | reads the status as Flux and Argo CD do |
 //! | [`ledger`] | records who acknowledged what, and checks the rules for it |
 //! | [`ends`] | checks the end of a story: Ready, at rest, tables that match the ledger |
