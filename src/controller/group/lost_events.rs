@@ -24,8 +24,8 @@ const LOST: Duration = Duration::from_secs(5);
 /// A store that differs this often in a row is behind, although events arrive.
 const READS: usize = 3;
 
-/// Whether the stores of pods and of Services are behind.
-type Comparison = [Result<bool, Error>; 2];
+/// For each store that was compared, whether it is behind.
+type Comparison = Vec<Result<bool, Error>>;
 
 #[derive(Default)]
 pub struct LostEvents {
@@ -89,10 +89,12 @@ fn compare(shared: &Shared, group: &Group) -> impl Future<Output = Comparison> +
         resources::twin_service(group),
     ];
     async move {
-        [
-            is_behind::<Pod, _>(&kube, &pods, &namespace, &replicas).await,
-            is_behind::<Service, _>(&kube, &services, &namespace, &routed).await,
-        ]
+        let pods = is_behind::<Pod, _>(&kube, &pods, &namespace, &replicas).await;
+        // The list renews both stores, and a failover may be waiting for it.
+        if matches!(pods, Ok(true)) {
+            return vec![pods];
+        }
+        vec![pods, is_behind::<Service, _>(&kube, &services, &namespace, &routed).await]
     }
 }
 
@@ -110,9 +112,12 @@ async fn is_behind<K: Kind, V>(
             if live.and_then(|object| object.resource_version()) == known {
                 break;
             }
+            if read == READS {
+                return Ok(true);
+            }
             sleep(LOST).await;
             // An event that has arrived meanwhile may be older than the one that is missing.
-            if store.version(namespace, name) == known || read == READS {
+            if store.version(namespace, name) == known {
                 return Ok(true);
             }
         }

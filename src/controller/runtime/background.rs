@@ -100,7 +100,7 @@ impl<T: Send + 'static> Background<T> {
     /// Whether the next pass has an answer to take, or has to repeat a query that is older than
     /// `every`.
     pub fn is_due(&self, every: Duration) -> bool {
-        self.task.is_some() || self.at.is_some_and(|at| at.elapsed() >= every)
+        self.is_running() || self.at.is_some_and(|at| at.elapsed() >= every)
     }
 
     /// Starts a new query when the last one is older than `every`, and takes the answer once it is
