@@ -389,7 +389,9 @@ impl<'a> View<'a> {
         let Some(replica) = self.replica(name) else { return "no pod found".into() };
         match &replica.probe {
             Probe::Answered(facts) if facts.group.is_none() => {
-                "reachable, but not a member: its volume is new, or it is joining again".into()
+                "reachable, but not a member: its volume is new, it is joining again, or the \
+                 availability group was dropped there"
+                    .into()
             }
             Probe::Answered(_) => "reports no usable sequence number".into(),
             Probe::LoginRefused => "refuses the operator's logins".into(),
