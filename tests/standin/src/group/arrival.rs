@@ -127,19 +127,21 @@ impl Following<'_> {
                 .map_err(io::Error::other)?;
         }
         let now = self.shared.now();
+        let member = self.shared.group(&self.group.me).filter(|_| self.group.distributed);
+        let owner = super::primary::owner(member.as_ref().unwrap_or(self.group));
         self.take(|state| {
-            local.throw_out();
-            local.seed(image.lsn, image.fork, image.bytes, &image.earlier)?;
+            let earlier_owner = local.owner();
+            local.set_owner(Some(owner));
             let end = |copy: &mut super::Copy| {
                 copy.seeding.remove(&image.database);
                 // SET HADR OFF concerned the copy that was dropped.
                 copy.asked.remove(&image.database);
                 copy.local.insert(image.database.clone());
             };
-            self.group.persist(state, end).map_err(io::Error::other)?;
-            if !self.group.distributed {
-                local.set_owner(Some(super::primary::owner(self.group)));
-            }
+            local
+                .seed(image.lsn, image.fork, image.bytes, &image.earlier)
+                .and_then(|()| self.group.persist(state, end).map_err(io::Error::other))
+                .inspect_err(|_| local.set_owner(earlier_owner))?;
             if let Some(row) = state.seeding.get_mut(image.row) {
                 (row.state, row.ended) = ("COMPLETED", Some(now));
             }

@@ -385,12 +385,12 @@ impl<'a> Following<'a> {
                 };
                 self.group.persist(state, adopt).map_err(io::Error::other)?;
                 self.group.suspend_damaged(state).map_err(io::Error::other)?;
-                self.shared.set_restoring(&database, None).map_err(io::Error::other)?;
             }
             let mine = there.as_ref().filter(|_| state.copy.local.contains(&database));
             taken_up = adopted;
             if let Some(local) = mine.filter(|_| adopted) {
                 local.set_owner(Some(super::primary::owner(self.group)));
+                self.shared.set_restoring(&database, None).map_err(io::Error::other)?;
             }
             Ok(Some(mine.map(|local| local.forks()).unwrap_or_default()))
         })?;

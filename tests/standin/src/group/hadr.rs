@@ -120,7 +120,6 @@ fn join_link(shared: &Arc<Shared>, link: &Arc<Group>, name: &str) -> SqlResult<V
     if shared.left(name).is_some() && !shared.faults.get().dropped_copies_join_links {
         return Err(lacks_log(name));
     }
-    shared.set_restoring(name, None)?;
     super::sides::take_in(shared, link, &database)?;
     // The other side learns of it in a new session.
     link.state().again += 1;

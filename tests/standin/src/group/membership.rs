@@ -102,6 +102,7 @@ pub fn leave_database(
         state.partners.values_mut().for_each(|partner| partner.forget(name));
         id
     };
+    let marked = shared.set_restoring(name, restoring.then(|| id.unwrap_or_default()));
     if let Some(database) = shared.database(name) {
         if restoring {
             database.set_owner(None);
@@ -109,7 +110,7 @@ pub fn leave_database(
             database.stand_alone()?;
         }
     }
-    shared.set_restoring(name, restoring.then(|| id.unwrap_or_default()))
+    marked
 }
 
 pub async fn add_replica(

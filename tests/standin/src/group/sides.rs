@@ -216,6 +216,7 @@ pub fn take_in(shared: &Arc<Shared>, link: &Arc<Group>, database: &Arc<Database>
         state.copy.config.databases.contains_key(&name)
     };
     database.set_owner(Some(super::primary::owner(&member)));
+    shared.set_restoring(&name, None)?;
     if known {
         // The secondaries of the group still have the previous content of the database.
         member.drop_sessions();

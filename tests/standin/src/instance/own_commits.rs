@@ -24,24 +24,30 @@ impl Shared {
         });
     }
 
-    fn commit_everywhere(&self) {
+    fn commit_everywhere(self: &Arc<Self>) {
         let names: Vec<_> = self.entries().keys().cloned().collect();
         names.iter().for_each(|name| self.commit_in(name));
     }
 
-    pub(super) fn commit_in(&self, name: &str) {
-        let is_open = !SYSTEM.contains(&name)
+    fn takes_own_commits(&self, name: &str) -> bool {
+        !SYSTEM.contains(&name)
             && self
                 .entries()
                 .get(name)
-                .is_some_and(|entry| !entry.restoring && !entry.chain.settings.is_read_only);
-        if is_open
+                .is_some_and(|entry| !entry.restoring && !entry.chain.settings.is_read_only)
+    }
+
+    pub(super) fn commit_in(self: &Arc<Self>, name: &str) {
+        if self.takes_own_commits(name)
             && !self.network.is_frozen()
             && !self.process.borrow().hung
             && self.faults.get().commits_by_itself.is_some()
             && let Some(database) = self.database(name)
         {
-            self.spawn(async move { database.commit_by_itself().await.unwrap_or_default() });
+            let shared = self.clone();
+            self.spawn(async move {
+                database.commit_by_itself(|| shared.takes_own_commits(database.name())).await;
+            });
         }
     }
 }

@@ -124,6 +124,9 @@ impl Database {
 
     /// Sets the group that owns the database, or removes it. Open transactions are rolled back,
     /// because the log of another replica may count from now on.
+    ///
+    /// The copy of a secondary needs an owner at every moment at which it is not RESTORING. A commit
+    /// in it would otherwise take the position of the primary's next record, which is then skipped.
     pub fn set_owner(&self, owner: Option<Arc<dyn Owner>>) {
         *lock(&self.owner) = owner;
         self.throw_out();
@@ -163,7 +166,7 @@ impl Database {
         self.writer.try_lock().is_err()
     }
 
-    pub(super) fn owner(&self) -> Option<Arc<dyn Owner>> {
+    pub(crate) fn owner(&self) -> Option<Arc<dyn Owner>> {
         lock(&self.owner).clone()
     }
 
@@ -251,7 +254,7 @@ impl Database {
     /// Commits a record without statements, unless the database cannot be written or a client
     /// writes. While it waits for the secondaries it holds up no client, as SQL Server's own work
     /// does not.
-    pub async fn commit_by_itself(&self) -> Option<()> {
+    pub async fn commit_by_itself(&self, is_open: impl FnOnce() -> bool) -> Option<()> {
         let turn = self.writer.try_lock().ok()?;
         self.usable().ok()?;
         let generation = self.generation.load(Ordering::SeqCst);
@@ -259,6 +262,10 @@ impl Database {
             Some(lock(&self.files)).filter(|_| self.generation.load(Ordering::SeqCst) == generation)
         };
         let owner = self.owner();
+        // Asked after the owner, because a copy becomes RESTORING before it loses its owner.
+        if !is_open() {
+            return None;
+        }
         let reign = owner.as_ref().map_or(Ok(0), |owner| owner.admit(&self.name, true)).ok()?;
         let fork = owner.as_ref().map(|owner| owner.fork());
         let lsn = {

@@ -23,6 +23,7 @@ mod regions;
 mod replicas;
 mod restores;
 mod routing;
+mod seeding;
 mod server;
 mod sessions;
 mod setup;
