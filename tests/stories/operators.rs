@@ -151,6 +151,16 @@ async fn services_that_cannot_be_read_after_a_switchover_are_reported_and_read_l
     stage.pass(seconds(120)).await;
     let count = reads.try_iter().count();
     stage.check((3..=5).contains(&count), &format!("{count} reads in two minutes"));
+    stage.link("operator").set_courier(|change| {
+        if change.object["kind"] == "Pod" { Delivery::Drop } else { Delivery::Pass }
+    });
+    assert!(stage.plane.api.change("user", "pods", "shop", "orders-2", |pod| {
+        pod["metadata"]["labels"]["team"] = "sales".into();
+    }));
+    for _ in 0..90 {
+        stage.pass(seconds(1)).await;
+        stage.check(is_told(&stage), "a lost event about a pod does not end the report");
+    }
     stage.link("operator").forgive();
     stage.becomes_ready_within(seconds(45)).await;
 }

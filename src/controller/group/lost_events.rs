@@ -24,8 +24,12 @@ const LOST: Duration = Duration::from_secs(5);
 /// A store that differs this often in a row is behind, although events arrive.
 const READS: usize = 3;
 
-/// For each store that was compared, whether it is behind.
-type Comparison = Vec<Result<bool, Error>>;
+/// Whether each store is behind.
+struct Comparison {
+    pods: Result<bool, Error>,
+    /// `None`: they were not read.
+    services: Option<Result<bool, Error>>,
+}
 
 #[derive(Default)]
 pub struct LostEvents {
@@ -67,11 +71,13 @@ impl LostEvents {
             async { Some(comparison.await) }
         };
         self.comparison.ask(every, begin).await;
-        let Some(comparison) = self.comparison.take() else { return };
-        if comparison.iter().any(|is_behind| matches!(is_behind, Ok(true))) {
+        let Some(Comparison { pods, services }) = self.comparison.take() else { return };
+        if matches!(pods, Ok(true)) || matches!(services, Some(Ok(true))) {
             shared.stores.list_again();
         }
-        let error = comparison.into_iter().find_map(Result::err);
+        // Only a whole comparison shows that an earlier failure is over.
+        let Some(services) = services else { return };
+        let error = pods.and(services).err();
         self.failed = error.is_some().then(|| self.failed.map_or_else(Tries::first, Tries::again));
         failures.work("reading its pods and Services", error.map(|error| error.to_string()));
     }
@@ -92,9 +98,10 @@ fn compare(shared: &Shared, group: &Group) -> impl Future<Output = Comparison> +
         let pods = is_behind::<Pod, _>(&kube, &pods, &namespace, &replicas).await;
         // The list renews both stores, and a failover may be waiting for it.
         if matches!(pods, Ok(true)) {
-            return vec![pods];
+            return Comparison { pods, services: None };
         }
-        vec![pods, is_behind::<Service, _>(&kube, &services, &namespace, &routed).await]
+        let services = is_behind::<Service, _>(&kube, &services, &namespace, &routed).await;
+        Comparison { pods, services: Some(services) }
     }
 }
 
