@@ -11,6 +11,8 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Duration;
 
+use jiff::Timestamp;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Outcome {
     Acknowledged,
@@ -147,6 +149,10 @@ impl Ledger {
                 for id in ids.iter().take(10) {
                     let _ = write!(sentence, " {id}");
                 }
+                let first = ids.first().and_then(|id| self.times.get(id));
+                if let Some(Ok(sent)) = first.map(|(sent, _)| Timestamp::from_microsecond(*sent)) {
+                    let _ = write!(sentence, "; the first was sent at {sent}");
+                }
                 sentences.push(sentence);
             }
         }
@@ -157,6 +163,9 @@ impl Ledger {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    const FIRST_IS_LOST: &str =
+        "1 acknowledged rows are lost: 1; the first was sent at 1970-01-01T00:00:00.001Z";
 
     fn ledger() -> Ledger {
         let mut text = String::new();
@@ -184,9 +193,17 @@ mod tests {
         let ledger = ledger();
         assert!(ledger.contradictions([1]).is_empty());
         assert!(ledger.contradictions([1, 3, 4]).is_empty());
-        assert_eq!(ledger.contradictions([]), ["1 acknowledged rows are lost: 1"]);
-        assert_eq!(ledger.contradictions([1, 2]), ["1 refused rows are there: 2"]);
-        assert_eq!(ledger.contradictions([1, 1, 3, 3]), ["2 rows are there more than once: 1 3"]);
+        assert_eq!(ledger.contradictions([]), [FIRST_IS_LOST]);
+        assert_eq!(
+            ledger.contradictions([1, 2]),
+            ["1 refused rows are there: 2; the first was sent at 1970-01-01T00:00:00.002Z"]
+        );
+        assert_eq!(
+            ledger.contradictions([1, 1, 3, 3]),
+            [
+                "2 rows are there more than once: 1 3; the first was sent at 1970-01-01T00:00:00.001Z"
+            ]
+        );
         assert_eq!(ledger.contradictions([1, 9]), ["1 rows were never written by this writer: 9"]);
     }
 
@@ -196,8 +213,13 @@ mod tests {
         ledger.go_back_to(1500, true);
         assert!(ledger.contradictions([1, 3]).is_empty() && !ledger.contradictions([3]).is_empty());
         ledger.go_back_to(1500, false);
-        assert_eq!(ledger.contradictions([]), ["1 acknowledged rows are lost: 1"]);
-        assert_eq!(ledger.contradictions([1, 3]), ["1 rows were never written by this writer: 3"]);
+        assert_eq!(ledger.contradictions([]), [FIRST_IS_LOST]);
+        assert_eq!(
+            ledger.contradictions([1, 3]),
+            [
+                "1 rows were never written by this writer: 3; the first was sent at 1970-01-01T00:00:00.003Z"
+            ]
+        );
         ledger.go_back_to(1499, false);
         assert!(ledger.contradictions([]).is_empty() && ledger.contradictions([1]).is_empty());
     }
