@@ -200,9 +200,8 @@ mod tests {
         );
         assert_eq!(
             ledger.contradictions([1, 1, 3, 3]),
-            [
-                "2 rows are there more than once: 1 3; the first was sent at 1970-01-01T00:00:00.001Z"
-            ]
+            ["2 rows are there more than once: 1 3; the first was sent at \
+              1970-01-01T00:00:00.001Z"]
         );
         assert_eq!(ledger.contradictions([1, 9]), ["1 rows were never written by this writer: 9"]);
     }
@@ -216,9 +215,8 @@ mod tests {
         assert_eq!(ledger.contradictions([]), [FIRST_IS_LOST]);
         assert_eq!(
             ledger.contradictions([1, 3]),
-            [
-                "1 rows were never written by this writer: 3; the first was sent at 1970-01-01T00:00:00.003Z"
-            ]
+            ["1 rows were never written by this writer: 3; the first was sent at \
+              1970-01-01T00:00:00.003Z"]
         );
         ledger.go_back_to(1499, false);
         assert!(ledger.contradictions([]).is_empty() && ledger.contradictions([1]).is_empty());
