@@ -25,7 +25,7 @@ const LOST: Duration = Duration::from_secs(5);
 const READS: usize = 3;
 
 /// Whether each store is behind.
-struct Comparison {
+struct StoreComparison {
     pods: Result<bool, Error>,
     /// `None`: they were not read.
     services: Option<Result<bool, Error>>,
@@ -33,7 +33,7 @@ struct Comparison {
 
 #[derive(Default)]
 pub struct LostEvents {
-    comparison: Background<Comparison>,
+    comparison: Background<StoreComparison>,
     failed: Option<Tries>,
     /// Whether an event may have been lost since the last comparison began.
     is_needed: bool,
@@ -71,7 +71,7 @@ impl LostEvents {
             async { Some(comparison.await) }
         };
         self.comparison.ask(every, begin).await;
-        let Some(Comparison { pods, services }) = self.comparison.take() else { return };
+        let Some(StoreComparison { pods, services }) = self.comparison.take() else { return };
         if matches!(pods, Ok(true)) || matches!(services, Some(Ok(true))) {
             shared.stores.list_again();
         }
@@ -83,7 +83,7 @@ impl LostEvents {
     }
 }
 
-fn compare(shared: &Shared, group: &Group) -> impl Future<Output = Comparison> + use<> {
+fn compare(shared: &Shared, group: &Group) -> impl Future<Output = StoreComparison> + use<> {
     let kube = shared.kube.clone();
     let pods = shared.stores.pods.clone();
     let services = shared.stores.services.clone();
@@ -98,10 +98,10 @@ fn compare(shared: &Shared, group: &Group) -> impl Future<Output = Comparison> +
         let pods = is_behind::<Pod, _>(&kube, &pods, &namespace, &replicas).await;
         // The list renews both stores, and a failover may be waiting for it.
         if matches!(pods, Ok(true)) {
-            return Comparison { pods, services: None };
+            return StoreComparison { pods, services: None };
         }
         let services = is_behind::<Service, _>(&kube, &services, &namespace, &routed).await;
-        Comparison { pods, services: Some(services) }
+        StoreComparison { pods, services: Some(services) }
     }
 }
 
