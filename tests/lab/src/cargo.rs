@@ -143,7 +143,12 @@ impl Build {
         fs::create_dir_all(&root).at(&root)?;
         let url = format!("file://{}", self.tree.display());
         let mut command = self.for_production(&["install", "--locked", "--git", &url, "quorate"]);
+        // Cargo does not look for changes in its own Git checkouts. Without a value for this commit,
+        // it would install whichever Quorate the shared build folder holds.
+        let commit =
+            shell::output(Command::new("git").args(["rev-parse", "HEAD"]).current_dir(&self.tree))?;
         command
+            .arg(format!("--config=env.QUORATE_TREE.value='{}'", commit.trim()))
             .current_dir(&root)
             .env("CARGO_INSTALL_ROOT", &root)
             .env("CARGO_TARGET_DIR", root.join("target"));
