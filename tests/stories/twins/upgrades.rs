@@ -231,7 +231,7 @@ fn an_upgrade_survives_crashes_of_both_operators_at_their_effects() {
             let versions = Versions::staged(Setup::new(1_420), "Asynchronous", SCRIPT).await;
             let regions @ Regions { east, west, .. } = &versions.regions;
             versions.upgrade(|spec| spec["readOnly"]["maximumSeconds"] = 3_000.into());
-            let dies = async |stage: &Stage| {
+            let dies = async |stage: &Stage, effect| {
                 let (operator, mut deaths) = (operator(stage), 0);
                 loop {
                     let effects = stage.link(&operator).effects;
@@ -242,7 +242,7 @@ fn an_upgrade_survives_crashes_of_both_operators_at_their_effects() {
                             .iter()
                             .any(|text| it.contains(text))
                     });
-                    effects.stop_at(k, EDGES[deaths % 3]);
+                    effects.stop_at(effect, EDGES[deaths % 3]);
                     let is_over = |stage: &Stage| {
                         ["Succeeded", "RolledBack"].contains(&stage.step().as_str())
                     };
@@ -255,8 +255,10 @@ fn an_upgrade_survives_crashes_of_both_operators_at_their_effects() {
                     stage.start(&operator);
                 }
             };
-            let deaths = tokio::join!(dies(east), dies(west));
-            println!("every {k} effects: {deaths:?} deaths");
+            // The follower has fewer than 40 effects in all, so it must die sooner to die twice.
+            let sooner = k - 3;
+            let deaths = tokio::join!(dies(east, k), dies(west, sooner));
+            println!("every {k} and {sooner} effects: {deaths:?} deaths");
             regions
                 .check(deaths.0 >= 4 && deaths.1 >= 2, &format!("only {deaths:?} operators died"));
             versions.ends_on(NEW).await;
