@@ -9,13 +9,9 @@
 mod doors;
 mod echo;
 mod operator;
-#[allow(dead_code, unused_imports)]
-#[path = "../../tests/stories/stage/mod.rs"]
-mod stage;
-#[path = "../../tests/stories/world/mod.rs"]
-mod world;
 
 use operator::Process;
+use quorate_simulation::{stage, world};
 use serde_json::{Value, json};
 use stage::{Setup, Stage, condition_of};
 use std::{

@@ -145,14 +145,7 @@ fn what_the_workflow_does_on_kind_finds_every_acknowledged_row() {
     apply(&with_the_stand_in(include_str!("../../deploy/examples/small.yaml")));
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/engine/failover.sh");
     let kill = ["lab", "fault", "kill", "--namespace", NAMESPACE];
-    let mut command = std::process::Command::new(script);
-    // The script runs Cargo, and build scripts that read these variables would run again.
-    for (name, _) in std::env::vars() {
-        if name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_") {
-            command.env_remove(name);
-        }
-    }
-    let output = command.args(kill).output().unwrap();
+    let output = std::process::Command::new(script).env("LAB", "lab").args(kill).output().unwrap();
     let said = format!(
         "{}{}",
         String::from_utf8_lossy(&output.stdout),

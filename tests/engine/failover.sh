@@ -5,6 +5,8 @@
 #   failover.sh COMMAND..    kills the process in the pod whose name is added to the command
 set -eu
 
+lab=${LAB:-cargo lab}
+
 group() { kubectl get availabilitygroup orders --namespace shop --output "jsonpath={.status.$1}"; }
 is_ready() { kubectl wait availabilitygroup orders --namespace shop --for condition=Ready --timeout "$1"; }
 
@@ -17,12 +19,12 @@ LAB_PASSWORD=$(kubectl get secret orders-admin --namespace shop --output 'go-tem
 export LAB_PASSWORD
 address=$(kubectl get service orders-rw --namespace shop --output 'jsonpath={.spec.clusterIP}')
 client() {
-    cargo lab writer --host "$address" --server-name orders-rw.shop.svc --database orders --ca "$files/ca.crt" \
+    $lab writer --host "$address" --server-name orders-rw.shop.svc --database orders --ca "$files/ca.crt" \
         --ledger "$files/ledger" "$@"
 }
 
 # Compiles the client, so that it writes by the time the primary is killed.
-cargo lab --help > /dev/null
+$lab --help > /dev/null
 client --seconds 90 &
 writer=$!
 sleep 20

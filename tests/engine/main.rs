@@ -14,9 +14,6 @@ mod admission;
 mod agent;
 mod azure;
 mod backups;
-#[path = "../stories/world/bucket.rs"]
-#[allow(unused_imports)]
-mod bucket;
 mod commits;
 mod databases;
 mod encryption;
@@ -38,6 +35,7 @@ use backups::ABOUT_BACKUPS;
 use instances::{Given, Instances};
 use links::ABOUT_LINKS;
 use questions::QUESTIONS;
+use quorate_simulation::world::bucket;
 use regions::ABOUT_REGIONS;
 use restored::ABOUT_DATABASES;
 use std::{
@@ -163,7 +161,17 @@ fn with_addresses() -> bool {
 }
 
 fn main() -> ExitCode {
-    let words: Vec<_> = env::args().skip(1).filter(|word| !word.starts_with('-')).collect();
+    // For cargo-nextest, which lists tests and then names each, all questions are one test.
+    const NAME: &str = "the_engine_answers_as_assumed";
+    let has = |option: &str| env::args().any(|word| word == option);
+    if has("--list") {
+        if !has("--ignored") {
+            println!("{NAME}: test");
+        }
+        return ExitCode::SUCCESS;
+    }
+    let words: Vec<_> =
+        env::args().skip(1).filter(|word| !word.starts_with('-') && word != NAME).collect();
     let given = given();
     let mut runtime = tokio::runtime::Builder::new_current_thread();
     // With stand-ins the clock is paused, so that waiting for minutes takes only moments.

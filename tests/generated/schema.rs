@@ -1,6 +1,6 @@
 //! Truth tables of the schema's rules, evaluated on manifests as people write them.
 
-use kube::core::cel::{CompiledSchema, Validator, compile_schema};
+use kube_cel::{CompiledSchema, Validator, compile_schema};
 use serde_json::{Value, json};
 use std::sync::LazyLock;
 

@@ -24,6 +24,7 @@ async fn back_up(stage: &Stage) {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "long"]
 async fn a_day_without_log_backups_is_warned_of_once_until_a_person_takes_one() {
     let stage = Stage::ready(Setup::new(71)).await;
     stage.pass(seconds(90)).await;

@@ -42,6 +42,7 @@ fn bring_up_survives_a_crash_before_each_effect() {
 }
 
 #[test]
+#[ignore = "long"]
 fn bring_up_survives_a_crash_before_each_answer() {
     bring_ups(EDGES[1]);
 }
@@ -137,6 +138,7 @@ fn a_failover_survives_a_crash_before_each_effect() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_failover_survives_a_crash_before_each_answer() {
     failovers_in(FailoverEngine::Local, EDGES[1]);
 }
@@ -205,6 +207,7 @@ fn a_switchover_survives_a_crash_before_each_effect() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_switchover_survives_a_crash_before_each_answer() {
     switchovers_in(FailoverEngine::Local, EDGES[1]);
 }

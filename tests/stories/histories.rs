@@ -1,13 +1,11 @@
 //! Random histories. A group gets random faults while clients write. Then all faults end, and
 //! everything has to be well again.
 //!
-//! One seed is one history. `QUORATE_SEED=123 cargo test --test stories histories::part_` plays a
-//! single one, `QUORATE_SEED=7,100..200` several, and `QUORATE_LONG=1` many more than usual.
+//! One seed is one history. `QUORATE_SEED=123 cargo lab test histories::part_` plays a
+//! single one, and `QUORATE_SEED=7,100..200` several.
 
 use crate::{
-    stage::{
-        Setup, Stage, dba::drop_blocking_copy, ends::BRING_UP, in_a_world_of_its_own, is_long,
-    },
+    stage::{Setup, Stage, dba::drop_blocking_copy, ends::BRING_UP, in_a_world_of_its_own, seeds},
     world::{
         apiserver::link::{Act, Reach},
         random::Random,
@@ -19,8 +17,6 @@ use std::{panic::catch_unwind, time::Duration};
 
 /// The number of histories in a normal run.
 const USUAL: u64 = 24;
-/// The number of histories in a long run.
-const LONG: u64 = 2_000;
 /// The number of test functions that share the histories, so that all cores have work.
 const PARTS: u64 = 6;
 /// The longest time after the last fault until everything is well again.
@@ -292,26 +288,13 @@ fn play(seed: u64) {
     in_a_world_of_its_own(history(seed));
 }
 
-/// The seeds of this run.
-fn seeds() -> Vec<u64> {
-    let Ok(chosen) = std::env::var("QUORATE_SEED") else {
-        return (0..if is_long() { LONG } else { USUAL }).collect();
-    };
-    let number = |text: &str| text.trim().parse::<u64>().expect("QUORATE_SEED is like 7,100..200");
-    let range = |text: &str| match text.split_once("..") {
-        Some((first, end)) => number(first)..number(end),
-        None => number(text)..number(text) + 1,
-    };
-    chosen.split(',').flat_map(range).collect()
-}
-
 /// Plays all histories of a part, also those after one that fails.
 fn part(part: u64) {
-    let own = seeds().into_iter().filter(|seed| seed % PARTS == part);
+    let own = seeds(0..USUAL).into_iter().filter(|seed| seed % PARTS == part);
     let failed: Vec<_> = own.filter(|seed| catch_unwind(|| play(*seed)).is_err()).collect();
     assert!(
         failed.is_empty(),
-        "seeds {failed:?}; to replay one: QUORATE_SEED=N cargo test --test stories histories::part_"
+        "seeds {failed:?}; to replay one: QUORATE_SEED=N cargo lab test histories::part_"
     );
 }
 
@@ -336,26 +319,31 @@ fn part_1() {
 }
 
 #[test]
+#[ignore = "long"]
 fn part_2() {
     part(1);
 }
 
 #[test]
+#[ignore = "long"]
 fn part_3() {
     part(2);
 }
 
 #[test]
+#[ignore = "long"]
 fn part_4() {
     part(3);
 }
 
 #[test]
+#[ignore = "long"]
 fn part_5() {
     part(4);
 }
 
 #[test]
+#[ignore = "long"]
 fn part_6() {
     part(5);
 }

@@ -136,6 +136,7 @@ async fn a_group_that_was_deleted_and_applied_again_finds_its_data_and_its_recor
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "long"]
 async fn an_operator_that_was_away_for_hours_finds_the_group_as_it_is() {
     let stage = Stage::ready(Setup::new(186)).await;
     let client = stage.client(1, Duration::from_secs(10));

@@ -9,8 +9,7 @@
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-mod stage;
-mod world;
+use quorate_simulation::{stage, world};
 
 mod api_server;
 mod assess;

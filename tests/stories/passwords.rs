@@ -45,38 +45,34 @@ async fn with_login(seed: u64) -> Stage {
     stage.apply();
     stage.becomes_ready().await;
     for pod in stage.pods() {
-        assert_eq!(stage.refusal(&direct(&pod), "shop", OLD).await, None);
+        assert_eq!(refusal(&stage, &direct(&pod), "shop", OLD).await, None);
     }
     stage
 }
 
-impl Stage {
-    /// The number of the error with which a login is refused. `None`: it can log in.
-    async fn refusal(&self, name: &str, login: &str, password: &str) -> Option<i32> {
-        let answer =
-            self.connection_as("person", name, login, password).run("SELECT 1 AS one;").await;
-        answer.err().and_then(|error| error.number())
-    }
+/// The number of the error with which a login is refused. `None`: it can log in.
+async fn refusal(stage: &Stage, name: &str, login: &str, password: &str) -> Option<i32> {
+    let answer = stage.connection_as("person", name, login, password).run("SELECT 1 AS one;").await;
+    answer.err().and_then(|error| error.number())
+}
 
-    async fn until_let_in(&self, pod: &str, login: &str, password: &str) {
-        let from = self.plane.clock.elapsed();
-        while self.refusal(&direct(pod), login, password).await.is_some() {
-            self.check(
-                self.plane.clock.elapsed() - from < seconds(CARRIED),
-                &format!("{login} is refused by {pod}"),
-            );
-            self.pass(seconds(1)).await;
-        }
+async fn until_let_in(stage: &Stage, pod: &str, login: &str, password: &str) {
+    let from = stage.plane.clock.elapsed();
+    while refusal(stage, &direct(pod), login, password).await.is_some() {
+        stage.check(
+            stage.plane.clock.elapsed() - from < seconds(CARRIED),
+            &format!("{login} is refused by {pod}"),
+        );
+        stage.pass(seconds(1)).await;
     }
+}
 
-    /// Checks that no object contains a password, if users can read it without access to Secrets.
-    fn tells_no_password(&self) {
-        for plural in
-            ["availabilitygroups", "events", "pods", "statefulsets", "services", "configmaps"]
-        {
-            let all = format!("{:?}", self.plane.api.all(plural, "shop"));
-            self.check([OLD, NEW, NEWER].iter().all(|word| !all.contains(word)), plural);
-        }
+/// Checks that no object contains a password, if users can read it without access to Secrets.
+fn tells_no_password(stage: &Stage) {
+    for plural in ["availabilitygroups", "events", "pods", "statefulsets", "services", "configmaps"]
+    {
+        let all = format!("{:?}", stage.plane.api.all(plural, "shop"));
+        stage.check([OLD, NEW, NEWER].iter().all(|word| !all.contains(word)), plural);
     }
 }
 
@@ -99,7 +95,7 @@ async fn a_group_is_not_ready_before_its_logins_are_there_and_says_which_secret_
     secret(&stage, "shop-db", &json!({ "password": OLD }));
     stage.becomes_ready_within(seconds(CARRIED)).await;
     for pod in stage.pods() {
-        assert_eq!(stage.refusal(&direct(&pod), "shop", OLD).await, None);
+        assert_eq!(refusal(&stage, &direct(&pod), "shop", OLD).await, None);
     }
 }
 
@@ -177,7 +173,7 @@ async fn a_secret_that_is_gone_is_named_though_its_login_is_there() {
     };
     stage.until("it is named", seconds(CARRIED + 60), told).await;
     stage.check(!stage.is_ready(), "Ready");
-    assert_eq!(stage.refusal(&direct("orders-0"), "shop", OLD).await, None);
+    assert_eq!(refusal(&stage, &direct("orders-0"), "shop", OLD).await, None);
     secret(&stage, "shop-db", &json!({ "passwort": OLD }));
     stage
         .until("the key", seconds(CARRIED), |stage| {
@@ -196,20 +192,20 @@ async fn a_new_password_of_an_application_is_on_every_replica_and_on_the_next_pr
     stage.pass(seconds(20)).await;
     secret(&stage, "shop-db", &json!({ "password": NEW }));
     for pod in ["orders-0", "orders-1"] {
-        stage.until_let_in(pod, "shop", NEW).await;
-        assert_eq!(stage.refusal(&direct(pod), "shop", OLD).await, Some(18_456));
+        until_let_in(&stage, pod, "shop", NEW).await;
+        assert_eq!(refusal(&stage, &direct(pod), "shop", OLD).await, Some(18_456));
     }
     // A replica that was down gets the new password when it is back.
     stage.node_on(&node);
     stage.becomes_ready().await;
-    stage.until_let_in("orders-2", "shop", NEW).await;
+    until_let_in(&stage, "orders-2", "shop", NEW).await;
     assert!(stage.kill("orders-0"));
     let moved = |stage: &Stage| stage.primary() != "orders-0" && stage.primary() == stage.routed();
     stage.until("another primary", seconds(20), moved).await;
     stage.becomes_ready().await;
-    assert_eq!(stage.refusal("orders-rw.shop.svc", "shop", NEW).await, None);
-    assert_eq!(stage.refusal("orders-rw.shop.svc", "shop", OLD).await, Some(18_456));
-    stage.tells_no_password();
+    assert_eq!(refusal(&stage, "orders-rw.shop.svc", "shop", NEW).await, None);
+    assert_eq!(refusal(&stage, "orders-rw.shop.svc", "shop", OLD).await, Some(18_456));
+    tells_no_password(&stage);
     stage.rests().await;
 }
 
@@ -243,10 +239,10 @@ async fn the_operators_own_passwords_change_without_anybody_noticing() {
         stage.pass(seconds(1)).await;
     }
     for pod in stage.pods() {
-        assert_eq!(stage.refusal(&direct(&pod), "quorate_look", &own(NEW, &pod)).await, None);
+        assert_eq!(refusal(&stage, &direct(&pod), "quorate_look", &own(NEW, &pod)).await, None);
         let let_in_where_it_has_no_user = Some(4060);
         assert_eq!(
-            stage.refusal(&direct(&pod), "quorate_act", &own(NEWER, &pod)).await,
+            refusal(&stage, &direct(&pod), "quorate_act", &own(NEWER, &pod)).await,
             let_in_where_it_has_no_user
         );
     }
@@ -258,9 +254,12 @@ async fn the_operators_own_passwords_change_without_anybody_noticing() {
     stage.becomes_ready().await;
     // Neither the old password nor that of another instance is valid.
     for wrong in [own(NEW, "orders-1"), own(NEWER, "orders-0")] {
-        assert_eq!(stage.refusal(&direct("orders-1"), "quorate_look", &wrong).await, Some(18_456));
+        assert_eq!(
+            refusal(&stage, &direct("orders-1"), "quorate_look", &wrong).await,
+            Some(18_456)
+        );
     }
-    stage.tells_no_password();
+    tells_no_password(&stage);
     stage.rests().await;
 }
 
@@ -269,7 +268,7 @@ async fn a_new_password_of_sa_reaches_every_instance_whoever_knows_the_old_one()
     let stage = with_login(84).await;
     secret(&stage, "orders-admin", &json!({ "password": NEW }));
     for pod in stage.pods() {
-        stage.until_let_in(&pod, "sa", NEW).await;
+        until_let_in(&stage, &pod, "sa", NEW).await;
     }
     stage.pass(seconds(10)).await;
     stage.check(stage.is_ready(), "ready");
@@ -277,10 +276,10 @@ async fn a_new_password_of_sa_reaches_every_instance_whoever_knows_the_old_one()
     secret(&stage, "orders-admin", &json!({ "password": NEWER }));
     stage.start("operator");
     for pod in stage.pods() {
-        stage.until_let_in(&pod, "sa", NEWER).await;
+        until_let_in(&stage, &pod, "sa", NEWER).await;
     }
     stage.becomes_ready().await;
-    stage.tells_no_password();
+    tells_no_password(&stage);
     stage.rests().await;
 }
 
@@ -300,12 +299,12 @@ async fn among_many_groups_generated_secrets_wait_for_their_turn_and_named_ones_
     stage.pass(seconds(35)).await;
     secret(&stage, "shop-db", &json!({ "password": NEW }));
     stage.pass(seconds(35)).await;
-    assert_eq!(stage.refusal(&direct("orders-0"), "shop", NEW).await, None);
+    assert_eq!(refusal(&stage, &direct("orders-0"), "shop", NEW).await, None);
     secret(&stage, "orders-admin", &json!({ "password": NEW }));
     stage.pass(seconds(40)).await;
-    assert_eq!(stage.refusal(&direct("orders-0"), "sa", NEW).await, Some(18_456));
+    assert_eq!(refusal(&stage, &direct("orders-0"), "sa", NEW).await, Some(18_456));
     stage.pass(seconds(150)).await;
-    assert_eq!(stage.refusal(&direct("orders-0"), "sa", NEW).await, None);
+    assert_eq!(refusal(&stage, &direct("orders-0"), "sa", NEW).await, None);
 }
 
 #[tokio::test(start_paused = true)]
@@ -326,7 +325,7 @@ async fn an_instance_that_lets_no_administrator_in_is_named_before_one_is_needed
             && told.contains("Secret orders-admin, key password"),
         &told,
     );
-    stage.tells_no_password();
+    tells_no_password(&stage);
     let writes = stage.plane.api.writes().iter().filter(|write| !write.lease).count();
     stage.pass(seconds(150)).await;
     assert_eq!(

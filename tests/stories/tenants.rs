@@ -1,7 +1,7 @@
 //! A tenant who has a database, or only a login, must not gain rights through anything that the
 //! operator does there.
 
-use crate::stage::{Setup, Stage, clients::direct, is_long, seconds, upgrade::SCRIPT};
+use crate::stage::{Setup, Stage, clients::direct, seconds, seeds, upgrade::SCRIPT};
 use kube::api::{Api, Patch, PatchParams};
 use quorate::api::v1alpha1::RollingUpgrade;
 use serde_json::json;
@@ -233,7 +233,7 @@ async fn a_role_that_is_taken_out_of_the_spec_is_taken_from_the_user() {
 /// still has to look after the other groups.
 #[tokio::test(start_paused = true)]
 async fn instances_that_say_anything_hold_up_no_failover_of_another_group() {
-    for seed in 0..if is_long() { 20 } else { 1 } {
+    for seed in seeds([0]) {
         let (stage, user) = Stage::staged(Setup::new(720 + seed), SCRIPT).await;
         stage.host.door().lies("orders-v2", seed);
         stage.until("it shows", seconds(60), |stage| !stage.is_whole("orders-v2")).await;

@@ -397,6 +397,7 @@ fn an_operator_that_dies_in_an_update_before_an_effect_is_followed_by_one_that_g
 }
 
 #[test]
+#[ignore = "long"]
 fn an_operator_that_dies_in_an_update_before_an_answer_is_followed_by_one_that_goes_on() {
     dies_in_updates(Edge::Unanswered, 36, 90, is_no_renewal);
 }

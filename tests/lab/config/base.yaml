@@ -37,10 +37,6 @@ data:
           pods insecure
           ttl 1
         }
-        cache 1 {
-          disable success cluster.local
-          disable denial cluster.local
-        }
     }
 ---
 apiVersion: v1

@@ -119,7 +119,7 @@ pub(crate) fn run(layout: &Layout, options: &Bench, progress: Progress) -> Resul
 /// Measures a few times how long `up` from nothing and `down` take, and how much memory the cluster
 /// needs.
 fn lab(layout: &Layout, progress: Progress) -> Result<Value> {
-    binaries::of_a_cluster(progress)?;
+    cluster::install(progress)?;
     let (mut up, mut down, mut call) = (vec![], vec![], vec![]);
     let mut memory = crate::processes::Memory::default();
     for round in 1..=ROUNDS {

@@ -4,37 +4,27 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::binaries;
-use crate::error::{AtPath as _, Result};
+use crate::error::{AtPath as _, Error, Result};
 use crate::progress::Progress;
-use crate::shell;
+use crate::{binaries, install, shell, tree};
 
 /// The compiler's name for the architecture of the images.
 pub(crate) const TARGET: &str = "x86_64-unknown-linux-gnu";
 
 /// Static linking, and the build folder that all clones share.
-pub(crate) const SETTINGS: &str = ".cargo/lab.toml";
+const SETTINGS: &str = ".cargo/lab.toml";
 
-/// The option with which Quorate and the stand-in are optimized, and Clippy compiles.
-pub(crate) const OPTIMIZED: &str = "--config=.cargo/optimized.toml";
+/// The options with which tests and their images are compiled. The first one optimizes Quorate and
+/// the stand-in, and lets Clippy compile.
+const FOR_TESTS: [&str; 3] = ["--config=.cargo/optimized.toml", "--locked", "--workspace"];
 
-/// Options for tests that run only for seconds: Quorate and the stand-in are compiled as fast as
-/// possible.
-pub(crate) const UNOPTIMIZED: [&str; 3] = [
-    "--config=profile.dev.package.quorate-policy.opt-level=0",
-    "--config=profile.dev.package.quorate.opt-level=0",
-    "--config=profile.dev.package.quorate-standin.opt-level=0",
-];
-
-/// Removes the variables that `cargo run` has set for this program. Build scripts that read them
-/// would otherwise run again every time.
-pub(crate) fn without_our_package(command: &mut Command) {
-    for (name, _) in std::env::vars_os() {
-        let text = name.to_string_lossy();
-        if text.starts_with("CARGO_PKG_") || text.starts_with("CARGO_MANIFEST_") {
-            command.env_remove(&name);
-        }
-    }
+/// How the programs in images are compiled.
+#[derive(Clone, Copy)]
+pub(crate) enum Profile {
+    /// As quickly as possible, for a demo.
+    Unoptimized,
+    /// As for the tests, which share the work.
+    Optimized,
 }
 
 /// How a program gets the C library.
@@ -57,8 +47,14 @@ impl Build {
         binaries::workspace().map(Self::at)
     }
 
-    /// Works for a copy of the tree, too. Compiled programs are in `$CARGO_TARGET_DIR`, or in the
-    /// folder `target` of the tree.
+    /// Compiles in the copy that all clones share.
+    pub(crate) fn of_the_copy(progress: Progress) -> Result<Self> {
+        let copy = tree::copy(progress)?;
+        let target = copy.join("target");
+        Ok(Self::new(copy, target))
+    }
+
+    /// Compiled programs are in `$CARGO_TARGET_DIR`, or in the folder `target` of the tree.
     pub(crate) fn at(tree: PathBuf) -> Self {
         let target = std::env::var_os("CARGO_TARGET_DIR").filter(|value| !value.is_empty());
         let target = tree.join(target.unwrap_or_else(|| "target".into()));
@@ -69,36 +65,66 @@ impl Build {
         Self { tree, target }
     }
 
+    pub(crate) fn tree(&self) -> &Path {
+        &self.tree
+    }
+
     pub(crate) fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new("cargo");
         command.args(arguments.first());
-        // Released commits have these settings in `.cargo/config.toml`.
-        let settings = self.tree.join(SETTINGS);
-        if settings.exists() {
-            command.arg("--config").arg(settings);
-        }
-        command.args(arguments.iter().skip(1));
-        self.environment(&mut command);
+        self.settings(&mut command).args(arguments.iter().skip(1));
         command
     }
 
-    /// A command that compiles for tests and their images. The first argument is Cargo's
-    /// subcommand.
-    pub(crate) fn optimized(&self, arguments: &[&str]) -> Command {
-        let mut command = self.command(arguments.get(..1).unwrap_or_default());
-        // A later `--config` among the arguments overrides the file.
-        command.arg(OPTIMIZED).args(arguments.iter().skip(1));
-        command
+    /// Lets Cargo, or a program that takes its options, compile as `.cargo/lab.toml` says.
+    fn settings<'a>(&self, command: &'a mut Command) -> &'a mut Command {
+        // The first releases have these settings in `.cargo/config.toml`.
+        if self.tree.join(SETTINGS).exists() {
+            command.arg("--config").arg(self.tree.join(SETTINGS));
+        }
+        command.current_dir(&self.tree).env("CARGO_TARGET_DIR", &self.target)
     }
 
-    /// Prepares a command that runs cargo. It compiles as `.cargo/lab.toml` says, and compiles
-    /// nothing twice.
-    pub(crate) fn environment(&self, command: &mut Command) {
-        command.current_dir(&self.tree).env("CARGO_TARGET_DIR", &self.target);
-        for name in ["RUSTFLAGS", "CARGO_ENCODED_RUSTFLAGS", "CARGO_BUILD_TARGET"] {
-            command.env_remove(name);
-        }
-        without_our_package(command);
+    /// The same for tests and their images.
+    pub(crate) fn for_tests<'a>(&self, command: &'a mut Command) -> &'a mut Command {
+        self.settings(command).args(FOR_TESTS)
+    }
+
+    /// Downloads the libraries of all platforms, which `cargo metadata` reads.
+    pub(crate) fn fetch(&self, progress: Progress) -> Result<()> {
+        let mut command = self.command(&["fetch", "--locked"]);
+        install::download(&mut command, &binaries::cache()?, "downloading crates", progress)
+    }
+
+    /// Builds `quorate`, `sqlservr` and `lab`, and copies them to `directory`.
+    pub(crate) fn programs(
+        &self,
+        profile: Profile,
+        directory: &Path,
+        progress: Progress,
+    ) -> Result<[PathBuf; 3]> {
+        self.fetch(progress)?;
+        let mut command = Command::new("cargo");
+        command.arg("build");
+        let lab = match profile {
+            Profile::Unoptimized => {
+                self.settings(&mut command).args(["--locked", "--bin=quorate", "--bin=sqlservr"]);
+                command.args(["--config=profile.dev.debug=false"]);
+                command.args(["--config=profile.dev.incremental=false"]);
+                std::env::current_exe().at(Path::new("/proc/self/exe"))?
+            }
+            Profile::Optimized => {
+                // With `--examples`, libraries have the features that the tests ask for.
+                self.for_tests(&mut command).args(["--profile=test", "--bins", "--examples"]);
+                self.built("debug/lab")
+            }
+        };
+        compile(&mut command, &directory.join("build.log"), "compiling Quorate", progress)?;
+        Ok([
+            self.program("debug/quorate", directory)?,
+            self.program("debug/sqlservr", directory)?,
+            stripped(&lab, directory)?,
+        ])
     }
 
     /// A command that compiles as for production.
@@ -161,12 +187,40 @@ impl Build {
         Ok(root.join("bin/quorate"))
     }
 
-    /// Copies the program that was compiled last to `directory`, without the parts that only a
-    /// debugger reads.
-    pub(crate) fn program(&self, path: &str, directory: &Path) -> Result<PathBuf> {
-        let built = self.target.join(TARGET).join(path);
-        let copy = directory.join(built.file_name().unwrap_or_default());
-        shell::output(Command::new("strip").arg("-o").arg(&copy).arg(&built))?;
-        Ok(copy)
+    fn built(&self, path: &str) -> PathBuf {
+        self.target.join(TARGET).join(path)
     }
+
+    /// Copies the program that was compiled last to `directory`.
+    pub(crate) fn program(&self, path: &str, directory: &Path) -> Result<PathBuf> {
+        stripped(&self.built(path), directory)
+    }
+}
+
+/// Runs a command that compiles. If that fails, the error has the compiler's first message.
+pub(crate) fn compile(
+    command: &mut Command,
+    log: &Path,
+    what: &str,
+    progress: Progress,
+) -> Result<()> {
+    shell::long_job(command, log, what, progress).map_err(|error| match error {
+        Error::Command { .. } => first_message(log, "error").unwrap_or(error),
+        other => other,
+    })
+}
+
+/// The compiler's first message of this level in a log.
+pub(crate) fn first_message(log: &Path, level: &str) -> Option<Error> {
+    let lines = shell::lines(log).into_iter().skip_while(|line| !line.starts_with(level));
+    let message: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
+    let remedy = format!("To fix: remove the cause, and run this again. See {}", log.display());
+    (!message.is_empty()).then(|| Error::refused(format!("{}\n{remedy}", message.join("\n"))))
+}
+
+/// Copies a program to `directory`, without the parts that only a debugger reads.
+fn stripped(program: &Path, directory: &Path) -> Result<PathBuf> {
+    let copy = directory.join(program.file_name().unwrap_or_default());
+    shell::output(Command::new("strip").arg("-o").arg(&copy).arg(program))?;
+    Ok(copy)
 }

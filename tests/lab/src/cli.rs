@@ -6,6 +6,7 @@ use std::process::Command as Process;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
+use crate::cargo::Profile;
 use crate::client::Sql;
 use crate::components::Action;
 use crate::error::Result;
@@ -20,9 +21,9 @@ use crate::shop::{Shop, Visitor};
 use crate::wan::Wan;
 use crate::writer::Writer;
 use crate::{
-    bench, cargo, client, cluster, components, delay, demo, demo_disaster, demo_import,
-    demo_region, demo_update, demo_upgrade, faults, images, kubectl, lock, mutants, network,
-    node_init, peer, power, product, quirk, release, shell, storage, store, test, wan, writer,
+    bench, client, cluster, components, delay, demo, demo_disaster, demo_import, demo_region,
+    demo_update, demo_upgrade, faults, images, kubectl, lock, network, node_init, peer, power,
+    product, quirk, release, shell, storage, store, test, wan, writer,
 };
 
 #[derive(Debug, Parser)]
@@ -84,18 +85,12 @@ enum Command {
         #[arg(default_value = "failover")]
         story: Story,
     },
-    /// Run all checks of the project: format, lints, tests, and tests on the cluster
-    Test {
-        /// Add more seeds, mutation tests, long cluster faults, and updates from each release
-        #[arg(long)]
-        long: bool,
-        /// Run only the tests on the cluster
-        #[arg(long)]
-        cluster: bool,
-        /// Run only one part of `--long`
-        #[arg(long, value_name = "PART", conflicts_with_all = ["long", "cluster"])]
-        only: Option<test::Part>,
-    },
+    /// Run what has to pass before a merge: format, lints, tests, and tests on the cluster
+    Test(test::Choice),
+    /// Play the random tests with new seeds for some time
+    Seeds(test::seeds::Seeds),
+    /// Measure the cost and coverage of each story, and write which ones can wait for `test --all`
+    Tiers,
     /// Mutation tests: remove one part of the protocol at a time and check that tests fail
     Mutants {
         /// Run only mutants whose description contains this text
@@ -238,13 +233,12 @@ pub(crate) fn run(cli: Cli) -> Result<i32> {
         Command::Demo { story } => {
             locked("demo").and_then(|_lock| show(&layout, story, progress))?
         }
-        Command::Test { only: Some(part), .. } => {
-            return locked("test").and_then(|_lock| test::only(&layout, part, progress));
+        Command::Test(choice) => {
+            return locked("test").and_then(|_lock| test::run(&layout, &choice, progress));
         }
-        Command::Test { long, cluster, only: None } => {
-            return locked("test").and_then(|_lock| test::run(&layout, long, cluster, progress));
-        }
-        Command::Mutants { words } => mutants::run(words.as_deref(), progress)?,
+        Command::Seeds(options) => return test::seeds::run(&layout, &options, progress),
+        Command::Tiers => return test::choose_tiers(&layout, progress),
+        Command::Mutants { words } => return test::mutants(&layout, words.as_deref(), progress),
         Command::Install => {
             cluster::needs(layout.region())?;
             product::load_images(&layout, progress)?;
@@ -314,7 +308,7 @@ fn show(layout: &Layout, story: Story, progress: Progress) -> Result<()> {
     match story {
         Story::Failover => demo::run(layout, progress),
         Story::Disaster => demo_disaster::run(layout, progress),
-        Story::Import => demo_import::run(layout, progress),
+        Story::Import => demo_import::run(layout, Profile::Unoptimized, progress),
         Story::Region => demo_region::run(layout, progress),
         Story::Update => demo_update::run(layout, progress),
         Story::Upgrade => demo_upgrade::run(layout, progress),
@@ -342,7 +336,6 @@ pub(crate) fn inside(layout: &Layout, command: &[OsString]) -> Result<Process> {
         .args(["--mount", "--propagation=unchanged", "sh", "-c", script])
         .arg(resolver)
         .args(command);
-    cargo::without_our_package(&mut process);
     process.envs(kubectl::environment(layout)).envs(layout.environment()).env("QUORATE_LAB", "1");
     Ok(process)
 }

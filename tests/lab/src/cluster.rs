@@ -18,13 +18,20 @@ use crate::progress::Progress;
 use crate::shell::{self, Look};
 use crate::{cgroups, images, kubectl, network, node, packages, pki, wan};
 
-/// Starts the cluster of a region from nothing, after a stop, or from the remains of a crash.
-pub(crate) fn up(layout: &Layout, progress: Progress) -> Result<()> {
+/// Installs everything from elsewhere that a cluster and the images need, unless it is there.
+pub(crate) fn install(progress: Progress) -> Result<Binaries> {
     must_be_root()?;
     packages::ensure(progress)?;
-    let binaries = binaries::of_a_cluster(progress)?;
-    prepare(layout, &binaries)?;
-    link(&packages::runtime(&binaries::cache()?, progress)?, &layout.runtime())?;
+    packages::runtime(progress)?;
+    packages::busybox(progress)?;
+    packages::pause(progress)?;
+    binaries::packaged(progress)
+}
+
+/// Starts the cluster of a region from nothing, after a stop, or from the remains of a crash.
+pub(crate) fn up(layout: &Layout, progress: Progress) -> Result<()> {
+    prepare(layout, &install(progress)?, progress)?;
+    link(&packages::runtime(progress)?, &layout.runtime())?;
     power_on(layout, progress)
 }
 
@@ -105,7 +112,7 @@ pub(crate) fn running(layout: &Layout) -> impl Iterator<Item = Layout> {
     Region::ALL.into_iter().filter(|region| network::is_on(*region)).map(|region| layout.of(region))
 }
 
-fn prepare(layout: &Layout, binaries: &Binaries) -> Result<()> {
+fn prepare(layout: &Layout, binaries: &Binaries, progress: Progress) -> Result<()> {
     for directory in [layout.root().join("log"), layout.root().join("pid"), layout.images()] {
         fs::create_dir_all(&directory).at(&directory)?;
     }
@@ -113,7 +120,7 @@ fn prepare(layout: &Layout, binaries: &Binaries) -> Result<()> {
     shell::put(&layout.audit(), include_str!("../config/audit.yaml"))?;
     pki::make(&layout.pki(), layout.region())?;
     node::make_mount_points(layout)?;
-    for image in images::base(binaries)? {
+    for image in images::base(binaries, progress)? {
         keep(layout, &image)?;
     }
     Ok(())

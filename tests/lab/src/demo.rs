@@ -12,13 +12,14 @@ use std::time::Duration;
 use rustix::process::Signal;
 use serde_json::Value;
 
+use crate::cargo::Profile;
 use crate::error::{AtPath as _, Error, Result};
 use crate::faults::{self, Blow};
 use crate::layout::Layout;
 use crate::product::{ORDERS, SHOP};
 use crate::progress::Progress;
 use crate::shell::{self, Look};
-use crate::{cli, cluster, images, kubectl, product};
+use crate::{cli, cluster, images, kubectl, parallel, product};
 
 pub(crate) fn run(layout: &Layout, progress: Progress) -> Result<()> {
     begun(layout, progress, story)
@@ -30,7 +31,7 @@ pub(crate) fn begun(
     progress: Progress,
     story: impl FnOnce(&Layout, Progress) -> Result<()>,
 ) -> Result<()> {
-    installed(layout, cluster::up, progress, |layout, progress| {
+    installed(layout, cluster::up, Profile::Unoptimized, progress, |layout, progress| {
         product::example(layout, "")?;
         progress.say("applied deploy/examples/three-synchronous.yaml; watching: kubectl get ag -w");
         story(layout, progress)
@@ -41,12 +42,18 @@ pub(crate) fn begun(
 pub(crate) fn installed(
     layout: &Layout,
     up: impl FnOnce(&Layout, Progress) -> Result<()>,
+    profile: Profile,
     progress: Progress,
     story: impl FnOnce(&Layout, Progress) -> Result<()>,
 ) -> Result<()> {
     cluster::must_be_root()?;
-    let archives = images::workspace(progress)?;
-    up(layout, progress)?;
+    let compile = || {
+        // The cluster has time limits, and the compiler has none.
+        parallel::take_only_idle_time();
+        progress.say("compiling Quorate and the stand-in");
+        images::workspace(profile, progress)
+    };
+    let ((), archives) = parallel::both(|| up(layout, progress), compile)?;
     archives.iter().try_for_each(|archive| cluster::load(layout, archive, progress))?;
     product::install(layout, progress)?;
     // An earlier demo may have left objects that are in the way. The old version of a successful

@@ -4,16 +4,17 @@
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use crate::cargo::Profile;
 use crate::demo::{check, installed, rows, watched, while_writing};
 use crate::error::Result;
 use crate::layout::Layout;
 use crate::product::{ORDERS, SHOP};
 use crate::progress::Progress;
 use crate::shell::{self, Look};
-use crate::{cluster, kubectl, product, store};
+use crate::{kubectl, product, store};
 
 pub(crate) fn run(layout: &Layout, progress: Progress) -> Result<()> {
-    installed(layout, cluster::up, progress, story)
+    installed(layout, store::with_cluster, Profile::Unoptimized, progress, story)
 }
 
 fn story(layout: &Layout, progress: Progress) -> Result<()> {

@@ -4,6 +4,7 @@
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use crate::cargo::Profile;
 use crate::demo::{check, installed, rows, watched, write_with};
 use crate::error::Result;
 use crate::faults::{self, Blow};
@@ -12,10 +13,10 @@ use crate::product::{ORDERS, SHOP};
 use crate::progress::Progress;
 use crate::shell::{self, Look};
 use crate::source::{self, Backup};
-use crate::{cluster, product};
+use crate::{product, store};
 
-pub(crate) fn run(layout: &Layout, progress: Progress) -> Result<()> {
-    installed(layout, cluster::up, progress, story)
+pub(crate) fn run(layout: &Layout, profile: Profile, progress: Progress) -> Result<()> {
+    installed(layout, store::with_cluster, profile, progress, story)
 }
 
 fn story(layout: &Layout, progress: Progress) -> Result<()> {

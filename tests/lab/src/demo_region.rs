@@ -1,6 +1,7 @@
 //! A demo on one screen, with two clusters: orders are taken in the east, the east loses its power,
 //! and one manifest later they are taken in the west. The east returns and follows.
 
+use crate::cargo::Profile;
 use crate::demo::{check, installed, outage, rows, watched, write};
 use crate::error::{Error, Result};
 use crate::layout::{Layout, Region};
@@ -19,7 +20,7 @@ pub(crate) fn run(layout: &Layout, progress: Progress) -> Result<()> {
         cluster::up_with_twin(layout, progress)?;
         wan::act(layout, Wan::Heal, progress)
     };
-    installed(east, up, progress, |_, progress| {
+    installed(east, up, Profile::Unoptimized, progress, |_, progress| {
         watched(west, progress, |_, progress| {
             watched(east, progress, |_, progress| meet(east, west, progress))?;
             write(east, EAST, progress, |_| cluster::power_off(east, progress))?;

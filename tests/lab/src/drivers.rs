@@ -6,10 +6,9 @@ use std::process::Command;
 
 use serde_json::{Map, Value, json};
 
-use crate::binaries::{self, COMPILED, GO_SETTINGS};
 use crate::error::{AtPath as _, Result};
 use crate::progress::Progress;
-use crate::{packages, python, shell};
+use crate::{binaries, go, install, packages, python, shell};
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Driver {
@@ -29,7 +28,7 @@ pub(crate) fn commands(drivers: &[Driver], progress: Progress) -> Result<String>
             Driver::Go => json!([format!("{folder}/client")]),
             Driver::Jdbc => json!(["java", "-cp", format!("{folder}:{folder}/*"), "Client"]),
             Driver::Python => {
-                let python = python::interpreter(&binaries::cache()?, progress)?;
+                let python = python::interpreter(progress)?;
                 json!([python.to_string_lossy(), format!("{folder}/client.py")])
             }
             Driver::Tedious => json!(["node", format!("{folder}/client.js")]),
@@ -70,9 +69,7 @@ impl Driver {
     /// The programs, with their arguments, that fetch the driver, and check and build the client.
     fn steps(self) -> &'static [(&'static str, &'static [&'static str])] {
         match self {
-            Self::Go => {
-                &[("go", &["build", "-trimpath", "-buildvcs=false", COMPILED, "-o=client"])]
-            }
+            Self::Go => &[("go", &["build", "-o=client"]), ("go", &["vet"])],
             Self::Jdbc => &[
                 ("mvn", &["--batch-mode", "dependency:copy-dependencies"]),
                 ("sha256sum", &["--check", "SHA256SUMS"]),
@@ -98,23 +95,21 @@ impl Driver {
         let steps = format!("{:?}", self.steps());
         let parts = source.iter().map(|(file, bytes)| (file.as_str(), bytes.as_slice()));
         let hash = binaries::fingerprint(parts.chain([("steps", steps.as_bytes())]));
-        let folder = binaries::cache()?.join(format!("{name}-{hash}"));
-        let done = folder.join("done");
-        if done.exists() {
-            return Ok(folder);
-        }
-        fs::create_dir_all(&folder).at(&folder)?;
-        for (file, bytes) in &source {
-            fs::write(folder.join(file), bytes).at(&folder)?;
-        }
-        let what = format!("building {parent}/{name}, once");
-        for (program, arguments) in self.steps() {
-            let mut command = Command::new(program);
-            command.args(*arguments).current_dir(&folder).envs(GO_SETTINGS);
-            shell::long_job(&mut command, &folder.join("build.log"), &what, progress)?;
-        }
-        fs::write(&done, "").at(&done)?;
-        Ok(folder)
+        install::once(name, &hash, |folder| {
+            for (file, bytes) in &source {
+                fs::write(folder.join(file), bytes).at(folder)?;
+            }
+            let what = format!("building {parent}/{name}");
+            for (program, arguments) in self.steps() {
+                let mut command = Command::new(program);
+                command.args(*arguments).current_dir(folder);
+                if *program == "go" {
+                    command = go::command(folder, arguments);
+                }
+                install::download(&mut command, folder, &what, progress)?;
+            }
+            Ok(())
+        })
     }
 }
 

@@ -19,6 +19,8 @@ pub(crate) enum Error {
     Command { command: String, status: String, detail: String },
     #[error("gave up waiting for {what} after {seconds} s; last seen: {seen}")]
     Timeout { what: String, seconds: u64, seen: String },
+    #[error("stopped, because other work has failed")]
+    Stopped,
     #[error("unexpected answer from {what}: {source}")]
     Json { what: String, source: serde_json::Error },
     #[error("cannot make certificates: {0}")]
@@ -28,6 +30,27 @@ pub(crate) enum Error {
 impl Error {
     pub(crate) fn refused(text: impl Into<String>) -> Self {
         Self::Refused(text.into())
+    }
+
+    /// What to do, unless the text says so itself.
+    pub(crate) fn remedy(&self) -> Option<&'static str> {
+        match self {
+            Self::Refused(_) | Self::Stopped => None,
+            Self::File { .. } => Some("check the rights and the free space there."),
+            Self::Start { .. } => Some("install that program, or put it on the PATH."),
+            Self::Timeout { .. } => Some(
+                "run this again when the machine is less busy. `cargo lab status` and `cargo lab \
+                 logs` show what is stuck.",
+            ),
+            Self::Command { .. } | Self::Json { .. } | Self::Certificates(_) => Some(
+                "remove that cause, and run this again. `cargo lab down --purge` starts afresh.",
+            ),
+        }
+    }
+
+    /// One line with the cause. Programs print it last.
+    pub(crate) fn last_words(&self) -> String {
+        self.to_string().trim_end().lines().last().unwrap_or_default().trim().to_owned()
     }
 }
 

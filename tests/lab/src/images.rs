@@ -7,14 +7,13 @@ use std::fs::{self, File};
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::thread;
 use std::time::Duration;
 
 use serde_json::json;
 
 use crate::archive::{Tar, gzip, sha256};
 use crate::binaries::{self, Binaries};
-use crate::cargo::{Build, Linked};
+use crate::cargo::{Build, Linked, Profile};
 use crate::error::{AtPath as _, Error, Result};
 use crate::progress::Progress;
 use crate::{contents, packages, shell};
@@ -44,6 +43,8 @@ struct Recipe<'a> {
     binary: &'a Path,
     /// Path of the binary in the image, without the leading slash.
     path: &'a str,
+    /// What follows the binary on its command line.
+    arguments: &'a [&'a str],
     /// Directories to which the user of the image may write.
     writable: &'a [&'a str],
     /// Further programs: their path in the image, and on this machine.
@@ -57,19 +58,27 @@ struct Recipe<'a> {
 impl<'a> Recipe<'a> {
     /// An image with one program, and nothing else.
     fn new(name: &'a str, binary: &'a Path, path: &'a str) -> Self {
-        Self { name, binary, path, writable: &[], tools: &[], texts: &[], compressed: false }
+        Self {
+            name,
+            binary,
+            path,
+            arguments: &[],
+            writable: &[],
+            tools: &[],
+            texts: &[],
+            compressed: false,
+        }
     }
 }
 
 /// Archives of the images without which no pod can run.
-pub(crate) fn base(binaries: &Binaries) -> Result<Vec<PathBuf>> {
-    [
-        Recipe::new("lab.local/pause:1", &binaries.program("pause"), "pause"),
-        Recipe::new("lab.local/coredns:1", &binaries.program("coredns"), "coredns"),
-    ]
-    .iter()
-    .map(|recipe| archive(recipe, &binaries::cache()?))
-    .collect()
+pub(crate) fn base(binaries: &Binaries, progress: Progress) -> Result<[PathBuf; 2]> {
+    let init = packages::pause(progress)?;
+    let pause = Recipe { arguments: &["-P"], ..Recipe::new("lab.local/pause:1", &init, "pause") };
+    let coredns = binaries.program("coredns");
+    let dns = Recipe::new("lab.local/coredns:1", &coredns, "coredns");
+    let cache = binaries::cache()?;
+    Ok([archive(&pause, &cache)?, archive(&dns, &cache)?])
 }
 
 /// The archive of the image of the S3 server.
@@ -80,8 +89,8 @@ pub(crate) fn store(program: &Path) -> Result<PathBuf> {
 /// The archive of an image with Debian's exporter, for `deploy/examples/exporter.yaml`.
 pub(crate) fn exporter(progress: Progress) -> Result<PathBuf> {
     let name = "prometheus-sql-exporter";
-    let programs = packages::unpacked(&binaries::cache()?, &[name], &[name], progress)?;
-    with_libraries("lab.local/sql-exporter:1", &programs.join(name), "sql_exporter", &[])
+    let program = packages::program(name, name, progress)?;
+    with_libraries("lab.local/sql-exporter:1", &program, "sql_exporter", &[])
 }
 
 /// The archive of an image with this machine's Node.js, and the scripts in Azurite's folder.
@@ -126,64 +135,17 @@ fn with_libraries(
 }
 
 /// Builds the programs of this tree, which are static, and their images.
-///
-/// The profile is that of the tests. The images therefore contain what the tests have compiled, and
-/// little is left to compile.
-pub(crate) fn workspace(progress: Progress) -> Result<Vec<PathBuf>> {
-    programs(&["build", "--locked", "--workspace", "--bins", "--examples"], progress)
-}
-
-/// Like [`workspace`], but also builds the cluster tests. Its features are the ones with which all
-/// tests are compiled already.
-pub(crate) fn with_cluster_tests(progress: Progress) -> Result<Vec<PathBuf>> {
-    programs(
-        &["build", "--locked", "--workspace", "--bins", "--examples", "--test", "cluster"],
-        progress,
-    )
-}
-
-/// The program in the operator's image that was built last.
-pub(crate) fn operator() -> Result<PathBuf> {
-    Ok(binaries::cache()?.join("programs/quorate"))
-}
-
-fn programs(arguments: &[&str], progress: Progress) -> Result<Vec<PathBuf>> {
-    let (build, cache) = (Build::of_the_tree()?, binaries::cache()?);
-    let what = "building quorate, sqlservr and lab";
-    progress.say(what);
+pub(crate) fn workspace(profile: Profile, progress: Progress) -> Result<Vec<PathBuf>> {
+    let cache = binaries::cache()?;
     let directory = cache.join("programs");
     fs::create_dir_all(&directory).at(&directory)?;
-    let (compiled, others) = thread::scope(|scope| {
-        let others = scope.spawn(|| {
-            // Quorate itself takes one processor for minutes, and the programs of the cluster are
-            // built on the other one. On Linux the priority is that of this thread, and of the
-            // processes that it starts.
-            let _ = rustix::process::nice(19);
-            binaries::of_a_cluster(progress)
-        });
-        (
-            shell::long_job(
-                &mut build.optimized(arguments),
-                &directory.join("build.log"),
-                what,
-                progress,
-            ),
-            others.join(),
-        )
-    });
-    compiled?;
-    let others = others.map_err(|_| {
-        Error::refused("building the programs of the cluster ended without a word")
-    })??;
-    let built = |name: &str| build.program(name, &directory);
-    let (quorate, standin, lab) =
-        (built("debug/quorate")?, built("debug/sqlservr")?, built("debug/examples/lab")?);
+    let build = Build::of_the_copy(progress)?;
+    let [quorate, standin, lab] = build.programs(profile, &directory, progress)?;
     // SQL Server's own image has these, too. sqlcmd needs the loader, but no library.
     let loader = "lib64/ld-linux-x86-64.so.2";
-    let sqlcmd = others.program("sqlcmd");
     let tools = [
-        ("bin/sh", packages::busybox(&cache, progress)?),
-        ("opt/mssql-tools18/bin/sqlcmd", sqlcmd),
+        ("bin/sh", packages::busybox(progress)?),
+        ("opt/mssql-tools18/bin/sqlcmd", binaries::packaged(progress)?.program("sqlcmd")),
         (loader, Path::new("/").join(loader)),
     ];
     let server = |name| Recipe {
@@ -200,6 +162,11 @@ fn programs(arguments: &[&str], progress: Progress) -> Result<Vec<PathBuf>> {
     .iter()
     .map(|recipe| archive(recipe, &cache))
     .collect()
+}
+
+/// A program in the images that were built last: `quorate` or `lab`.
+pub(crate) fn program(name: &str) -> Result<PathBuf> {
+    Ok(binaries::cache()?.join("programs").join(name))
 }
 
 /// Writes the operator's image to a file for `kind load image-archive` or `docker load`.
@@ -319,12 +286,14 @@ fn packed(recipe: &Recipe<'_>) -> Result<(Vec<u8>, String)> {
         [even.as_str(), SCRIPTS].into_iter().filter(|_| [STANDIN, NEWER].contains(&recipe.name)),
     );
     variables.extend((recipe.name == NEWER).then_some(NEWER_VERSION));
+    let program = format!("/{}", recipe.path);
+    let entrypoint = [&[program.as_str()], recipe.arguments].concat();
     let config = json!({
         "architecture": "amd64",
         "os": "linux",
         "created": "1970-01-01T00:00:00Z",
         "config": {
-            "Entrypoint": [format!("/{}", recipe.path)],
+            "Entrypoint": entrypoint,
             "User": format!("{USER}:{USER}"),
             "WorkingDir": "/",
             "Env": variables,

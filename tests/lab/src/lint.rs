@@ -1,15 +1,17 @@
-//! Lints Python, Go and shell files. A linter is installed when the first file needs it.
+//! Checks the format of Rust and Go, and lints Python, shell and the workflows. A linter is
+//! installed when the first file needs it.
+//!
+//! Clippy and `go vet` need the libraries compiled, so they run when a program is built.
 
-use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::error::{AtPath as _, Result};
+use crate::error::{AtPath as _, Error, Result};
 use crate::progress::Progress;
-use crate::{binaries, packages, platforms, python, shell};
+use crate::{binaries, packages, python, shell};
 
-const FOLDERS: [&str; 5] = [".ci", ".github", "benches", "deploy", "tests"];
+const FOLDERS: [&str; 6] = [".cargo", ".ci", ".github", "benches", "deploy", "tests"];
 /// Files that are older than these checks. Add none.
 const EXEMPT: &[&str] = &[
     ".ci/run",
@@ -18,11 +20,7 @@ const EXEMPT: &[&str] = &[
     "tests/engine/fault.sh",
     "tests/engine/update.sh",
     "tests/grammar/parse.py",
-    "tests/lab/programs/actionlint/main.go",
-    "tests/lab/programs/coredns/main.go",
-    "tests/lab/programs/etcd/main.go",
     "tests/lab/programs/kubernetes.py",
-    "tests/lab/programs/pause/main.go",
     "tests/lab/programs/s3/main.go",
     "tests/standin/tests/clients/common.py",
     "tests/standin/tests/clients/freetds.py",
@@ -42,7 +40,13 @@ pub(crate) fn run(progress: Progress) -> Result<()> {
     let cache = binaries::cache()?;
     let own = ["-type", "f", "-not", "-path", "*/node_modules/*"];
     let files = shell::output(Command::new("find").args(FOLDERS).args(own).current_dir(&tree))?;
-    let mut go_packages = BTreeSet::new();
+    let mut format = Command::new("cargo");
+    format.args(["fmt", "--all", "--check"]).current_dir(&tree);
+    shell::long_job(&mut format, &cache.join("lint.log"), "checking the format", progress)?;
+    let mut workflows = Command::new(binaries::packaged(progress)?.program("actionlint"));
+    workflows.args(files.lines().filter(|file| file.starts_with(".github/workflows/")));
+    workflows.current_dir(&tree);
+    shell::long_job(&mut workflows, &cache.join("lint.log"), "linting the workflows", progress)?;
     for file in files.lines() {
         let path = tree.join(file);
         let check = |program: PathBuf, options: &[&str]| {
@@ -56,9 +60,9 @@ pub(crate) fn run(progress: Progress) -> Result<()> {
             )
         };
         match language(file, &String::from_utf8_lossy(&fs::read(&path).at(&path)?)) {
-            Some(Language::Go) => go_packages.extend(path.parent().map(Path::to_path_buf)),
+            Some(Language::Go) => is_formatted_go(&path)?,
             Some(Language::Python) => {
-                let programs = python_linters(&cache, progress)?;
+                let programs = python::environment("linters", REQUIREMENTS, progress)?;
                 check(programs.join("ruff"), &["check", "--no-cache"])?;
                 // The lab is source, and needs annotations. Tests do not.
                 let level = if file.starts_with("tests/lab/") {
@@ -77,14 +81,19 @@ pub(crate) fn run(progress: Progress) -> Result<()> {
                 )?;
             }
             Some(Language::Shell) => {
-                let programs =
-                    packages::unpacked(&cache, &["shellcheck"], &["shellcheck"], progress)?;
-                check(programs.join("shellcheck"), &[])?;
+                check(packages::program("shellcheck", "shellcheck", progress)?, &[])?;
             }
             None => {}
         }
     }
-    go_packages.iter().try_for_each(|folder| platforms::go(folder, &["vet"], progress))
+    Ok(())
+}
+
+fn is_formatted_go(file: &Path) -> Result<()> {
+    if shell::output(Command::new("gofmt").arg("-l").arg(file))?.is_empty() {
+        return Ok(());
+    }
+    Err(Error::refused(format!("run gofmt -w {}", file.display())))
 }
 
 /// `None`: the file is not checked.
@@ -99,17 +108,6 @@ fn language(file: &str, text: &str) -> Option<Language> {
         _ if interpreter.contains("python") => Some(Language::Python),
         _ => interpreter.split(' ').any(|word| word.ends_with("sh")).then_some(Language::Shell),
     }
-}
-
-fn python_linters(cache: &Path, progress: Progress) -> Result<PathBuf> {
-    let hash = binaries::fingerprint([("requirements", REQUIREMENTS.as_bytes())]);
-    let folder = cache.join(format!("linters-{hash}"));
-    let done = folder.join("done");
-    if !done.exists() {
-        python::environment(&folder, REQUIREMENTS, progress)?;
-        fs::write(&done, "").at(&done)?;
-    }
-    Ok(folder.join("bin"))
 }
 
 #[cfg(test)]

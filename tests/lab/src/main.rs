@@ -26,17 +26,16 @@
 //! cargo lab region off east          a whole cluster loses its power; on
 //! ```
 //!
-//! The lab needs Linux, root, Rust, Go, Python, and a Debian on which it may install packages.
-//! Kubernetes comes from conda-forge. etcd, CoreDNS and versitygw are built from one Go module
-//! (pinned in `programs/go.sum`). All are in a cache directory: `$QUORATE_CACHE`,
-//! `$XDG_CACHE_HOME/quorate` or `~/.cache/quorate`. The state of the running cluster is in
-//! `/var/lib/quorate-lab` (`$QUORATE_LAB_STATE`). Debian's containerd and runc are unpacked into
-//! the cache, too. Its network plugins and tools are installed if they are missing ([`packages`]).
+//! Kubernetes, etcd and CoreDNS come from conda-forge, containerd and runc from Debian. They are
+//! unpacked in a cache directory: `$QUORATE_CACHE`, `$XDG_CACHE_HOME/quorate` or
+//! `~/.cache/quorate`. Debian's network plugins and tools are installed if they are missing
+//! ([`packages`]). The state of the running cluster is in `/var/lib/quorate-lab`
+//! (`$QUORATE_LAB_STATE`).
 //!
 //! A node is a set of namespaces whose first process is this program (`node_init`). Killing that
 //! process switches the node off. [`layout`] shows names and addresses.
 
-/// The folder of this clone (`.cargo/config.toml`). Clones share a folder of compiled code. Because
+/// The folder of this clone (`.cargo/lab.toml`). Clones share a folder of compiled code. Because
 /// of this constant, a clone does not use the program that another clone has compiled.
 const _: Option<&str> = option_env!("QUORATE_TREE");
 
@@ -62,19 +61,21 @@ mod demo_upgrade;
 mod drivers;
 mod error;
 mod faults;
+mod go;
 mod history;
 mod images;
+mod install;
 mod ip_family;
 mod kubectl;
 mod layout;
 mod ledger;
 mod lint;
 mod lock;
-mod mutants;
 mod network;
 mod node;
 mod node_init;
 mod packages;
+mod parallel;
 mod peer;
 mod pki;
 mod platforms;
@@ -86,13 +87,13 @@ mod progress;
 mod python;
 mod quirk;
 mod release;
-mod results;
 mod shell;
 mod shop;
 mod source;
 mod storage;
 mod store;
 mod test;
+mod tree;
 mod wan;
 mod writer;
 
@@ -105,6 +106,9 @@ fn main() -> ExitCode {
         Ok(code) => ExitCode::from(u8::try_from(code).unwrap_or(1)),
         Err(error) => {
             eprintln!("lab: {error}");
+            if let Some(remedy) = error.remedy() {
+                eprintln!("To fix: {remedy}");
+            }
             ExitCode::FAILURE
         }
     }

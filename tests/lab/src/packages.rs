@@ -7,7 +7,7 @@ use std::process::Command;
 
 use crate::error::{AtPath as _, Error, Result};
 use crate::progress::Progress;
-use crate::shell;
+use crate::{install, shell};
 
 const APT: &str = "/usr/bin/apt-get";
 const INSTALL: [&str; 3] = ["install", "--no-install-recommends", "--no-upgrade"];
@@ -45,7 +45,7 @@ pub(crate) fn install(packages: &[&str], progress: Progress) -> Result<()> {
             "please install these packages first: apt-get install {list}"
         )));
     }
-    with_package_lists(|| {
+    with_package_lists(&format!("installing Debian's {list}"), progress, || {
         let added = additions(apt(), packages)?;
         if added.is_empty() {
             return Ok(());
@@ -67,9 +67,13 @@ fn apt() -> Command {
     command
 }
 
-/// Tries once more after a failure, because the package lists may be old or missing.
-fn with_package_lists<T>(work: impl Fn() -> Result<T>) -> Result<T> {
-    work().or_else(|_| shell::output(apt().arg("update")).and_then(|_| work()))
+/// After a failure it reads the package lists again, because they may be old or missing.
+///
+/// Apt is never stopped for a failure elsewhere: that could leave a package half installed.
+fn with_package_lists(what: &str, progress: Progress, work: impl Fn() -> Result<()>) -> Result<()> {
+    install::retried(what, progress, || {
+        work().or_else(|_| shell::output(apt().arg("update")).and_then(|_| work()))
+    })
 }
 
 /// What apt would add for these packages, with their dependencies. Fails if it would change an
@@ -102,65 +106,53 @@ fn additions(mut apt: Command, packages: &[&str]) -> Result<Vec<String>> {
 
 /// The directory with containerd and runc for the nodes. Installing them would start a service, and
 /// remove Docker, whose package `containerd.io` conflicts with both.
-pub(crate) fn runtime(cache: &Path, progress: Progress) -> Result<PathBuf> {
-    unpacked(
-        cache,
-        &["containerd", "runc"],
-        &["containerd", "containerd-shim-runc-v2", "ctr", "runc"],
-        progress,
-    )
+pub(crate) fn runtime(progress: Progress) -> Result<PathBuf> {
+    let programs = ["containerd", "containerd-shim-runc-v2", "ctr", "runc"];
+    unpacked(&["containerd", "runc"], &programs, progress)
 }
 
 /// Debian's static BusyBox, which is a shell for images.
-pub(crate) fn busybox(cache: &Path, progress: Progress) -> Result<PathBuf> {
-    Ok(unpacked(cache, &["busybox-static"], &["busybox"], progress)?.join("busybox"))
+pub(crate) fn busybox(progress: Progress) -> Result<PathBuf> {
+    program("busybox-static", "busybox", progress)
 }
 
-/// The tool of Prometheus that tests alerts.
-pub(crate) fn promtool(cache: &Path, progress: Progress) -> Result<PathBuf> {
-    Ok(unpacked(cache, &["prometheus"], &["promtool"], progress)?.join("promtool"))
+/// The first process of pods. With `-P` it only sleeps and collects dead children, as in Podman.
+pub(crate) fn pause(progress: Progress) -> Result<PathBuf> {
+    program("catatonit", "catatonit", progress)
 }
 
-/// A directory with programs of Debian packages that are not installed, only unpacked into the
-/// cache.
-pub(crate) fn unpacked(
-    cache: &Path,
-    packages: &[&str],
-    programs: &[&str],
-    progress: Progress,
-) -> Result<PathBuf> {
-    let directory = cache.join(packages.join("-"));
-    let found = directory.join("bin");
-    if found.exists() {
-        return Ok(found);
-    }
+/// A program of a Debian package that is not installed.
+pub(crate) fn program(package: &str, program: &str, progress: Progress) -> Result<PathBuf> {
+    Ok(unpacked(&[package], &[program], progress)?.join(program))
+}
+
+/// A directory with programs of Debian packages that are only unpacked into the cache.
+fn unpacked(packages: &[&str], programs: &[&str], progress: Progress) -> Result<PathBuf> {
     let list = packages.join(" ");
-    progress
-        .say(format!("going to unpack these Debian packages into {}: {list}", directory.display()));
-    let partial = directory.with_extension(format!("partial{}", std::process::id()));
-    let all = partial.join("all");
-    fs::create_dir_all(&all).at(&all)?;
-    with_package_lists(|| shell::output(apt().arg("download").args(packages).current_dir(&all)))?;
-    let files: Vec<_> = fs::read_dir(&all).at(&all)?.flatten().collect();
-    for file in files {
-        shell::output(Command::new("dpkg-deb").arg("--extract").arg(file.path()).arg(&all))?;
-    }
-    fs::create_dir_all(partial.join("bin")).at(&partial)?;
-    for program in programs {
-        // The folder differs between versions of Debian, and the other ones may have a link.
-        let places = ["bin", "usr/bin", "usr/sbin"].map(|folder| all.join(folder).join(program));
-        let place = places.iter().find(|place| place.is_file() && !place.is_symlink());
-        let place = place.ok_or_else(|| {
-            Error::refused(format!("there is no program {program} in Debian's {list}"))
+    let folder = install::once(&packages.join("-"), &programs.join(" "), |folder| {
+        progress.say(format!("going to unpack these Debian packages into the cache: {list}"));
+        let all = folder.join("all");
+        let found = folder.join("bin");
+        [&all, &found].into_iter().try_for_each(|it| fs::create_dir_all(it).at(it))?;
+        with_package_lists(&format!("downloading Debian's {list}"), progress, || {
+            shell::output(apt().arg("download").args(packages).current_dir(&all)).map(drop)
         })?;
-        fs::rename(place, partial.join("bin").join(program)).at(place)?;
-    }
-    fs::remove_dir_all(&all).at(&all)?;
-    if fs::rename(&partial, &directory).is_err() {
-        // Another command was faster.
-        fs::remove_dir_all(&partial).at(&partial)?;
-    }
-    Ok(found)
+        let files: Vec<_> = fs::read_dir(&all).at(&all)?.flatten().map(|it| it.path()).collect();
+        for file in files.iter().filter(|file| file.extension().is_some_and(|it| it == "deb")) {
+            shell::output(Command::new("dpkg-deb").arg("--extract").arg(file).arg(&all))?;
+        }
+        for program in programs {
+            // The folder differs between versions of Debian, and the other ones may have a link.
+            let places = ["bin", "usr/bin", "usr/sbin"].map(|it| all.join(it).join(program));
+            let place = places.iter().find(|place| place.is_file() && !place.is_symlink());
+            let place = place.ok_or_else(|| {
+                Error::refused(format!("there is no program {program} in Debian's {list}"))
+            })?;
+            fs::rename(place, found.join(program)).at(place)?;
+        }
+        fs::remove_dir_all(&all).at(&all)
+    })?;
+    Ok(folder.join("bin"))
 }
 
 #[cfg(test)]

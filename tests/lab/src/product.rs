@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::json;
 
+use crate::cargo::Profile;
 use crate::error::{AtPath as _, Error, Result};
 use crate::layout::Layout;
 use crate::progress::Progress;
@@ -18,7 +19,7 @@ pub(crate) const ORDERS: &str = "orders";
 
 /// Builds all images of the tree and loads them on the nodes.
 pub(crate) fn load_images(layout: &Layout, progress: Progress) -> Result<()> {
-    images::workspace(progress)?
+    images::workspace(Profile::Optimized, progress)?
         .iter()
         .try_for_each(|archive| cluster::load(layout, archive, progress))
 }
@@ -43,7 +44,7 @@ pub(crate) fn load(layout: &Layout, image: &str, progress: Progress) -> Result<(
         )));
     }
     cluster::needs(layout.region())?;
-    let archives: Vec<PathBuf> = images::workspace(progress)?;
+    let archives: Vec<PathBuf> = images::workspace(Profile::Optimized, progress)?;
     for archive in archives {
         if chosen.contains(&images::name_of(&archive)?.as_str()) {
             cluster::load(layout, &archive, progress)?;
@@ -59,13 +60,17 @@ pub(crate) fn install(layout: &Layout, progress: Progress) -> Result<()> {
 }
 
 pub(crate) fn install_plugin(layout: &Layout) -> Result<()> {
+    put_on_path(layout, &images::program("quorate")?, "kubectl-quorate")
+}
+
+/// Makes a program available to commands that run in the lab's network.
+pub(crate) fn put_on_path(layout: &Layout, program: &Path, name: &str) -> Result<()> {
     let plugins = layout.plugins();
-    let program = images::operator()?;
     fs::create_dir_all(&plugins).at(&plugins)?;
     // A program that is running can be replaced, but not overwritten.
     let new = plugins.join("new");
-    fs::copy(&program, &new).at(&program)?;
-    fs::rename(&new, plugins.join("kubectl-quorate")).at(&new)
+    fs::copy(program, &new).at(program)?;
+    fs::rename(&new, plugins.join(name)).at(&new)
 }
 
 /// Applies `deploy/` and waits for the operator's pods.

@@ -2,13 +2,12 @@
 //! Microsoft's parsers of T-SQL.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 
-use crate::binaries::fingerprint;
 use crate::error::{AtPath as _, Result};
 use crate::progress::Progress;
-use crate::{packages, shell};
+use crate::{install, packages, shell};
 
 /// The clients, the parsers and everything that they need, each in a fixed version.
 const REQUIREMENTS: &str = concat!(
@@ -31,17 +30,9 @@ if platform.machine() == 'x86_64':
 const LIBRARIES: [&str; 4] = ["libltdl7", "libkrb5-3", "libgssapi-krb5-2", "libstdc++6"];
 
 /// The interpreter of a virtual environment that has the clients. It is created if necessary.
-pub(crate) fn interpreter(cache: &Path, progress: Progress) -> Result<PathBuf> {
-    let hash = fingerprint([("requirements", REQUIREMENTS.as_bytes()), ("try", TRY.as_bytes())]);
-    let directory = cache.join(format!("python-{hash}"));
-    let interpreter = directory.join("bin/python");
-    let done = directory.join("done");
+pub(crate) fn interpreter(progress: Progress) -> Result<PathBuf> {
+    let interpreter = environment("clients", REQUIREMENTS, progress)?.join("python");
     let works = || shell::output(Command::new(&interpreter).args(["-c", TRY]));
-    if !done.exists() {
-        progress.say("installing Python clients");
-        environment(&directory, REQUIREMENTS, progress)?;
-        fs::write(&done, "").at(&done)?;
-    }
     // The environment may come from the cache of an earlier machine, and the libraries may be
     // missing on this one.
     if works().is_err() {
@@ -51,28 +42,25 @@ pub(crate) fn interpreter(cache: &Path, progress: Progress) -> Result<PathBuf> {
     Ok(interpreter)
 }
 
-/// Creates a virtual environment with these packages. The list has to name everything that they
-/// need.
-pub(crate) fn environment(directory: &Path, requirements: &str, progress: Progress) -> Result<()> {
-    let make = || {
-        let _ = fs::remove_dir_all(directory);
-        shell::output(Command::new("python3").args(["-m", "venv"]).arg(directory))
-    };
-    if make().is_err() {
-        packages::install(&["python3-venv"], progress)?;
-        make()?;
-    }
-    let file = directory.join("requirements.txt");
-    fs::write(&file, requirements).at(&file)?;
-    let pip = [
-        "-m",
-        "pip",
-        "install",
-        "--quiet",
-        "--disable-pip-version-check",
-        "--no-deps",
-        "--requirement",
-    ];
-    shell::output(Command::new(directory.join("bin/python")).args(pip).arg(&file))?;
-    Ok(())
+/// The folder with the programs of a virtual environment that has these packages. The list has to
+/// name everything that they need.
+pub(crate) fn environment(name: &str, requirements: &str, progress: Progress) -> Result<PathBuf> {
+    let folder = install::once(&format!("python-{name}"), requirements, |folder| {
+        let what = format!("installing Python packages ({name})");
+        progress.say(&what);
+        // An environment that was left half made is of no use. Pip keeps what it has downloaded.
+        let mut make = Command::new("python3");
+        make.args(["-m", "venv", "--clear"]).arg(folder);
+        if shell::output(&mut make).is_err() {
+            packages::install(&["python3-venv"], progress)?;
+            shell::output(&mut make)?;
+        }
+        let file = folder.join("requirements.txt");
+        fs::write(&file, requirements).at(&file)?;
+        let mut pip = Command::new(folder.join("bin/python"));
+        pip.args(["-m", "pip", "install", "--disable-pip-version-check", "--no-deps"]);
+        pip.args(["--retries=0", "--requirement"]).arg(&file);
+        install::download(&mut pip, folder, &what, progress)
+    })?;
+    Ok(folder.join("bin"))
 }

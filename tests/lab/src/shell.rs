@@ -4,7 +4,7 @@ use std::ffi::OsStr;
 use std::fs;
 use std::io::Write as _;
 use std::path::Path;
-use std::process::{Command, Output, Stdio};
+use std::process::{Child, Command, Output, Stdio};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -12,6 +12,7 @@ use rustix::process::{Pid, Signal, kill_process, test_kill_process};
 
 use crate::error::{AtPath as _, Error, Result};
 use crate::progress::Progress;
+use crate::{parallel, processes};
 
 /// Pause between two checks of a condition.
 const LOOK: Duration = Duration::from_millis(50);
@@ -74,8 +75,8 @@ pub(crate) fn interactive(command: &mut Command) -> Result<i32> {
     Ok(status.code().unwrap_or(1))
 }
 
-/// Runs a job that takes minutes. Its output goes to `log`, and a message from time to time shows
-/// that it is still running.
+/// Runs a job that takes minutes. Its output goes to `log`, and from time to time its latest line
+/// is shown.
 pub(crate) fn long_job(
     command: &mut Command,
     log: &Path,
@@ -84,44 +85,77 @@ pub(crate) fn long_job(
 ) -> Result<()> {
     let file = fs::File::create(log).at(log)?;
     let errors = file.try_clone().at(log)?;
-    let mut child = command
-        .stdin(Stdio::null())
-        .stdout(file)
-        .stderr(errors)
-        .spawn()
-        .map_err(|source| start_error(command, source))?;
+    command.stdin(Stdio::null()).stdout(file).stderr(errors);
+    // Cargo then counts its crates, although it does not write to a terminal.
+    command.env("CARGO_TERM_PROGRESS_WHEN", "always").env("CARGO_TERM_PROGRESS_WIDTH", "110");
+    let mut child = command.spawn().map_err(|source| start_error(command, source))?;
+    parallel::set_priority(&child);
     let mut sign = Instant::now();
-    loop {
-        let ended = child.try_wait().map_err(|source| start_error(command, source))?;
-        match ended {
-            Some(status) if status.success() => return Ok(()),
-            Some(status) => {
-                let detail = format!("; the end of {}:\n{}", log.display(), tail(log, 25));
-                return Err(Error::Command {
-                    command: shown(command),
-                    status: status.to_string(),
-                    detail,
-                });
-            }
-            None => sleep(LOOK),
+    let mut told = String::new();
+    let status = loop {
+        if let Some(status) = child.try_wait().map_err(|source| start_error(command, source))? {
+            break status;
         }
+        parallel::go_on().inspect_err(|_| kill_with_children(&mut child))?;
         if sign.elapsed() >= SIGN {
             sign = Instant::now();
-            progress.say(format!("... {what}"));
+            let state = state(&read(log));
+            if state != told {
+                progress.say(format!("{what}: {state}"));
+                told = state;
+            }
         }
+        sleep(LOOK);
+    };
+    if status.success() {
+        return Ok(());
     }
+    let said = tail(log, 25);
+    Err(Error::Command {
+        command: shown(command),
+        status: status.to_string(),
+        detail: if said.is_empty() { said } else { format!("; see {}:\n{said}", log.display()) },
+    })
+}
+
+/// How far a job is according to its output: the last line, without Cargo's bar.
+fn state(output: &str) -> String {
+    let mut lines =
+        output.rsplit(['\n', '\r']).map(|line| line.trim_start_matches("\x1b[K").trim());
+    let last = lines.find(|line| !line.is_empty()).unwrap_or_default();
+    let bar = last.strip_prefix("Building [").and_then(|rest| rest.split_once("] "));
+    let words: Vec<_> = bar.map_or(last, |(_, count)| count).split_whitespace().collect();
+    words.join(" ").chars().take(110).collect()
+}
+
+fn kill_with_children(child: &mut Child) {
+    let pid = i32::try_from(child.id()).unwrap_or_default();
+    // It must not start more of them meanwhile.
+    signal(pid, Signal::STOP);
+    for member in processes::family(&processes::parents(), pid) {
+        let _ = end(member, Signal::KILL, Duration::ZERO);
+    }
+    let _ = child.wait();
 }
 
 pub(crate) fn start_error(command: &Command, source: std::io::Error) -> Error {
     Error::Start { program: short(command.get_program()), source }
 }
 
-/// The last `lines` lines of a file. Empty if there is no file.
-pub(crate) fn tail(file: &Path, lines: usize) -> String {
-    let text = fs::read(file).unwrap_or_default();
-    let text = String::from_utf8_lossy(&text);
-    let all: Vec<&str> = text.lines().collect();
-    all.iter().skip(all.len().saturating_sub(lines)).copied().collect::<Vec<_>>().join("\n")
+fn read(file: &Path) -> String {
+    String::from_utf8_lossy(&fs::read(file).unwrap_or_default()).into_owned()
+}
+
+/// The lines of a log as a terminal would show them in the end. Empty if there is no file.
+pub(crate) fn lines(file: &Path) -> Vec<String> {
+    let shown = |line: &str| line.rsplit('\r').next().unwrap_or_default().replace("\x1b[K", "");
+    read(file).lines().map(shown).collect()
+}
+
+/// The last `count` of them.
+pub(crate) fn tail(file: &Path, count: usize) -> String {
+    let mut lines = lines(file);
+    lines.split_off(lines.len().saturating_sub(count)).join("\n")
 }
 
 /// Repeats a check until it succeeds. If it does not succeed in time, the error has the last answer
@@ -133,6 +167,7 @@ pub(crate) fn wait_until(
 ) -> Result<()> {
     let end = Instant::now() + Duration::from_secs(seconds);
     loop {
+        parallel::go_on()?;
         let seen = match look() {
             Ok(Look::Done) => return Ok(()),
             Ok(Look::NotYet(seen)) => seen,
@@ -201,4 +236,24 @@ pub(crate) fn end(pid: i32, first: Signal, patience: Duration) -> Result<()> {
         sleep(Duration::from_millis(10));
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_state_of_a_job_is_its_latest_line() {
+        for (output, wanted) in [
+            ("", ""),
+            ("reading\ndownloading 9 packages\n\n", "downloading 9 packages"),
+            (
+                "   Compiling a\n    Building [=>  ] 1/9: a   \r    Building [==> ] 2/9: b, c  \r",
+                "2/9: b, c",
+            ),
+            ("        PASS [   1.2s] ( 3/40) a b\n", "PASS [ 1.2s] ( 3/40) a b"),
+        ] {
+            assert_eq!(state(output), wanted);
+        }
+    }
 }

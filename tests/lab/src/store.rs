@@ -10,7 +10,7 @@ use crate::error::{AtPath as _, Error, Result};
 use crate::layout::Layout;
 use crate::progress::Progress;
 use crate::shell::{self, Look};
-use crate::{binaries, cluster, drivers, images, kubectl, pki};
+use crate::{cluster, drivers, go, images, install, kubectl, pki};
 
 pub(crate) const NAMESPACE: &str = "store";
 const HOST: &str = "s3.store.svc";
@@ -20,9 +20,28 @@ const SECRET: &str = "shop-backups";
 const KEY: [(&str, &str); 2] =
     [("accessKeyId", "LAB"), ("secretAccessKey", "key/of+TheLab0123456789")];
 
+/// The source of the S3 server, of which there is no ready-made package.
+const SOURCE: [(&str, &str); 3] = [
+    ("go.mod", include_str!("../programs/go.mod")),
+    ("go.sum", include_str!("../programs/go.sum")),
+    ("main.go", include_str!("../programs/s3/main.go")),
+];
+
 /// Builds the server, unless it is there. Tests cannot, because the lab's network leads nowhere.
 pub(crate) fn program(progress: Progress) -> Result<PathBuf> {
-    Ok(binaries::of_a_cluster(progress)?.with(&["s3"], progress)?.program("s3"))
+    let folder = install::once("s3", &SOURCE.map(|(_, text)| text).concat(), |folder| {
+        SOURCE.iter().try_for_each(|(name, text)| fs::write(folder.join(name), text).at(folder))?;
+        progress.say("building the S3 server");
+        let mut command = go::command(folder, &["build", "-ldflags=-s -w", "-o=s3"]);
+        install::download(&mut command, folder, "building the S3 server", progress)
+    })?;
+    Ok(folder.join("s3"))
+}
+
+/// Starts the cluster, and builds the server for it.
+pub(crate) fn with_cluster(layout: &Layout, progress: Progress) -> Result<()> {
+    program(progress)?;
+    cluster::up(layout, progress)
 }
 
 /// Starts the server unless it runs, and gives a namespace the Secret for it. Returns the `store`

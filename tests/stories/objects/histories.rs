@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::{
-    stage::{in_a_world_of_its_own, is_long, upgrade::SCRIPT},
+    stage::{in_a_world_of_its_own, seeds, upgrade::SCRIPT},
     twins::regions::Regions,
     world::random::Random,
 };
@@ -108,11 +108,11 @@ async fn restart_if_told(stage: &Stage, group: &str) {
 }
 
 fn with_seeds<F: Future<Output = ()>>(first: u64, count: u64, story: impl Fn(u64) -> F) {
-    let count = if is_long() { 4 * count } else { count };
-    (first..first + count).for_each(|seed| in_a_world_of_its_own(story(seed)));
+    seeds(first..first + count).into_iter().for_each(|seed| in_a_world_of_its_own(story(seed)));
 }
 
 #[test]
+#[ignore = "long"]
 fn jobs_and_logins_follow_through_failovers_and_updates() {
     with_seeds(5_700, 1, async |seed| {
         let stage = ready(keys::seeds(setup(seed))).await;
@@ -161,6 +161,7 @@ fn jobs_and_logins_follow_through_failovers_and_updates() {
 }
 
 #[test]
+#[ignore = "long"]
 fn jobs_run_on_one_side_of_an_upgrade_whether_it_succeeds_or_not() {
     with_seeds(5_720, 2, async |seed| {
         let succeeds = seed % 2 == 0;
@@ -198,6 +199,7 @@ fn jobs_run_on_one_side_of_an_upgrade_whether_it_succeeds_or_not() {
 }
 
 #[test]
+#[ignore = "long"]
 fn jobs_and_logins_follow_the_leader_of_twins() {
     with_seeds(5_740, 1, async |seed| {
         let regions = Regions::linked(setup(seed), "Asynchronous").await;

@@ -143,6 +143,7 @@ async fn a_temporary_password_and_a_membership_in_an_excluded_role_end_everywher
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "long"]
 async fn a_hand_over_between_twins_keeps_the_last_change() {
     let regions = crate::twins::regions::Regions::linked(setup(5_635), "Asynchronous").await;
     let east = &regions.east;

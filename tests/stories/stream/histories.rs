@@ -1,7 +1,7 @@
 //! Random histories against the client's ledger, and the planner against RESTORE itself.
 
 use super::{shop::*, site::*};
-use crate::world::{bucket::Fault, is_long, random::Random};
+use crate::world::{bucket::Fault, random::Random, seeds};
 use jiff::Timestamp;
 use quorate::{
     decide::backup::{chain::Chain, receipt::Receipt},
@@ -97,7 +97,7 @@ async fn history(seed: u64) {
 
 #[test]
 fn after_any_history_each_moment_has_exactly_what_was_acknowledged_by_then() {
-    (0..if is_long() { 100 } else { 12 }).for_each(|seed| alone(history(seed)));
+    seeds(0..12).into_iter().for_each(|seed| alone(history(seed)));
 }
 
 /// Restores these backups by hand, and goes on after each that is refused. Returns the rows and the

@@ -199,6 +199,7 @@ async fn a_cut_of_days_costs_no_new_copy() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "long"]
 async fn a_copy_that_the_new_link_refuses_is_restored_again_after_ten_minutes_and_can_be_recovered_in_a_disaster()
  {
     let (regions, bucket) = restored(setup(1_363)).await;

@@ -209,6 +209,7 @@ async fn a_twin_that_restarts_before_it_has_read_of_the_hand_over_still_takes_ov
 /// One pair of groups hands over again and again. Each time one of the operators dies, at a later
 /// effect.
 #[test]
+#[ignore = "long"]
 fn a_hand_over_survives_a_crash_of_either_operator_at_its_effects() {
     in_a_world_of_its_own(async {
         let regions = Regions::linked(Setup::new(1_322), "Asynchronous").await;

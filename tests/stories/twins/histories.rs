@@ -5,7 +5,7 @@
 
 use super::regions::*;
 use crate::{
-    stage::{Setup, Stage, in_a_world_of_its_own, is_long, seconds},
+    stage::{Setup, Stage, in_a_world_of_its_own, seconds, seeds},
     world::random::Random,
 };
 
@@ -72,11 +72,8 @@ async fn recover(regions: &Regions) {
     regions.until("it is well", 700, is_well).await;
 }
 
-fn histories(commit: &str, may_force: bool, first: u64) {
-    let count = std::env::var("QUORATE_SEEDS")
-        .map_or(if is_long() { 20 } else { 1 }, |count| count.parse().unwrap());
-    let only = std::env::var("QUORATE_SEED").ok().map(|seed| seed.parse::<u64>().unwrap());
-    for seed in only.map_or(first..first + count, |seed| seed..seed + 1) {
+fn histories(commit: &str, may_force: bool, usual: u64) {
+    for seed in seeds([usual]) {
         println!("seed {seed}");
         in_a_world_of_its_own(async {
             // Otherwise some hand-overs end only by force.
@@ -110,6 +107,7 @@ fn without_force_no_history_loses_a_row() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_era_has_one_leader_and_only_superseded_eras_lose_rows() {
     histories("Asynchronous", true, 1_500);
     histories("Synchronous", true, 1_550);

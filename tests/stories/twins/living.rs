@@ -254,6 +254,7 @@ async fn groups_that_both_call_themselves_first_are_refused_and_keep_their_datab
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "long"]
 async fn the_leader_gets_a_new_version_only_after_its_follower() {
     let regions = Regions::linked(Setup::new(1_306), "Asynchronous").await;
     let Regions { east, west, .. } = &regions;

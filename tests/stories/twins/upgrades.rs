@@ -185,6 +185,7 @@ async fn a_region_that_went_back_while_the_other_one_went_on_shuts_its_writers_o
 /// One upgrade, with another fault in each of these steps. With `QUORATE_LONG`, each fault meets
 /// each step.
 #[test]
+#[ignore = "long"]
 fn failovers_cuts_and_dead_operators_in_either_region_change_nothing_but_the_time() {
     const STEPS: [&str; 6] =
         ["Seeding", "ReadyForUpgrade", "Synchronizing", "Terminating", "Verifying", "Switching"];

@@ -317,10 +317,8 @@ async fn a_group_of_another_namespace_takes_part_only_while_it_admits_the_upgrad
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "long"]
 async fn a_link_that_a_dba_made_is_used_as_it_is() {
-    if !is_long() {
-        return;
-    }
     let (stage, user) = staged(505).await;
     link_by_hand(&stage).await;
     apply(&stage, "shop-v2", automatic);
@@ -460,10 +458,8 @@ fn a_region_that_is_lost_after_the_barrier_loses_nothing_and_stays_read_only() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_copy_whose_primary_is_killed_is_waited_for() {
-    if !is_long() {
-        return;
-    }
     let cases = [
         ("Terminating", NEW_COPY),
         ("Seeding", NEW_COPY),

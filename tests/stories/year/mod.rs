@@ -4,7 +4,7 @@
 //! person has accepted its loss, or it lay within the log interval of a disaster. A restore has
 //! exactly the rows of its moment, and so none of another line.
 //!
-//! `QUORATE_YEARS=0..50 cargo test --test stories year:: -- --nocapture` plays these seeds and
+//! `QUORATE_SEED=0..50 cargo test --test stories year::every_ack -- --nocapture` plays these seeds and
 //! prints what it counted.
 
 mod failovers;
@@ -16,8 +16,7 @@ use crate::{
     histories, recovery,
     releases::recording::Recording,
     stage::{
-        Setup, Stage, dba, in_a_world_of_its_own, is_long, ledger::Told, seconds,
-        snapshots::Snapshot,
+        Setup, Stage, dba, in_a_world_of_its_own, ledger::Told, seconds, seeds, snapshots::Snapshot,
     },
     twins::regions::{self, Regions},
     world::{bucket::Bucket, random::Random},
@@ -34,6 +33,8 @@ use std::{
 
 /// The seeds of an ordinary run.
 const USUAL: [u64; 1] = [1];
+/// A seed for each other kind of year, and one with an old consent to discard.
+const OTHER_KINDS: [u64; 5] = [0, 2, 3, 4, 38];
 /// From this seed on, a year has several times as many planned failovers and restores.
 const BUSY: u64 = 1000;
 /// The number of events in a year.
@@ -331,18 +332,19 @@ async fn with_twin(setup: Setup, random: Random, seed: u64) -> Counts {
     year.counts
 }
 
-fn seeds() -> Vec<u64> {
-    let Ok(range) = std::env::var("QUORATE_YEARS") else {
-        return if is_long() { (0..5).chain([38]).collect() } else { USUAL.into() };
-    };
-    let read =
-        range.split_once("..").and_then(|(from, to)| Some(from.parse().ok()?..to.parse().ok()?));
-    read.unwrap_or_else(|| panic!("QUORATE_YEARS={range}: write a range such as 0..50")).collect()
+#[test]
+fn every_acknowledged_row_is_accounted_for() {
+    years(seeds(USUAL));
 }
 
 #[test]
-fn every_acknowledged_row_is_accounted_for() {
-    let seeds = Mutex::new(seeds().into_iter());
+#[ignore = "long"]
+fn every_other_kind_of_year_accounts_for_them_too() {
+    years(OTHER_KINDS.into());
+}
+
+fn years(seeds: Vec<u64>) {
+    let seeds = Mutex::new(seeds.into_iter());
     let next = || seeds.lock().unwrap().next();
     let total = Mutex::new(Counts::new());
     let failed = Mutex::new(BTreeMap::new());
@@ -360,7 +362,7 @@ fn every_acknowledged_row_is_accounted_for() {
                         .downcast_ref::<String>()
                         .and_then(|text| text.lines().last())
                         .unwrap_or_default();
-                    println!("year {seed} {why}; to replay: QUORATE_YEARS={seed}..{}", seed + 1);
+                    println!("year {seed} {why}; to replay: QUORATE_SEED={seed}");
                     failed.lock().unwrap().insert(seed, why.to_owned());
                 }
             }

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use super::floor::{self, Floor};
 use super::writes::{self, Writes};
 use super::{median, placement};
+use crate::cargo::Profile;
 use crate::error::{Error, Result};
 use crate::faults::{self, Blow};
 use crate::layout::{Layout, Node};
@@ -72,7 +73,7 @@ pub(super) fn measure(
 ) -> Result<Value> {
     let mut results = Vec::new();
     cluster::down(layout, true, progress)?;
-    demo::installed(layout, cluster::up, progress, |layout, progress| {
+    demo::installed(layout, cluster::up, Profile::Optimized, progress, |layout, progress| {
         progress.say(writes::method());
         progress.say(floor::METHOD);
         for event in BTreeSet::from_iter(events) {

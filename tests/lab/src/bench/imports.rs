@@ -8,6 +8,7 @@ use std::time::{Duration, SystemTime};
 use serde_json::{Value, json};
 
 use super::{Bench, placement, timed};
+use crate::cargo::Profile;
 use crate::error::{AtPath as _, Error, Result};
 use crate::layout::Layout;
 use crate::product::{ORDERS, SHOP};
@@ -28,7 +29,7 @@ pub(super) fn measure(layout: &Layout, options: &Bench, progress: Progress) -> R
     let mut sizes = Vec::new();
     let mut folder = Value::Null;
     cluster::down(layout, true, progress)?;
-    demo::installed(layout, cluster::up, progress, |layout, progress| {
+    demo::installed(layout, cluster::up, Profile::Optimized, progress, |layout, progress| {
         progress.say(METHOD);
         for size in &options.megabytes {
             let measured = of_size(layout, *size, options.operator.as_deref(), progress)?;

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::median;
 use super::writes::{APPLICATION, Writes};
+use crate::cargo::Profile;
 use crate::demo_region::{exchange_cards, wait};
 use crate::demo_upgrade::{application, reaches};
 use crate::error::{Error, Result};
@@ -34,7 +35,7 @@ pub(super) fn measure(
     let mut all = Vec::new();
     cluster::down(layout, true, progress)?;
     let up = if regions == 1 { cluster::up } else { cluster::up_with_twin };
-    demo::installed(layout, up, progress, |east, progress| {
+    demo::installed(layout, up, Profile::Optimized, progress, |east, progress| {
         let clusters: Vec<_> = cluster::running(east).collect();
         operator
             .into_iter()

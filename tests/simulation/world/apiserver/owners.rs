@@ -7,7 +7,7 @@ use super::{
     status::Failure,
 };
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 /// One entry of `managedFields`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -118,7 +118,7 @@ pub struct Difference {
 pub fn difference(kind: &Kind, before: &Value, after: &Value) -> Difference {
     let (before, after) = (unowned_stripped(before), unowned_stripped(after));
     let place = Place::root(kind);
-    let (old, new) = (leaves(&place, &before), leaves(&place, &after));
+    let (old, new) = (leaves(&place, &before, Some(&after)), leaves(&place, &after, Some(&before)));
     let set = new
         .iter()
         .filter(|(path, value)| old.get(*path) != Some(value))
@@ -156,30 +156,28 @@ pub fn after_apply(
 
 /// An object without the fields that nobody can own.
 pub fn unowned_stripped(object: &Value) -> Value {
-    let mut object = object.clone();
-    if let Some(fields) = object.as_object_mut() {
-        fields.remove("apiVersion");
-        fields.remove("kind");
+    const OF_THE_SERVER: [&str; 11] = [
+        "name",
+        "generateName",
+        "namespace",
+        "uid",
+        "resourceVersion",
+        "generation",
+        "creationTimestamp",
+        "deletionTimestamp",
+        "deletionGracePeriodSeconds",
+        "managedFields",
+        "selfLink",
+    ];
+    let without = |object: &Value, names: &[&str]| -> Map<String, Value> {
+        let fields = object.as_object().into_iter().flatten();
+        let kept = fields.filter(|(name, _)| !names.contains(&name.as_str()));
+        kept.map(|(name, value)| (name.clone(), value.clone())).collect()
+    };
+    let mut fields = without(object, &["apiVersion", "kind", "metadata"]);
+    let metadata = without(&object["metadata"], &OF_THE_SERVER);
+    if !metadata.is_empty() {
+        fields.insert("metadata".into(), metadata.into());
     }
-    if let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) {
-        for name in [
-            "name",
-            "generateName",
-            "namespace",
-            "uid",
-            "resourceVersion",
-            "generation",
-            "creationTimestamp",
-            "deletionTimestamp",
-            "deletionGracePeriodSeconds",
-            "managedFields",
-            "selfLink",
-        ] {
-            metadata.remove(name);
-        }
-        if metadata.is_empty() {
-            object.as_object_mut().unwrap().remove("metadata");
-        }
-    }
-    object
+    fields.into()
 }

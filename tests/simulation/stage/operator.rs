@@ -1,7 +1,7 @@
 //! Operators. A story can start the shipped one as often as it likes. Each process has its own
 //! identity and its own link.
 
-use super::Stage;
+use super::{Stage, shared};
 use crate::world::{apiserver::link::Link, containers::for_release, effects::Effects};
 use futures::{FutureExt, future::BoxFuture};
 use quorate::{
@@ -18,7 +18,7 @@ use std::{
     io,
     pin::Pin,
     sync::{
-        Arc, LazyLock,
+        Arc,
         atomic::{AtomicU64, Ordering},
     },
     task::{Context, Poll},
@@ -221,10 +221,11 @@ fn released_options(options: Options) -> released::Options {
 
 /// RSA keys take long to create and no story is about them, so all stories share a few.
 pub fn key(life: u64) -> impl Fn() -> Result<KeyPair, rcgen::Error> + Send + Sync + 'static {
-    static KEYS: LazyLock<[String; 8]> =
-        LazyLock::new(|| std::array::from_fn(|_| new_key().unwrap().serialize_pem()));
     let next = AtomicU64::new(life);
-    move || KeyPair::from_pem(&KEYS[next.fetch_add(1, Ordering::Relaxed) as usize % KEYS.len()])
+    move || {
+        let name = format!("key-{}", next.fetch_add(1, Ordering::Relaxed) % 8);
+        KeyPair::from_pem(&shared::text(&name, || new_key().unwrap().serialize_pem()))
+    }
 }
 
 /// Bytes that follow from a number, and differ at each call.

@@ -125,24 +125,34 @@ pub fn key_step(keys: &[String], item: &Value) -> Step {
 /// The fields of a value, each with its own value. Elements of lists are members without a value.
 pub type Leaves<'v> = BTreeMap<Path, Option<&'v Value>>;
 
-pub fn leaves<'v>(place: &Place<'_>, value: &'v Value) -> Leaves<'v> {
+/// The fields of `value`, without the maps and lists that are the same in `other`.
+pub fn leaves<'v>(place: &Place<'_>, value: &'v Value, other: Option<&Value>) -> Leaves<'v> {
     let mut found = Leaves::new();
-    collect(place, value, &mut Vec::new(), &mut found);
+    collect(place, value, other, &mut Vec::new(), &mut found);
     found
 }
 
 pub fn field_set(place: &Place<'_>, value: &Value) -> FieldSet {
-    FieldSet(leaves(place, value).into_keys().collect())
+    FieldSet(leaves(place, value, None).into_keys().collect())
 }
 
-fn collect<'v>(place: &Place<'_>, value: &'v Value, path: &mut Path, found: &mut Leaves<'v>) {
+fn collect<'v>(
+    place: &Place<'_>,
+    value: &'v Value,
+    other: Option<&Value>,
+    path: &mut Path,
+    found: &mut Leaves<'v>,
+) {
+    if other == Some(value) {
+        return;
+    }
     match (place.shape(value), value) {
         (Shape::Fields, Value::Object(fields)) if !fields.is_empty() => {
             for (name, child) in fields {
                 let step = Step::Field(name.clone());
                 let below = place.into(&step, path.is_empty());
                 path.push(step);
-                collect(&below, child, path, found);
+                collect(&below, child, other.and_then(|it| it.get(name)), path, found);
                 path.pop();
             }
         }
@@ -153,7 +163,7 @@ fn collect<'v>(place: &Place<'_>, value: &'v Value, path: &mut Path, found: &mut
                 path.push(step);
                 found.insert(path.clone(), None);
                 if item.as_object().is_some_and(|fields| !fields.is_empty()) {
-                    collect(&below, item, path, found);
+                    collect(&below, item, None, path, found);
                 }
                 path.pop();
             }

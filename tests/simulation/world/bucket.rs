@@ -5,13 +5,9 @@
 #![allow(dead_code)]
 
 // With their paths, they are also found when this file is included by its path.
-#[path = "bucket/azurite.rs"]
 mod azurite;
-#[path = "bucket/operations.rs"]
 mod operations;
-#[path = "bucket/serve.rs"]
 mod serve;
-#[path = "bucket/state.rs"]
 mod state;
 
 pub use azurite::Azurite;

@@ -231,14 +231,11 @@ pub fn restrict(kind: &Kind, subresource: &str, before: &Value, proposed: Value)
 
 /// Increases the generation if the specification has changed.
 pub fn count_generation(kind: &Kind, before: &Value, after: &mut Value) {
-    let essence = |object: &Value| {
-        let mut object = object.clone();
-        let fields = object.as_object_mut().unwrap();
-        fields.remove("metadata");
-        fields.remove("status");
-        object
-    };
-    if kind.generation && essence(before) != essence(after) {
+    fn essence(object: &Value) -> impl Iterator<Item = (&String, &Value)> {
+        let fields = object.as_object().unwrap().iter();
+        fields.filter(|(name, _)| *name != "metadata" && *name != "status")
+    }
+    if kind.generation && !essence(before).eq(essence(after)) {
         let generation = before["metadata"]["generation"].as_u64().unwrap_or_default() + 1;
         after["metadata"]["generation"] = json!(generation);
     }

@@ -1,8 +1,8 @@
 //! The world in which a story plays: a control plane, nodes, a network, clients and their faults.
-#![allow(dead_code)]
 
 pub mod apiserver;
 pub mod bucket;
+pub mod budget;
 pub mod clock;
 pub mod cluster;
 pub mod containers;
@@ -19,9 +19,33 @@ use clock::Clock;
 use history::History;
 use random::Random;
 
-/// Whether the tests play everything instead of a sample.
+/// Whether the tests play every case instead of a sample.
 pub fn is_long() -> bool {
     std::env::var_os("QUORATE_LONG").is_some()
+}
+
+const SEED: &str = "QUORATE_SEED";
+
+fn has_other_seeds() -> bool {
+    std::env::var_os(SEED).is_some()
+}
+
+/// The seeds of a random test: the usual ones, or those in `QUORATE_SEED`, such as `7,100..200`.
+pub fn seeds(usual: impl IntoIterator<Item = u64>) -> Vec<u64> {
+    let Ok(chosen) = std::env::var(SEED) else {
+        return usual.into_iter().collect();
+    };
+    let number = |text: &str| text.trim().parse::<u64>().expect("QUORATE_SEED is like 7,100..200");
+    let range = |text: &str| match text.split_once("..") {
+        Some((first, end)) => number(first)..number(end),
+        None => number(text)..number(text) + 1,
+    };
+    chosen.split(',').flat_map(range).collect()
+}
+
+/// Does what `quorate` does when it starts. Otherwise the database driver takes another provider.
+pub fn install_tls_provider() {
+    let _ = rustls::crypto::ring::default_provider().install_default();
 }
 
 /// The bare control plane of a story: a clock, a history, and an API server with its garbage
@@ -44,6 +68,7 @@ impl ControlPlane {
 
     /// Starts one more in the same story.
     pub fn beside(clock: Clock, history: History, seed: u64) -> Self {
+        install_tls_provider();
         let random = Random::new(seed);
         let api = ApiServer::new(clock, history.clone(), &random);
         tokio::spawn(apiserver::garbage::collect(api.clone()));

@@ -12,6 +12,7 @@
 //! | [`ends`] | checks the end of a story: Ready, at rest, tables that match the ledger |
 //! | [`snapshots`] | takes snapshots, and brings volumes and namespaces back |
 //! | [`upgrade`] | adds a staged upgrade: a second group, two versions of an application, a script |
+//! | [`shared`] | keeps keys and CRDs for the next story |
 //! | [`log`] | adds the log of operators and instances to the history |
 
 pub mod clients;
@@ -22,11 +23,11 @@ pub mod health;
 pub mod ledger;
 pub mod log;
 pub mod operator;
+mod shared;
 pub mod snapshots;
 pub mod upgrade;
 pub mod worker;
 
-pub use crate::world::is_long;
 use crate::world::{
     ControlPlane,
     cluster::{Cluster, resolve},
@@ -34,6 +35,7 @@ use crate::world::{
     names::{qualified, stays_at_home},
     sql_host::SqlHost,
 };
+pub use crate::world::{budget::budget, is_long, seeds};
 use ledger::Ledger;
 use operator::Operator;
 use quorate_released::Release;
@@ -52,8 +54,10 @@ use std::{
 };
 use tokio::time::sleep;
 
-/// The CRDs. They are generated only once, for all stories.
-static CRDS: LazyLock<Vec<(String, Value)>> = LazyLock::new(|| quorate::api::crds().unwrap());
+static CRDS: LazyLock<Vec<(String, Value)>> = LazyLock::new(|| {
+    let generate = || serde_json::to_string(&quorate::api::crds().unwrap()).unwrap();
+    serde_json::from_str(&shared::text("crds", generate)).unwrap()
+});
 /// How often a story that waits checks its condition.
 const LOOK: Duration = Duration::from_millis(50);
 
@@ -436,6 +440,13 @@ impl Stage {
     /// Fails the test with the whole history.
     pub fn fail(&self, what: &str) -> ! {
         panic!("{}\n{:#}\nfailed: {what}", self.plane.history.text(), self.group()["status"])
+    }
+}
+
+/// `--nocapture` shows what a story costs.
+impl Drop for Stage {
+    fn drop(&mut self) {
+        println!("{} statements so far", crate::world::budget::spent());
     }
 }
 

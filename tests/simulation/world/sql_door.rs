@@ -5,6 +5,7 @@
 
 use super::{
     apiserver::ApiServer,
+    budget,
     effects::{Effects, Verdict},
     history::History,
     liar::distort,
@@ -263,6 +264,7 @@ impl SqlSession for WatchedSession {
         parameters: Vec<Parameter>,
         out: &'a mut (dyn FnMut(Output) + Send),
     ) {
+        budget::spend(sql, &self.door.0.history);
         let slow = *self.door.0.slow.lock().unwrap();
         if let Some((_, takes)) = slow.filter(|(text, _)| sql.contains(text)) {
             *self.door.0.has_slowed.lock().unwrap() = true;

@@ -1,13 +1,9 @@
 //! Removes parts of the protocol, one at a time. The test that depends on a part has to fail without it.
 
 use std::fs;
-use std::path::Path;
-use std::process::Command;
 
-use crate::binaries;
-use crate::cargo::Build;
+use super::{report, run::Run};
 use crate::error::{AtPath as _, Error, Result};
-use crate::progress::Progress;
 use crate::shell;
 
 struct Mutant {
@@ -17,7 +13,8 @@ struct Mutant {
     /// Text that occurs exactly once in the file.
     from: &'static str,
     to: &'static str,
-    /// Test of `tests/decide` that has to fail.
+    /// The test that has to fail. It is in `tests/decide` if the file is a part of the policy, and
+    /// otherwise in `tests/stories`.
     story: &'static str,
 }
 
@@ -148,74 +145,92 @@ const MUTANTS: &[Mutant] = &[
         to: "view.observation.election_age < REFUSED * 1_000",
         story: "a_candidate_that_was_refused_for_a_passing_cause_is_tried_again",
     },
+    Mutant {
+        without: "the statement that cuts a voter off",
+        file: "src/sql/statement/role.rs",
+        from: r#"lines.extend([store_epoch(group, epoch), endpoint_state("STOPPED")]);"#,
+        to: "lines.push(store_epoch(group, epoch));",
+        story: "a_killed_primary_is_replaced_and_routed_around_within_six_seconds",
+    },
+    Mutant {
+        without: "the statement that drops the certificate of a hidden primary",
+        file: "src/sql/statement/role.rs",
+        from: ".chain(deny.iter().map(|partner| drop_certificate(&name::partner(partner))))",
+        to: "",
+        story: "a_voter_that_was_sent_to_the_new_primary_does_not_follow_the_old_one",
+    },
+    Mutant {
+        without: "a lock for statements that only the operator can take",
+        file: "src/sql/statement/role.rs",
+        from: "THEN N'public' ELSE N'{TURN}' END",
+        to: "THEN N'public' ELSE N'public' END",
+        story: "a_login_that_takes_locks_in_master_stops_no_failover",
+    },
+    Mutant {
+        without: "the controller listing again after a lost event",
+        file: "src/controller/group/lost_events.rs",
+        from: "shared.stores.list_again();",
+        to: "",
+        story: "a_primary_that_is_elected_again_gets_its_clients_back_although_an_event_was_lost",
+    },
+    Mutant {
+        without: "the controller applying objects that somebody has changed",
+        file: "src/controller/group/act.rs",
+        from: "if has_drifted || applied.is_due(self.observation) {",
+        to: "if applied.is_due(self.observation) {",
+        story: "who_may_connect_is_written_put_back_and_taken_away_with_the_field",
+    },
+    Mutant {
+        without: "the controller sending no statement once its Lease is over",
+        file: "src/controller/execute.rs",
+        from: "if permits.permit().is_none() {",
+        to: "if false {",
+        story: "a_leader_that_sleeps_for_a_minute_in_a_failover_undoes_nothing_when_it_wakes",
+    },
 ];
 
-/// Removes each part in a copy of the tree. The error names every test that passed without its part.
-pub(crate) fn run(words: Option<&str>, progress: Progress) -> Result<()> {
-    let mutants: Vec<_> = MUTANTS
-        .iter()
-        .filter(|mutant| words.is_none_or(|words| mutant.without.contains(words)))
-        .collect();
-    let (tree, copy) = (binaries::workspace()?, binaries::cache()?.join("mutants"));
-    let _ = fs::remove_dir_all(&copy);
-    fs::create_dir_all(&copy).at(&copy)?;
-    for part in
-        ["Cargo.toml", "Cargo.lock", "rust-toolchain.toml", ".cargo", "benches", "src", "tests"]
-    {
-        let mut command = Command::new("cp");
-        shell::output(
-            command
-                .arg("--recursive")
-                .arg("--no-target-directory")
-                .arg(tree.join(part))
-                .arg(copy.join(part)),
-        )?;
-    }
-    let build = Build::at(copy.clone());
-    let stories: Vec<_> = mutants.iter().map(|mutant| mutant.story).collect();
-    if !passes(&build, &copy, &stories)? {
-        return Err(Error::refused("a story fails with nothing taken out"));
-    }
+/// Whether this test has to run before a merge, because it kills a mutant.
+pub(super) fn is_killer(test: &str) -> bool {
+    MUTANTS.iter().any(|mutant| test.ends_with(mutant.story))
+}
+
+/// Removes each part whose description has these words, in the copy of the tree. The error names
+/// every test that passed without its part.
+pub(super) fn kill(run: &Run<'_>, words: &str) -> Result<()> {
+    let mutants: Vec<_> = MUTANTS.iter().filter(|mutant| mutant.without.contains(words)).collect();
+    let mut unchanged = run.nextest("run")?;
+    unchanged.args(["--test=decide", "--test=stories"]).args(mutants.iter().map(|it| it.story));
+    run.step("the mutants' tests", || run.count(&mut unchanged, "mutants"))?;
     let mut survivors = Vec::new();
     for (mutant, nth) in mutants.iter().zip(1..) {
-        progress.say(format!("{nth} of {}: without {}", mutants.len(), mutant.without));
-        let file = copy.join(mutant.file);
-        let text = fs::read_to_string(&file).at(&file)?;
-        if text.matches(mutant.from).count() != 1 {
-            return Err(Error::refused(format!(
-                "{} has not exactly one {:?}",
-                mutant.file, mutant.from
-            )));
-        }
-        fs::write(&file, text.replace(mutant.from, mutant.to)).at(&file)?;
-        let survived = passes(&build, &copy, &[mutant.story]);
-        fs::write(&file, text).at(&file)?;
-        if survived? {
+        let what = format!("{nth} of {}: without {}", mutants.len(), mutant.without);
+        if !run.step(&what, || mutant.dies(run))? {
             survivors.push(format!("{} passes without {}", mutant.story, mutant.without));
         }
     }
     if survivors.is_empty() { Ok(()) } else { Err(Error::refused(survivors.join("\n"))) }
 }
 
-/// Whether these tests pass. Returns an error if they did not run.
-fn passes(build: &Build, copy: &Path, stories: &[&str]) -> Result<bool> {
-    let mut command = build.command(&["test", "--locked", "--test=decide", "--"]);
-    command.env("QUORATE_THOROUGH", "1");
-    let output =
-        command.args(stories).output().map_err(|source| shell::start_error(&command, source))?;
-    let text = String::from_utf8_lossy(&output.stdout);
-    let result =
-        text.lines().find_map(|line| line.strip_prefix("test result: ")).unwrap_or_default();
-    if result.is_empty() || result.starts_with("ok. 0 passed") {
-        let log = copy.join("cargo.log");
-        fs::write(&log, &output.stderr).at(&log)?;
-        return Err(Error::refused(format!(
-            "the stories did not run; the end of {}:\n{}",
-            log.display(),
-            shell::tail(&log, 25)
-        )));
+impl Mutant {
+    /// Whether the test fails without the part. It is an error if the test did not run.
+    fn dies(&self, run: &Run<'_>) -> Result<bool> {
+        let is_policy = self.file.starts_with("src/decide/") || self.file.starts_with("src/model/");
+        let mut test = run.nextest("run")?;
+        test.args(["--profile=mutants", "--test", if is_policy { "decide" } else { "stories" }]);
+        let results = run.results("mutants");
+        let _ = fs::remove_file(&results);
+
+        let file = run.build.tree().join(self.file);
+        let text = fs::read_to_string(&file).at(&file)?;
+        let mutated = format!("#![allow(clippy::all)] {}", text.replace(self.from, self.to));
+        fs::write(&file, mutated).at(&file)?;
+        let log = run.logs.join("mutants.log");
+        let outcome = shell::long_job(test.arg(self.story), &log, "mutant", run.progress);
+        fs::write(&file, text).at(&file)?;
+
+        let has_failed = report::tests(&results).iter().any(|test| test.has_failed);
+        if has_failed { Ok(true) } else { outcome.map(|()| false) }
     }
-    Ok(output.status.success())
 }
 
 #[cfg(test)]
@@ -224,7 +239,7 @@ mod tests {
 
     #[test]
     fn what_a_mutant_takes_out_is_there_once() {
-        let tree = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+        let tree = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
         for mutant in MUTANTS {
             let text = fs::read_to_string(tree.join(mutant.file)).unwrap_or_default();
             assert_eq!(text.matches(mutant.from).count(), 1, "{}: {:?}", mutant.file, mutant.from);

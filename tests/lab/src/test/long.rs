@@ -1,0 +1,199 @@
+//! The kinds of test that only `cargo lab test --long` runs.
+
+use std::fs;
+use std::path::PathBuf;
+use std::process::Command;
+
+use super::{mutants, prepare, run::Run};
+use crate::cargo::{Build, Profile};
+use crate::drivers::Driver;
+use crate::error::{AtPath as _, Result};
+use crate::ip_family::IpFamily;
+use crate::layout::{Layout, Region};
+use crate::release::{self, Release};
+use crate::{
+    binaries, cluster, demo_import, history, images, lint, parallel, platforms, product, shell,
+};
+
+#[derive(Debug, Clone, Copy, clap::ValueEnum)]
+pub(super) enum Part {
+    /// Try the lab itself, long faults, clones, stages and two clusters
+    Faults,
+    /// Install from the folder of a release
+    Release,
+    /// Install the last commit with `cargo install --git`
+    CargoInstall,
+    /// Update from each release to this version, and roll back to the latest; needs the Git history
+    Versions,
+    /// Try IPv6, dual stack, network policies, and the engines of Flux and Argo CD
+    Platforms,
+    /// Try four database drivers, and back up to Azurite
+    Drivers,
+    /// Run the demo of an import
+    Import,
+    /// Play the stories that wait out long timers, or repeat others with twins or at other moments
+    Stories,
+    /// Play the stories in which the last release takes part; needs the Git history
+    Operators,
+    /// Check the format, and lint what needs nothing compiled
+    Lint,
+}
+
+pub(super) fn only(run: &Run<'_>, part: Part) -> Result<()> {
+    match part {
+        Part::Lint => run.step("linters", || lint::run(run.progress)),
+        Part::Stories => long_stories(run),
+        Part::Operators => with_the_last_release(run),
+        Part::Faults => faults(run, &prepare(run)?),
+        Part::Release => try_release(run, &trial_release(run)?, &prepare(run)?),
+        Part::CargoInstall => try_installed(run, cargo_install(run)?, &prepare(run)?),
+        Part::Versions => versions(run, &prepare(run)?),
+        Part::Platforms => platforms(run, &prepare(run)?),
+        Part::Drivers => drivers(run, &prepare(run)?),
+        Part::Import => prepare(run).and_then(|_| import(run)),
+    }
+}
+
+/// Runs every part that `--all` has not run.
+pub(super) fn all(run: &Run<'_>, images: &[PathBuf]) -> Result<()> {
+    let on_the_lab = || {
+        import(run)?;
+        drivers(run, images)?;
+        platforms(run, images)?;
+        faults(run, images)
+    };
+    let without_the_lab = || {
+        parallel::take_only_idle_time();
+        let built = (trial_release(run)?, cargo_install(run)?);
+        history::RELEASES.iter().try_for_each(|commit| released(run, commit).map(drop))?;
+        long_stories(run)?;
+        with_the_last_release(run)?;
+        // Last, because it changes the source from which the demo builds its images.
+        mutants::kill(run, "")?;
+        Ok(built)
+    };
+    let ((), (release, installed)) = parallel::both(on_the_lab, without_the_lab)?;
+    try_release(run, &release, images)?;
+    try_installed(run, installed, images)?;
+    versions(run, images)
+}
+
+/// Runs the cluster tests of some modules on a lab that is up.
+fn modules(run: &Run<'_>, names: &[&str]) -> Result<()> {
+    let filter = format!("test(/^({})/)", names.join("|"));
+    run.cluster_tests(Region::East, "cluster", &["--filterset", &filter])
+}
+
+fn faults(run: &Run<'_>, images: &[PathBuf]) -> Result<()> {
+    platforms::build(run.progress)?;
+    run.on_a_new_lab(cluster::up, images, || {
+        modules(run, &["ground::"])?;
+        cluster::up_with_twin(run.layout, run.progress)?;
+        product::install(run.layout, run.progress)?;
+        parallel::both(
+            || run.cluster_tests(Region::East, "faults-east", &[]),
+            || run.cluster_tests(Region::West, "faults-west", &[]),
+        )?;
+        modules(run, &["two_clusters::"])
+    })
+}
+
+fn import(run: &Run<'_>) -> Result<()> {
+    run.on_a_new_lab(cluster::up, &[], || {
+        run.step("demo of an import", || {
+            demo_import::run(run.layout, Profile::Optimized, run.progress)
+        })
+    })
+}
+
+fn drivers(run: &Run<'_>, images: &[PathBuf]) -> Result<()> {
+    run.step("drivers", || run.choose_drivers(&Driver::ALL))?;
+    run.on_a_new_lab(cluster::up, images, || {
+        product::install(run.layout, run.progress)?;
+        modules(run, &["applications::drivers::", "azure::"])
+    })
+}
+
+fn platforms(run: &Run<'_>, images: &[PathBuf]) -> Result<()> {
+    let programs = run.step("the programs of platforms", || platforms::build(run.progress))?;
+    run.set("QUORATE_GITOPS", programs.join("gitops"));
+    for (family, names) in [
+        (IpFamily::Ipv6, ["ipv6::"].as_slice()),
+        (IpFamily::Dual, &["ipv6::"]),
+        (IpFamily::Ipv4, &["gitops::", "network_policies::"]),
+    ] {
+        let up = |layout: &Layout, progress| {
+            family.choose(layout).and_then(|()| cluster::up(layout, progress))
+        };
+        run.on_a_new_lab(up, images, || {
+            product::install(run.layout, run.progress)?;
+            modules(run, names)
+        })?;
+    }
+    Ok(())
+}
+
+/// Writes a release. The folder of an earlier run is removed.
+fn trial_release(run: &Run<'_>) -> Result<Release> {
+    let folder = run.logs.join("release");
+    let _ = fs::remove_dir_all(&folder);
+    let release = Release {
+        version: "0.0.0".into(),
+        image: "lab.local/quorate".into(),
+        folder,
+        ..Release::default()
+    };
+    run.step("writing the release", || release::write(&release, run.progress))?;
+    Ok(release)
+}
+
+/// Runs tests that install an operator themselves, from this image.
+fn with_operator(run: &Run<'_>, image: PathBuf, tests: &str, images: &[PathBuf]) -> Result<()> {
+    run.on_a_new_lab(cluster::up, &[images, &[image]].concat(), || modules(run, &[tests]))
+}
+
+pub(super) fn try_release(run: &Run<'_>, release: &Release, images: &[PathBuf]) -> Result<()> {
+    run.set("QUORATE_RELEASE", fs::canonicalize(&release.folder).at(&release.folder)?);
+    with_operator(run, release.archive(), "release::", images)
+}
+
+fn cargo_install(run: &Run<'_>) -> Result<PathBuf> {
+    run.step("cargo install", || Build::of_the_tree()?.installed(run.progress))
+}
+
+fn try_installed(run: &Run<'_>, program: PathBuf, images: &[PathBuf]) -> Result<()> {
+    with_operator(run, images::other_operator("installed", &program)?, "install::", images)
+}
+
+fn released(run: &Run<'_>, commit: &str) -> Result<PathBuf> {
+    run.step(&format!("release {commit}"), || history::build(commit, run.progress))
+}
+
+/// Updates each release. The last one then gets its group back, and also one that this version has
+/// made.
+fn versions(run: &Run<'_>, images: &[PathBuf]) -> Result<()> {
+    let [earlier @ .., last] = history::RELEASES;
+    let updates = earlier.map(|commit| (commit, "versions::an_update"));
+    let with_the_last = [(last, "versions::"), (last, "versions::the_way_back")];
+    for (commit, tests) in updates.into_iter().chain(with_the_last) {
+        let folder = released(run, commit)?;
+        let image = images::other_operator(commit, &folder.join("quorate"))?;
+        run.set("QUORATE_RELEASED", folder);
+        with_operator(run, image, tests, images)?;
+    }
+    Ok(())
+}
+
+fn long_stories(run: &Run<'_>) -> Result<()> {
+    run.tests("long", &["--test=stories", "--run-ignored=only"])
+}
+
+fn with_the_last_release(run: &Run<'_>) -> Result<()> {
+    // The release is read from the history, which the copy of the tree does not have.
+    let mut git = Command::new("git");
+    git.args(["rev-parse", "--absolute-git-dir"]).current_dir(binaries::workspace()?);
+    let mut stories = run.nextest("run")?;
+    stories.env("GIT_DIR", shell::output(&mut git)?.trim());
+    stories.args(["--test=stories", "--features=quorate-released/history", "--run-ignored=only"]);
+    run.step("stories with the last release", || run.count(&mut stories, "released"))
+}
