@@ -25,7 +25,7 @@
 //! | `version` | what happens when another version has written the files |
 //! | `faults` | switches for tests and for undocumented behaviour |
 
-/// The folder of this clone (`.cargo/config.toml`). Clones share one build folder. Because the path
+/// The folder of this clone (`.cargo/lab.toml`). Clones share one build folder. Because the path
 /// is part of the code, no clone uses the build of another clone.
 const _: Option<&str> = option_env!("QUORATE_TREE");
 

@@ -254,7 +254,7 @@ impl AsyncWrite for SimStream {
         if room == 0 {
             return Poll::Pending;
         }
-        let taken: Vec<u8> = bytes.iter().copied().take(room).collect();
+        let taken = bytes.get(..room).unwrap_or(bytes).to_vec();
         let count = taken.len();
         self.send(&mut state, Packet::Data(taken));
         Poll::Ready(Ok(count))

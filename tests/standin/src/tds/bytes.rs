@@ -97,9 +97,8 @@ pub(super) fn utf16(bytes: &[u8]) -> Result<String, Malformed> {
     if !rest.is_empty() {
         return Err(Malformed("UTF-16 text with half a code unit"));
     }
-    char::decode_utf16(pairs.iter().map(|pair| u16::from_le_bytes(*pair)))
-        .collect::<Result<String, _>>()
-        .map_err(|_| Malformed("UTF-16 text with half a surrogate pair"))
+    let units: Vec<_> = pairs.iter().map(|pair| u16::from_le_bytes(*pair)).collect();
+    String::from_utf16(&units).map_err(|_| Malformed("UTF-16 text with half a surrogate pair"))
 }
 
 /// Writes the same fields.
@@ -160,7 +159,7 @@ impl Put for Vec<u8> {
 
 /// Returns at most the first `most` code units of a text, without cutting a character in two.
 fn cut(text: &str, most: usize) -> Vec<u16> {
-    let mut units = Vec::new();
+    let mut units = Vec::with_capacity(text.len().min(most));
     let mut room = [0u16; 2];
     for character in text.chars() {
         let coded = character.encode_utf16(&mut room);

@@ -341,14 +341,13 @@ impl Session {
             }
             state = Some(moment);
         }
-        let mut parameters = self.parameters();
+        let parameters = self.parameters();
         let (now, zone) = (self.server.now(), self.server.instance.shared().clock.zone());
         let times = [(NOW, now), (LOCAL, now + zone)]
             .into_iter()
             .filter(|(name, _)| emitted.sql.contains(name));
-        parameters
-            .extend(times.map(|(name, at)| (name.into(), Lite::Text(convert::moment_text(at)))));
-        let inputs = Inputs { views: filled, parameters, state };
+        let times = times.map(|(name, at)| (name.into(), Lite::Text(convert::moment_text(at))));
+        let inputs = Inputs { views: filled, parameters, times: times.collect(), state };
         let set = self.on_connection(database, |connection| {
             let mut answers = self.answers.lock().unwrap_or_else(PoisonError::into_inner);
             answers

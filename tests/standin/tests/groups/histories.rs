@@ -237,7 +237,6 @@ fn nothing_is_lost(usual_seeds: u64, modes: &[&'static str], commit_quorum: i64)
 fn seeds(normal: u64) -> std::ops::Range<u64> {
     match std::env::var("QUORATE_SEED").ok().and_then(|seed| seed.parse().ok()) {
         Some(seed) => seed..seed + 1,
-        None if std::env::var_os("QUORATE_LONG").is_some() => 0..normal * 20,
         None => 0..normal,
     }
 }

@@ -304,7 +304,7 @@ impl Emitter<'_> {
         let now = if self.replayed {
             literal(&convert::moment_text(self.facts.now() + zone))
         } else {
-            parameter.into()
+            format!("tsql_time({parameter})")
         };
         let piece = match name {
             "getdate" | "getutcdate" | "current_timestamp" => {

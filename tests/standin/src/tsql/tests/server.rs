@@ -43,6 +43,18 @@ async fn ms_ticks_follow_the_clock_and_never_go_back() {
     assert_eq!(after - before, 3_000);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_repeated_query_sees_the_time_as_soon_as_one_of_its_rows_needs_it() {
+    let mut session = sa().await;
+    let sql = "SELECT GETUTCDATE() FROM sys.databases AS d WHERE d.name = N'shop'";
+    assert!(run(&mut session, sql).await.fine().column().is_empty());
+    run(&mut session, "CREATE DATABASE shop").await.fine();
+    let before = run(&mut session, sql).await.row();
+    assert_eq!(run(&mut session, sql).await.row(), before);
+    tokio::time::advance(std::time::Duration::from_secs(3)).await;
+    assert_ne!(run(&mut session, sql).await.row(), before);
+}
+
 #[tokio::test]
 async fn sessions_and_requests_show_who_runs() {
     let mut session = sa().await;
