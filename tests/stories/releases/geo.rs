@@ -1,8 +1,8 @@
 //! Upgrades with `spec.geo` that the release of format 1 has begun.
 
-use super::recording::Recording;
+use super::{recorded::started, recording::Recording};
 use crate::{
-    stage::{Setup, Stage, clients::Writer, in_a_world_of_its_own, plays, seconds},
+    stage::{Setup, Stage, clients::Writer, in_a_world_of_its_own, seconds},
     upgrades::geo::{self, NEW_COPY, OLD_COPY},
 };
 use quorate_released::Release;
@@ -56,17 +56,40 @@ async fn a_recorded_upgrade_goes_on_with_its_copies() {
     geo::succeeds(&stage, user).await;
 }
 
+/// The steps in which the example is recorded with all approvals.
+pub const STEPS: [&str; 4] = ["Seeding", "Terminating", "Soaking", "Succeeded"];
+
+pub async fn scene_in(step: &str) -> Recording {
+    let (stage, _user) = staged(2_062).await;
+    geo::apply(&stage, "shop-v2", geo::approve);
+    assert!(stage.comes_to(step).await);
+    Recording::of_cluster(&stage)
+}
+
+pub async fn rolled_back() -> Recording {
+    let (stage, user) = staged(2_063).await;
+    geo::link_by_hand(&stage).await;
+    geo::break_script(&stage);
+    geo::apply(&stage, "shop-v2", |_| {});
+    geo::ends_in(&stage, "RolledBack").await;
+    user.stop().await;
+    Recording::of_cluster(&stage)
+}
+
+/// Today's operator on a recording, and a user who writes.
+async fn taken_over(scene: &str) -> (Stage, Writer) {
+    let stage = started(Release::Format1, scene, Setup::new(2_062)).await;
+    stage.start("operator");
+    let user = stage.user(3, seconds(1));
+    (stage, user)
+}
+
 #[test]
-#[ignore = "runs released versions"]
-fn an_upgrade_goes_on_from_any_step() {
-    for (_, step) in super::work::STEPS.into_iter().enumerate().filter(|(case, _)| plays(*case, 0))
-    {
+fn a_recorded_upgrade_goes_on_from_any_step() {
+    for step in STEPS {
         in_a_world_of_its_own(async {
-            let (stage, user) = staged(2_062).await;
-            geo::apply(&stage, "shop-v2", geo::approve);
-            assert!(stage.comes_to(step).await);
-            println!("replaced in {step}");
-            stage.update_to(None).await;
+            println!("recorded in {step}");
+            let (stage, user) = taken_over(&format!("geo-{step}")).await;
             geo::succeeds(&stage, user).await;
             if step == "Succeeded" {
                 geo::follows_without_upgrade(&stage, "orders-v2", NEW_COPY).await;
@@ -76,16 +99,10 @@ fn an_upgrade_goes_on_from_any_step() {
 }
 
 #[tokio::test(start_paused = true)]
-#[ignore = "runs released versions"]
 async fn an_upgrade_that_went_back_begins_again_and_keeps_the_link_of_a_dba() {
-    let (stage, user) = staged(2_063).await;
-    geo::link_by_hand(&stage).await;
-    geo::break_script(&stage);
-    geo::apply(&stage, "shop-v2", |_| {});
-    geo::ends_in(&stage, "RolledBack").await;
-    stage.update_to(None).await;
+    let (stage, user) = taken_over("geo-RolledBack").await;
+    stage.becomes_ready().await;
     // The release has left the stage open, so clients may have written there.
-    stage.pass(crate::stage::seconds(5)).await;
     stage.plane.api.change("user", "rollingupgrades", "shop", "shop-v2", |it| {
         it["spec"]["discardStageWrites"] = true.into()
     });

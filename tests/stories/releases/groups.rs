@@ -86,22 +86,6 @@ fn both_versions_take_turns_in_a_rolling_update() {
     }
 }
 
-#[tokio::test(start_paused = true)]
-#[ignore = "runs released versions"]
-async fn a_group_that_the_second_release_could_not_take_over_is_healed() {
-    let (stage, writer) = with_a_writer(Setup::new(2_032).release(Release::Format1)).await;
-    stage.update_to(Some(Release::Format2)).await;
-    stage
-        .until("it is blind", seconds(60), |stage| stage.message("Ready").contains("error 207"))
-        .await;
-    stage.update_to(None).await;
-    is_migrated(&stage).await;
-    stage.becomes_ready().await;
-    stage.check(stage.ledger.take_gap() < OFTEN * 2, "writes have waited");
-    fails_over(&stage).await;
-    stage.ends_well(seconds(180), vec![writer]).await;
-}
-
 #[test]
 #[ignore = "runs released versions"]
 fn an_election_that_a_release_has_begun_is_ended() {

@@ -2,11 +2,11 @@
 
 use super::{
     OFTEN, fails_over, formats, inventory, is_migrated, processes, recording::Recording, run_on,
-    takes_writes,
+    scenes, takes_writes,
 };
 use crate::{
     recovery,
-    stage::{Setup, Stage, in_a_world_of_its_own, seconds, with_an_engine},
+    stage::{Setup, Stage, in_a_world_of_its_own, plays, seconds, with_an_engine},
     world::effects::{EDGES, at_effects},
 };
 use quorate_released::Release;
@@ -18,7 +18,7 @@ const MIGRATION: &str = "quorate_format";
 const YEAR: Duration = Duration::from_hours(365 * 24);
 
 /// A recording whose instances have started. No operator has.
-async fn started(release: Release, scene: &str, setup: Setup) -> Stage {
+pub async fn started(release: Release, scene: &str, setup: Setup) -> Stage {
     let stage = Recording::read(release, scene).restore(setup, seconds(1)).await;
     stage.pass(seconds(5)).await;
     stage
@@ -213,6 +213,53 @@ fn an_upgrade_of_each_release_goes_on_or_back_from_behind_its_fence() {
             });
         }
     }
+}
+
+#[test]
+fn an_upgrade_of_each_release_goes_on_from_any_step() {
+    for (first, release) in Release::ALL.into_iter().enumerate() {
+        let steps = scenes::STEPS.into_iter().enumerate();
+        for (_, step) in steps.filter(|(case, _)| plays(*case, first % 3)) {
+            in_a_world_of_its_own(async {
+                println!("{release:?} in {step}");
+                let stage = started(release, &format!("upgrade-{step}"), Setup::new(2_020)).await;
+                stage.start("operator");
+                stage.ends_on_one_side(stage.user(2, OFTEN)).await;
+                let end = if step == "RollingBack" { "RolledBack" } else { "Succeeded" };
+                let status = stage.rolling_upgrade()["status"].clone();
+                stage.check(status["step"] == end && status["attempt"] == 1, &status.to_string());
+                is_migrated(&stage).await;
+            });
+        }
+    }
+}
+
+#[test]
+fn an_election_that_each_release_has_begun_is_ended() {
+    for release in Release::ALL {
+        for (kind, state) in scenes::ELECTIONS {
+            in_a_world_of_its_own(async {
+                println!("{release:?}, {kind}, in {state}");
+                let stage = started(release, &format!("{kind}-{state}"), Setup::new(2_021)).await;
+                stage.start("operator");
+                let writers = vec![stage.client(1, OFTEN), stage.client_of("orders-0", 2, OFTEN)];
+                is_migrated(&stage).await;
+                stage.ends_well(seconds(400), writers).await;
+            });
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_group_that_the_second_release_could_not_take_over_is_healed() {
+    let stage = started(Release::Format2, "blind", Setup::new(2_022)).await;
+    stage.check(stage.message("Ready").contains("error 207"), "the release was not blind");
+    stage.start("operator");
+    let writer = stage.client(1, OFTEN);
+    is_migrated(&stage).await;
+    stage.becomes_ready().await;
+    fails_over(&stage).await;
+    stage.ends_well(seconds(180), vec![writer]).await;
 }
 
 #[test]
