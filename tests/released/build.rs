@@ -1,18 +1,16 @@
-//! Takes the source of each release out of the repository's history, and makes a module of it.
+//! Takes the source of the last release out of the repository's history, and makes a module of it.
 
 use std::{env, error::Error, fs, path::Path, process::Command};
 
-/// The module and the commit of each release.
-const RELEASES: [(&str, &str); 2] = [("format_1", "c68f967"), ("format_2", "4204bb0")];
+const COMMIT: &str = "621f7de8";
 
-/// Changes to the source. None touches what a release writes.
+/// Changes to the source. None touches what the release writes.
 const CHANGES: [(&str, &str); 3] = [
-    // A query of format 1 has a reserved word as a name, which only the stand-in of that commit
-    // accepts.
-    (" AS distributed,", " AS [distributed],"),
+    // Its two crates become one module.
+    ("pub use quorate_policy::{decide, model};", "pub mod decide;\npub mod model;"),
+    ("crate::", "crate::last::"),
     // Stories ask the health port without a socket.
     ("\nfn router(", "\npub fn router("),
-    ("axum::serve(listener, router(health)).with_graceful_shutdown(stop).await", "Ok(())"),
 ];
 
 fn main() -> Result<(), Box<dyn Error>> {
@@ -21,22 +19,17 @@ fn main() -> Result<(), Box<dyn Error>> {
         return Ok(());
     }
     let out = env::var("OUT_DIR")?;
-    let mut modules = String::new();
-    for (module, commit) in RELEASES {
-        let folder = Path::new(&out).join(module);
-        for file in git(&["ls-tree", "-r", "--full-tree", "--name-only", commit, "src"])?.lines() {
-            let source = git(&["show", &format!("{commit}:{file}")])?;
-            let source = CHANGES.iter().fold(source, |source, (old, new)| source.replace(old, new));
-            // The root of the crate becomes a module.
-            let source = source.replace("crate::", &format!("crate::{module}::"));
-            let path = folder.join(file);
-            fs::create_dir_all(path.parent().unwrap_or(&folder))?;
-            fs::write(path, source)?;
-        }
-        let root = folder.join("src/lib.rs");
-        modules.push_str(&format!("#[allow(warnings)]\n#[path = {root:?}]\nmod {module};\n"));
+    let out = Path::new(&out);
+    for file in git(&["ls-tree", "-r", "--full-tree", "--name-only", COMMIT, "src"])?.lines() {
+        let source = git(&["show", &format!("{COMMIT}:{file}")])?;
+        let source = CHANGES.iter().fold(source, |source, (old, new)| source.replace(old, new));
+        let path = out.join(file);
+        fs::create_dir_all(path.parent().unwrap_or(out))?;
+        fs::write(path, source)?;
     }
-    Ok(fs::write(Path::new(&out).join("modules.rs"), modules)?)
+    let root = out.join("src/lib.rs");
+    let module = format!("#[allow(warnings, clippy::all)]\n#[path = {root:?}]\nmod last;\n");
+    Ok(fs::write(out.join("last.rs"), module)?)
 }
 
 fn git(arguments: &[&str]) -> Result<String, Box<dyn Error>> {

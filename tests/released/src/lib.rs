@@ -1,12 +1,11 @@
-//! The released versions of Quorate, for stories in which one of them runs before or beside this
-//! tree's.
+//! The released versions of Quorate. The last one can run in stories, before or beside this tree's.
 //!
-//! With the feature `history`, their source is taken from the repository's history and compiled
-//! with this tree's libraries. The lab builds them with their own (`cargo lab test --long`).
+//! With the feature `history`, its source is taken from the repository's history and compiled with
+//! this tree's libraries. The lab builds every release with its own (`cargo lab test --long`).
 #![allow(clippy::panic, clippy::unwrap_used)]
 
 #[cfg(feature = "history")]
-include!(concat!(env!("OUT_DIR"), "/modules.rs"));
+include!(concat!(env!("OUT_DIR"), "/last.rs"));
 #[cfg(feature = "history")]
 mod programs;
 
@@ -23,15 +22,19 @@ const _: Option<&str> = option_env!("QUORATE_TREE");
 pub enum Release {
     Format1,
     Format2,
+    Format3,
 }
 
 impl Release {
-    pub const ALL: [Self; 2] = [Self::Format1, Self::Format2];
+    pub const ALL: [Self; 3] = [Self::Format1, Self::Format2, Self::Format3];
+    /// The only one that can run, and the one to which an update can be rolled back.
+    pub const LAST: Self = Self::Format3;
 
     pub fn commit(self) -> &'static str {
         match self {
             Self::Format1 => "c68f967",
             Self::Format2 => "4204bb0",
+            Self::Format3 => "621f7de8",
         }
     }
 
@@ -41,7 +44,7 @@ impl Release {
 
     /// The release in an image, if it can run here.
     pub fn of_image(image: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|release| cfg!(feature = "history") && release.image() == image)
+        Some(Self::LAST).filter(|release| cfg!(feature = "history") && release.image() == image)
     }
 }
 

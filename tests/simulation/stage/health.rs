@@ -2,7 +2,6 @@
 
 use super::{Stage, condition_of};
 use mlua::{Lua, LuaSerdeExt as _};
-use quorate_released::Release;
 use serde_json::Value;
 
 /// What Flux and `helm --wait` read (sigs.k8s.io/cli-utils, `kstatus`): `InProgress`, `Failed` or
@@ -62,8 +61,7 @@ impl Stage {
                 .filter(|kind| holds(kind))
                 .collect();
             // The release of format 1 has this fault, which is past mending.
-            let has_format_1 = object["status"]["record"]["inputs"]["wish"].is_object()
-                || *self.image.lock().unwrap() == Release::Format1.image();
+            let has_format_1 = object["status"]["record"]["inputs"]["wish"].is_object();
             if said.len() > 1 && !has_format_1 {
                 return Some(format!(
                     "{} is {} at the same time",

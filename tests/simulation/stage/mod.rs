@@ -115,7 +115,7 @@ impl Setup {
     /// Three synchronous replicas.
     pub fn new(seed: u64) -> Self {
         // That shows whether a story fails on the last release.
-        let release = std::env::var_os("QUORATE_ON_LAST_RELEASE").map(|_| Release::Format2);
+        let release = std::env::var_os("QUORATE_ON_LAST_RELEASE").map(|_| Release::LAST);
         Self { seed, switches: Switches::default(), desired: desired(3), release }
     }
 
@@ -192,12 +192,7 @@ impl Stage {
     }
 
     fn on(plane: ControlPlane, net: SimNet, setup: Setup, lives: u64) -> Self {
-        let Setup { seed, mut switches, desired, release } = setup;
-        if release == Some(Release::Format1) {
-            // Its upgrades only end with the engine that it was written for.
-            switches.links_show_their_own_side = true;
-            switches.forced_side_needs_session_key = false;
-        }
+        let Setup { seed, switches, desired, release } = setup;
         let log = log::start(&plane.history);
         let image = Arc::new(Mutex::new(install(&plane, release)));
         let host = SqlHost::new(

@@ -2,29 +2,13 @@
 
 use super::{recorded::started, recording::Recording};
 use crate::{
-    stage::{Setup, Stage, clients::Writer, in_a_world_of_its_own, seconds},
+    stage::{Setup, Stage, clients::Writer, in_a_world_of_its_own, plays, seconds},
     upgrades::geo::{self, NEW_COPY, OLD_COPY},
 };
 use quorate_released::Release;
-use serde_json::Value;
+use serde_json::{Value, json};
 
-async fn staged(seed: u64) -> (Stage, Writer) {
-    // That release takes a commit of the engine for a late write.
-    let stage = Stage::new(Setup::new(seed).idle_log().release(Release::Format1));
-    let user = geo::set_up(&stage).await;
-    (stage, user)
-}
-
-/// The example of that release, which waits for the approval `Switch`.
-pub async fn scene() -> Recording {
-    let (stage, user) = staged(2_060).await;
-    geo::apply(&stage, "shop-v2", |_| {});
-    assert!(stage.comes_to("Switching").await);
-    stage.pass(seconds(2)).await;
-    user.stop().await;
-    Recording::of_cluster(&stage)
-}
-
+/// The recording is the example of that release, which waits for the approval `Switch`.
 #[tokio::test(start_paused = true)]
 async fn a_recorded_upgrade_goes_on_with_its_copies() {
     let mut recording = Recording::read(Release::Format1, "geo");
@@ -56,29 +40,16 @@ async fn a_recorded_upgrade_goes_on_with_its_copies() {
     geo::succeeds(&stage, user).await;
 }
 
-/// The steps in which the example is recorded with all approvals.
-pub const STEPS: [&str; 4] = ["Seeding", "Terminating", "Soaking", "Succeeded"];
-
-pub async fn scene_in(step: &str) -> Recording {
-    let (stage, _user) = staged(2_062).await;
-    geo::apply(&stage, "shop-v2", geo::approve);
-    assert!(stage.comes_to(step).await);
-    Recording::of_cluster(&stage)
-}
-
-pub async fn rolled_back() -> Recording {
-    let (stage, user) = staged(2_063).await;
-    geo::link_by_hand(&stage).await;
-    geo::break_script(&stage);
-    geo::apply(&stage, "shop-v2", |_| {});
-    geo::ends_in(&stage, "RolledBack").await;
-    user.stop().await;
-    Recording::of_cluster(&stage)
-}
+/// The steps in which the example of that release was recorded, with all approvals.
+const STEPS: [&str; 4] = ["Seeding", "Terminating", "Soaking", "Succeeded"];
 
 /// Today's operator on a recording, and a user who writes.
 async fn taken_over(scene: &str) -> (Stage, Writer) {
     let stage = started(Release::Format1, scene, Setup::new(2_062)).await;
+    // A recording has only what is inside namespaces.
+    let west =
+        json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": geo::WEST } });
+    stage.plane.api.make("person", west);
     stage.start("operator");
     let user = stage.user(3, seconds(1));
     (stage, user)
@@ -86,7 +57,7 @@ async fn taken_over(scene: &str) -> (Stage, Writer) {
 
 #[test]
 fn a_recorded_upgrade_goes_on_from_any_step() {
-    for step in STEPS {
+    for (_, step) in STEPS.into_iter().enumerate().filter(|(case, _)| plays(*case, 0)) {
         in_a_world_of_its_own(async {
             println!("recorded in {step}");
             let (stage, user) = taken_over(&format!("geo-{step}")).await;
@@ -98,6 +69,7 @@ fn a_recorded_upgrade_goes_on_from_any_step() {
     }
 }
 
+/// Its script has failed, and a DBA had made a link of their own before.
 #[tokio::test(start_paused = true)]
 async fn an_upgrade_that_went_back_begins_again_and_keeps_the_link_of_a_dba() {
     let (stage, user) = taken_over("geo-RolledBack").await;

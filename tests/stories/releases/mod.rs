@@ -5,18 +5,13 @@
 //! | [`recorded`] | what a release has stored, from `recordings/` |
 //! | [`newer`] | what a later version may store |
 //! | [`version`] | what this tree stores, as an [`inventory`] |
-//! | [`groups`], [`work`], [`observations`] | a released operator that runs |
-//! | [`geo`] | a recording or a released operator, in an upgrade with `spec.geo` |
-//! | [`scenes`] | the same, to write a [`recording`] |
+//! | [`groups`], [`work`], [`observations`] | the operator of the last release, which runs |
+//! | [`geo`] | a recording of an upgrade with `spec.geo` |
+//! | [`scenes`] | the last release, to write a [`recording`] |
 //!
-//! With `QUORATE_ON_LAST_RELEASE=1` and the feature below, any story runs on the last release, to
-//! see it fail there.
-//!
-//! Stories in which a released operator runs are ignored unless they are asked for:
-//!
-//! ```sh
-//! cargo test --test stories --features quorate-released/history -- --ignored releases:: --skip writes_the_recording
-//! ```
+//! Stories in which that operator runs are ignored unless they are asked for:
+//! `cargo lab test --only operators`. With `QUORATE_ON_LAST_RELEASE=1` and the feature
+//! `quorate-released/history`, any story runs on it, to see it fail there.
 
 mod geo;
 mod groups;
@@ -35,8 +30,7 @@ use quorate_released::Release;
 use serde_json::Value;
 use std::time::Duration;
 
-/// The release to which an update can be rolled back.
-const LAST: Release = Release::ALL[Release::ALL.len() - 1];
+const LAST: Release = Release::LAST;
 /// The pause of a writer.
 const OFTEN: Duration = Duration::from_millis(250);
 

@@ -1,12 +1,12 @@
-//! Everything that a released operator saves during failovers and upgrades is explained with the
+//! Everything that the last release saves during failovers and upgrades is explained with the
 //! reason that it gave.
 //!
 //! With `QUORATE_RECORD=1`, some of it is written to `crds/released/`, for tests that run no
 //! release.
 
+use super::LAST;
 use crate::stage::{Setup, Stage, condition_of, in_a_world_of_its_own, seconds};
 use quorate::{cli::explain::explain, decide::deprecated};
-use quorate_released::Release;
 use serde_json::{Value, json};
 use std::{fs, path::Path};
 use tempfile::NamedTempFile;
@@ -65,15 +65,8 @@ async fn blocked(stage: &Stage, reason: &str) -> Saved {
     Saved { reason: reason.into(), json }
 }
 
-async fn of_failovers(release: Release) -> Vec<Saved> {
-    // Format 1 completes a failover only with these switches.
-    let setup = Setup::new(1).release(release).switch(|switches| {
-        switches.offline_secondary_fails_over = true;
-        switches.connects_after = (seconds(0), seconds(0));
-        switches.set_role_after_offline = seconds(0);
-        switches.stuck_41104 = None;
-    });
-    let stage = Stage::new(setup);
+async fn of_failovers() -> Vec<Saved> {
+    let stage = Stage::new(Setup::new(1).release(LAST));
     let log = DebugLog::start();
     stage.becomes_ready().await;
     stage.ask("move", "orders-1");
@@ -86,16 +79,16 @@ async fn of_failovers(release: Release) -> Vec<Saved> {
     log.observations().into_iter().chain([blocked]).collect()
 }
 
-async fn of_a_manual_group(release: Release) -> Saved {
+async fn of_a_manual_group() -> Saved {
     let setup =
-        Setup::new(2).release(release).spec(|spec| spec["failover"] = json!({ "mode": "Manual" }));
+        Setup::new(2).release(LAST).spec(|spec| spec["failover"] = json!({ "mode": "Manual" }));
     let stage = Stage::ready(setup).await;
     assert!(stage.kill("orders-0"));
     blocked(&stage, "ManualFailoverOnly").await
 }
 
-async fn of_an_upgrade(release: Release, script: &str, reason: &str) -> Saved {
-    let (stage, _user) = Stage::staged(Setup::new(4).release(release), script).await;
+async fn of_an_upgrade(script: &str, reason: &str) -> Saved {
+    let (stage, _user) = Stage::staged(Setup::new(4).release(LAST), script).await;
     stage.upgrade(|spec| spec["script"]["onFailure"] = "Pause".into());
     let stalled = Some(("True".into(), reason.into()));
     stage
@@ -111,53 +104,31 @@ async fn of_an_upgrade(release: Release, script: &str, reason: &str) -> Saved {
 #[test]
 #[ignore = "runs released versions"]
 fn what_a_release_saves_is_explained() {
-    for release in Release::ALL {
-        let mut saved = in_a_world_of_its_own(of_failovers(release));
-        // Format 1 saves no observations of upgrades.
-        if release != Release::Format1 {
-            saved.push(in_a_world_of_its_own(of_an_upgrade(
-                release,
-                "SELECT '",
-                "PreflightFailed",
-            )));
-            saved.push(in_a_world_of_its_own(of_an_upgrade(
-                release,
-                "SELECT 1 / 0",
-                "ScriptFailed",
-            )));
-        }
-        saved.push(in_a_world_of_its_own(of_a_manual_group(release)));
-        if std::env::var_os("QUORATE_RECORD").is_some() {
-            record(release, &saved);
-        }
+    let mut saved = in_a_world_of_its_own(of_failovers());
+    saved.push(in_a_world_of_its_own(of_an_upgrade("SELECT '", "PreflightFailed")));
+    saved.push(in_a_world_of_its_own(of_an_upgrade("SELECT 1 / 0", "ScriptFailed")));
+    saved.push(in_a_world_of_its_own(of_a_manual_group()));
+    if std::env::var_os("QUORATE_RECORD").is_some() {
+        record(&saved);
+    }
+    assert!(
+        saved.iter().any(|saved| saved.reason == "Promoting"),
+        "the release has logged no election"
+    );
+    for Saved { reason, json } in saved {
+        let plan = explain(&json, true).unwrap_or_else(|error| panic!("{reason} {error}\n{json}"));
+        let plan: Value = serde_json::from_str(&plan).unwrap();
+        let now = plan["reason"].as_str().unwrap();
         assert!(
-            saved.iter().any(|saved| saved.reason == "Promoting"),
-            "{release:?} has logged no election"
+            now == reason || deprecated::REASONS.of(now) == Some(reason.as_str()),
+            "{reason}: {plan}"
         );
-        for Saved { reason, json } in saved {
-            let plan = explain(&json, true)
-                .unwrap_or_else(|error| panic!("{reason} of {release:?} {error}\n{json}"));
-            let plan: Value = serde_json::from_str(&plan).unwrap();
-            let now = plan["reason"].as_str().unwrap();
-            // The releases also call a replica down that the primary still shows as connected.
-            let is_connected =
-                plan["message"].as_str().unwrap().contains("but is connected to the primary");
-            let reason = if reason == "ReplicaDown" && is_connected {
-                "CannotConnect".into()
-            } else {
-                reason
-            };
-            assert!(
-                now == reason || deprecated::REASONS.of(now) == Some(reason.as_str()),
-                "{reason} of {release:?}: {plan}"
-            );
-        }
     }
 }
 
-fn record(release: Release, saved: &[Saved]) {
+fn record(saved: &[Saved]) {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join(format!("crds/released/{}/observations", release.commit()));
+        .join(format!("crds/released/{}/observations", LAST.commit()));
     fs::create_dir_all(&folder).unwrap();
     for Saved { reason, json } in
         saved.iter().filter(|saved| RECORDED.contains(&saved.reason.as_str()))

@@ -236,8 +236,9 @@ fn an_upgrade_of_each_release_goes_on_from_any_step() {
 
 #[test]
 fn an_election_that_each_release_has_begun_is_ended() {
-    for release in Release::ALL {
-        for (kind, state) in scenes::ELECTIONS {
+    for (first, release) in Release::ALL.into_iter().enumerate() {
+        let elections = scenes::ELECTIONS.into_iter().enumerate();
+        for (_, (kind, state)) in elections.filter(|(case, _)| plays(*case, first % 3)) {
             in_a_world_of_its_own(async {
                 println!("{release:?}, {kind}, in {state}");
                 let stage = started(release, &format!("{kind}-{state}"), Setup::new(2_021)).await;

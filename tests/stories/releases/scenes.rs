@@ -1,17 +1,16 @@
-//! What each release does for its recordings. No operator or backup pod of this tree runs here.
+//! What the last release does for its recordings. No operator or backup pod of this tree runs here.
 
-use super::{OFTEN, recording::Recording, takes_writes};
+use super::{LAST, OFTEN, recording::Recording, takes_writes};
 use crate::{
     recovery,
     stage::{Setup, Stage, in_a_world_of_its_own, seconds, upgrade::SCRIPT},
 };
-use quorate_released::Release;
 use serde_json::json;
 use std::time::Duration;
 
 /// Three replicas, and some rows.
-async fn group(release: Release) -> Recording {
-    let stage = Stage::ready(Setup::new(2_001).release(release)).await;
+async fn group() -> Recording {
+    let stage = Stage::ready(Setup::new(2_001).release(LAST)).await;
     let writer = stage.client(9, OFTEN);
     takes_writes(&stage).await;
     writer.stop().await;
@@ -20,8 +19,8 @@ async fn group(release: Release) -> Recording {
 }
 
 /// An upgrade whose script has run, and that waits for the approval `Switch` behind a closed fence.
-async fn upgrade(release: Release) -> Recording {
-    let (stage, user) = Stage::staged(Setup::new(2_002).release(release), SCRIPT).await;
+async fn upgrade() -> Recording {
+    let (stage, user) = Stage::staged(Setup::new(2_002).release(LAST), SCRIPT).await;
     stage.upgrade(|spec| spec["approvals"] = json!({ "switch": "Manual" }));
     assert!(stage.comes_to("Verifying").await);
     stage.pass(seconds(10)).await;
@@ -33,10 +32,9 @@ async fn upgrade(release: Release) -> Recording {
 pub const STEPS: [&str; 6] =
     ["Seeding", "ReadOnly", "Terminating", "RunningScript", "Soaking", "RollingBack"];
 
-async fn upgrade_in(release: Release, step: &str) -> Recording {
+async fn upgrade_in(step: &str) -> Recording {
     let script = if step == "RollingBack" { "SELECT 1/0;" } else { SCRIPT };
-    // The first two releases take a commit of the engine for a late write.
-    let (stage, _user) = Stage::staged(Setup::new(2_004).idle_log().release(release), script).await;
+    let (stage, _user) = Stage::staged(Setup::new(2_004).release(LAST), script).await;
     stage.upgrade(|_| ());
     assert!(stage.comes_to(step).await);
     Recording::of_cluster(&stage)
@@ -46,8 +44,8 @@ async fn upgrade_in(release: Release, step: &str) -> Recording {
 pub const ELECTIONS: [(&str, &str); 4] =
     [("planned", "Open"), ("planned", "Elected"), ("unplanned", "Open"), ("unplanned", "Elected")];
 
-async fn election_in(release: Release, kind: &str, state: &str) -> Recording {
-    let stage = Stage::ready(Setup::new(2_005).release(release)).await;
+async fn election_in(kind: &str, state: &str) -> Recording {
+    let stage = Stage::ready(Setup::new(2_005).release(LAST)).await;
     let _writer = stage.client(9, OFTEN);
     takes_writes(&stage).await;
     if kind == "planned" {
@@ -62,7 +60,6 @@ async fn election_in(release: Release, kind: &str, state: &str) -> Recording {
     };
     for _ in 0..60_000 {
         if is_there() {
-            println!("{release:?} {kind} {state}: {}", stage.election());
             return Recording::of_cluster(&stage);
         }
         stage.pass(Duration::from_millis(1)).await;
@@ -70,22 +67,10 @@ async fn election_in(release: Release, kind: &str, state: &str) -> Recording {
     stage.fail(&format!("the election does not come to {state}"))
 }
 
-async fn blind() -> Recording {
-    let stage = Stage::ready(Setup::new(2_032).release(Release::Format1)).await;
-    let writer = stage.client(9, OFTEN);
-    takes_writes(&stage).await;
-    stage.update_to(Some(Release::Format2)).await;
-    stage
-        .until("it is blind", seconds(60), |stage| stage.message("Ready").contains("error 207"))
-        .await;
-    writer.stop().await;
-    Recording::of_cluster(&stage)
-}
-
 /// A full backup, a differential one, and log backups of two primaries.
-async fn bucket(release: Release) -> Recording {
+async fn bucket() -> Recording {
     let setup = recovery::setup(2_003).spec(|spec| spec["backup"]["schedule"] = "3 8 * * *".into());
-    let (stage, bucket) = recovery::protected(setup.release(release)).await;
+    let (stage, bucket) = recovery::protected(setup.release(LAST)).await;
     let writer = stage.client(9, seconds(5));
     stage
         .until("a differential backup", seconds(400), |_| {
@@ -104,32 +89,18 @@ async fn bucket(release: Release) -> Recording {
 #[test]
 #[ignore = "runs released versions"]
 fn a_release_writes_the_recordings_that_it_lacks() {
-    fn record<F: Future<Output = Recording>>(
-        release: Release,
-        name: &str,
-        scene: impl FnOnce(Release) -> F,
-    ) {
-        if !Recording::exists(release, name) {
-            in_a_world_of_its_own(scene(release)).write(release, name);
+    fn record(name: &str, scene: impl Future<Output = Recording>) {
+        if !Recording::exists(LAST, name) {
+            in_a_world_of_its_own(scene).write(LAST, name);
         }
     }
-    record(Release::Format1, "geo", |_| super::geo::scene());
-    record(Release::Format2, "blind", |_| blind());
-    record(Release::Format1, "geo-RolledBack", |_| super::geo::rolled_back());
-    for step in super::geo::STEPS {
-        record(Release::Format1, &format!("geo-{step}"), |_| super::geo::scene_in(step));
+    record("group", group());
+    record("upgrade", upgrade());
+    record("bucket", bucket());
+    for step in STEPS {
+        record(&format!("upgrade-{step}"), upgrade_in(step));
     }
-    for release in Release::ALL {
-        for step in STEPS {
-            record(release, &format!("upgrade-{step}"), |release| upgrade_in(release, step));
-        }
-        for (kind, state) in ELECTIONS {
-            record(release, &format!("{kind}-{state}"), |it| election_in(it, kind, state));
-        }
-        record(release, "group", group);
-        record(release, "upgrade", upgrade);
-        if release != Release::Format1 {
-            record(release, "bucket", bucket);
-        }
+    for (kind, state) in ELECTIONS {
+        record(&format!("{kind}-{state}"), election_in(kind, state));
     }
 }

@@ -9,7 +9,7 @@ use crate::{
 use quorate_released::Release;
 use serde_json::json;
 
-pub const STEPS: [&str; 13] = [
+const STEPS: [&str; 13] = [
     "PreparingStage",
     "Seeding",
     "EndpointsOffline",
@@ -35,23 +35,11 @@ fn an_upgrade_goes_on(from: Option<Release>, to: Option<Release>, first: usize) 
                 ("SELECT 1/0;", "RolledBack")
             };
             let setup = Setup { release: from, ..Setup::new(2_040) };
-            // The releases take a commit of the engine for a late write.
-            let release_switches = to.is_some() || STEPS[9..].contains(&step);
-            let (stage, user) =
-                Stage::staged(if release_switches { setup.idle_log() } else { setup }, script)
-                    .await;
+            let (stage, user) = Stage::staged(setup, script).await;
             stage.upgrade(|_| ());
             stage.check(stage.comes_to(step).await, &format!("it never came to {step}"));
             println!("replaced in {step}");
             stage.update_to(to).await;
-            // As CHANGELOG.md says: the release would never let a waiting pod begin.
-            if to.is_some() && STEPS[..8].contains(&step) {
-                let job = format!(
-                    "{}-script-1",
-                    stage.rolling_upgrade()["metadata"]["name"].as_str().unwrap()
-                );
-                stage.plane.api.remove("person", "jobs", "shop", &job, None);
-            }
             stage.ends_on_one_side(user).await;
             let status = stage.rolling_upgrade()["status"].clone();
             stage.check(
@@ -69,7 +57,7 @@ fn an_upgrade_goes_on(from: Option<Release>, to: Option<Release>, first: usize) 
 #[test]
 #[ignore = "runs released versions"]
 fn an_upgrade_of_a_release_goes_on_from_any_step() {
-    Release::ALL.into_iter().for_each(|release| an_upgrade_goes_on(Some(release), None, 1));
+    an_upgrade_goes_on(Some(LAST), None, 1);
 }
 
 #[test]
@@ -139,14 +127,6 @@ fn either_version_finishes_the_restore_of_a_group_that_the_other_has_begun() {
             stage.change(|spec| spec["restoreFrom"] = json!({}));
             stage.until(step, seconds(180), |stage| stage.host.door().has_slowed()).await;
             stage.update_to(to).await;
-            if step == "SET HADR AVAILABILITY" {
-                // The release joins no restored copies, and names the remedy.
-                let advice = recovery::says(&stage, "Ready", "NotSynchronizing", 60).await;
-                stage.check(advice.contains("DROP DATABASE there"), &advice);
-                for pod in ["orders-1", "orders-2"] {
-                    crate::objects::run(&stage, pod, "DROP DATABASE orders").await;
-                }
-            }
             stage.becomes_ready_within(seconds(600)).await;
             stage.writes_rows(2).await;
             stage.accounts().await;

@@ -12,7 +12,7 @@ use std::{sync::Arc, time::Duration};
 
 const EXAMPLE: &str =
     include_str!("../../../crds/released/c68f967/examples/staged-upgrade-two-regions.yaml");
-const WEST: &str = "shop-west";
+pub const WEST: &str = "shop-west";
 /// The copies of production and of the stage.
 pub const OLD_COPY: &str = "orders-dr";
 pub const NEW_COPY: &str = "orders-v2-dr";
