@@ -15,7 +15,7 @@ jobs:
           - {platform: windows-amd64, runner: windows-2022}
     runs-on: ${{ matrix.runner }}
     container: ${{ matrix.container }}
-    timeout-minutes: 60
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
       - run: rustup toolchain install --no-self-update
@@ -31,7 +31,8 @@ jobs:
     needs: plugin
     if: github.event_name == 'push'
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    # It compiles the lab, its images, and the release twice.
+    timeout-minutes: 180
     # id-token: cosign signs in the name of this workflow, so that there is no key to keep.
     permissions: {actions: read, contents: write, packages: write, id-token: write}
     env:
@@ -40,7 +41,7 @@ jobs:
       GH_TOKEN: ${{ github.token }}
     steps:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
-      - run: rustup toolchain install --no-self-update
+      - uses: ./.github/actions/lab
       # Fails if they were not kept: CONTRIBUTING.md, "Publish a release".
       - run: diff deploy/examples "crds/released/${TAG#v}/examples"
       - run: gh run download "$GITHUB_RUN_ID" --dir plugins
@@ -52,7 +53,7 @@ jobs:
             --plugin linux/arm64=plugins/linux-arm64/quorate \
             --plugin darwin/arm64=plugins/darwin-arm64/quorate \
             --plugin windows/amd64=plugins/windows-amd64/quorate.exe
-          sudo chown --recursive "$USER" release "$HOME/go" "$HOME/.cache"
+          sudo chown --recursive "$USER" release "$HOME/go" "$HOME/.cache" "$HOME/.cargo"
       - name: publish and sign
         run: |
           version=${TAG#v} image=${IMAGE,,}

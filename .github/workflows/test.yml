@@ -1,13 +1,16 @@
-# Everything that proves the project, as on every other machine.
+# What has to pass before a merge, as on every other machine.
 name: test
 on: [push, pull_request]
 permissions: {contents: read}
 jobs:
   test:
     runs-on: ubuntu-24.04
+    # Twice of what two cores need from nothing (docs/reference/measurements.md).
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
-      - run: rustup toolchain install --no-self-update
+      - uses: ./.github/actions/lab
       # The cluster needs network namespaces of its own, which root may make.
       - run: sudo env "HOME=$HOME" "PATH=$PATH" .ci/run
+      # The cache is saved by this user.
+      - run: sudo chown --recursive "$USER" ~/.cargo ~/.cache

@@ -185,7 +185,10 @@ fn versions(run: &Run<'_>, images: &[PathBuf]) -> Result<()> {
 }
 
 fn long_stories(run: &Run<'_>) -> Result<()> {
-    run.tests("long", &["--test=stories", "--run-ignored=only"])
+    run.tests("long", &["--test=stories", "--run-ignored=only"])?;
+    let mut recordings = run.nextest("run")?;
+    recordings.args(["--test=stories", "releases::"]).env("QUORATE_LONG", "1");
+    run.step("every recording", || run.count(&mut recordings, "default"))
 }
 
 fn with_the_last_release(run: &Run<'_>) -> Result<()> {
