@@ -144,7 +144,7 @@ fn run(seed: u64, mut world: World) {
 fn seeds() -> std::ops::Range<u64> {
     match std::env::var("QUORATE_SEED").ok().and_then(|seed| seed.parse().ok()) {
         Some(seed) => seed..seed + 1,
-        None => 0..crate::effort::cases(2, 150, 150),
+        None => 0..crate::effort::cases(2, 150, 5_000),
     }
 }
 

@@ -58,10 +58,10 @@ fn of(words: &[&str]) -> Vec<&'static Requirement> {
     match words {
         _ if words.contains(&"--help") || words.contains(&"-h") => vec![],
         ["--region", _, rest @ ..] => of(rest),
-        ["bench" | "install" | "test", ..] | ["demo", "disaster" | "import"] => {
+        ["bench" | "install" | "test" | "tiers", ..] | ["demo", "disaster" | "import"] => {
             CLUSTER.iter().chain([&GO]).collect()
         }
-        ["demo" | "up", ..] => CLUSTER.iter().collect(),
+        ["demo" | "prepare" | "up", ..] => CLUSTER.iter().collect(),
         _ => vec![],
     }
 }

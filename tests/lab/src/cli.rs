@@ -52,6 +52,8 @@ enum Command {
         #[arg(long, conflicts_with = "twin")]
         ip_family: Option<IpFamily>,
     },
+    /// Only install the programs that a cluster needs
+    Prepare,
     /// Stop all clusters and clean up after crashes
     Down {
         /// Remove their data, too: objects, volumes and loaded images
@@ -227,6 +229,7 @@ pub(crate) fn run(cli: Cli) -> Result<i32> {
             ip_family.unwrap_or_else(|| IpFamily::of(&layout)).choose(&layout)?;
             cluster::up(&layout, progress)?;
         }
+        Command::Prepare => drop(cluster::install(progress)?),
         Command::Down { purge } => {
             locked("down").and_then(|_lock| cluster::down(&layout, purge, progress))?
         }

@@ -145,7 +145,7 @@ impl<'a> Run<'a> {
     ) -> Result<()> {
         let mut command = cli::inside(&self.layout.of(region), &[self.nextest_program()?.into()])?;
         command.args(["nextest", "run", "--run-ignored=only", "--test-threads=1"]);
-        command.arg("--success-output=immediate").args(arguments);
+        command.arg("--success-output=final").args(arguments);
         command.arg("--binaries-metadata").arg(self.logs.join("binaries.json"));
         command.arg("--cargo-metadata").arg(self.logs.join("metadata.json"));
         command.current_dir(self.build.tree()).envs(locked(&self.settings).iter());
