@@ -5,8 +5,8 @@ permissions: {contents: read}
 jobs:
   test:
     runs-on: ubuntu-24.04
-    # Twice of what two cores need from nothing (docs/reference/measurements.md).
-    timeout-minutes: 90
+    # For two cores, without a cache.
+    timeout-minutes: 180
     steps:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
       - uses: ./.github/actions/lab

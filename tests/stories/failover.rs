@@ -1,7 +1,7 @@
 //! What happens when a primary fails. How FAILOVER works inside is not documented, so the stories
 //! run with each possible variant.
 
-use crate::stage::{Setup, Stage, seconds, with_an_engine, with_each_engine};
+use crate::stage::{Setup, Stage, budget, seconds, with_an_engine, with_each_engine};
 use standin::faults::FailoverEngine;
 use std::time::Duration;
 
@@ -74,6 +74,7 @@ fn a_frozen_primary_is_replaced_after_the_session_timeout_and_acknowledges_nothi
 /// connected again.
 #[tokio::test(start_paused = true)]
 async fn a_failover_that_gives_up_before_the_replicas_connect_is_repeated() {
+    budget(130_000);
     let stage = Stage::ready(Setup::new(3).engine(FailoverEngine::MajorityBeforePromotion)).await;
     stage.writes_rows(1).await;
     stage.host.faults().set(|switches| switches.connects_after = (seconds(100), seconds(100)));
@@ -207,6 +208,7 @@ async fn elected_beyond_reach(engine: FailoverEngine) {
 
 #[test]
 fn an_elected_replica_that_its_partners_do_not_reach_is_replaced_once_it_is_kept_away() {
+    budget(90_000);
     with_an_engine(8, elected_beyond_reach);
 }
 

@@ -1,7 +1,7 @@
 //! Forced failover (docs/design/promotion.md, sections 3 and 6). A user accepts data loss in a
 //! `Failover`. The status names the suspended copies until a user resumes them.
 
-use crate::stage::{Setup, Stage, clients::direct, seconds, with_an_engine};
+use crate::stage::{Setup, Stage, budget, clients::direct, seconds, with_an_engine};
 use standin::faults::FailoverEngine;
 use std::time::Duration;
 
@@ -210,6 +210,7 @@ async fn replicas_left_behind_with_a_higher_number_rejoin_from_scratch_when_the_
 
 #[tokio::test(start_paused = true)]
 async fn replicas_left_behind_with_a_higher_number_wait_for_a_person_who_is_told_what_to_do() {
+    budget(80_000);
     let (stage, nodes) = only_the_asynchronous_one_is_left(no_lower_numbers(95), true, false).await;
     let client = stage.client(2, OFTEN);
     nodes.iter().for_each(|node| stage.node_on(node));

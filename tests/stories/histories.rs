@@ -5,7 +5,9 @@
 //! single one, and `QUORATE_SEED=7,100..200` several.
 
 use crate::{
-    stage::{Setup, Stage, dba::drop_blocking_copy, ends::BRING_UP, in_a_world_of_its_own, seeds},
+    stage::{
+        Setup, Stage, budget, dba::drop_blocking_copy, ends::BRING_UP, in_a_world_of_its_own, seeds,
+    },
     world::{
         apiserver::link::{Act, Reach},
         random::Random,
@@ -305,6 +307,7 @@ fn a_new_database_that_a_secondary_reports_before_the_primary_is_not_called_remo
 
 #[test]
 fn a_history_does_not_end_on_a_status_from_before_its_last_fault() {
+    budget(150_000);
     [455, 659, 734, 1_153].into_iter().for_each(play);
 }
 

@@ -1,7 +1,7 @@
 //! The ordinary life of a group: it grows and shrinks in every mode while clients write.
 
 use crate::{
-    stage::{Setup, Stage, clients::direct, seconds, with_each_engine},
+    stage::{Setup, Stage, budget, clients::direct, seconds, with_each_engine},
     world::apiserver::{
         link::Act,
         request::{Request, Verb},
@@ -213,6 +213,7 @@ async fn every_endpoint_certificate_is_replaced_one_after_another_while_clients_
 /// number that no primary has. It joins the group again after five minutes.
 #[test]
 fn a_group_that_is_deleted_in_a_failover_comes_back_with_its_data() {
+    budget(90_000);
     with_each_engine(|engine| async move {
         let stage = Stage::ready(Setup::new(188).engine(engine)).await;
         for (number, state) in [(1, "Open"), (2, "Elected")] {

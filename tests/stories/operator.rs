@@ -126,3 +126,12 @@ async fn a_leader_whose_watches_died_lets_another_process_lead() {
     stage.routed_elsewhere("orders-0", Duration::from_secs(15)).await;
     stage.ends_well(Duration::from_secs(60), vec![]).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_story_that_goes_beyond_its_budget_breaks_a_rule() {
+    crate::stage::budget(100);
+    let stage = Stage::new(Setup::new(1));
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    let told = stage.plane.history.broken().concat().contains("its budget of 100 statements");
+    assert_eq!(told, crate::world::budget::applies());
+}

@@ -2,7 +2,7 @@
 //! log.
 
 use crate::{
-    stage::{Setup, Stage, in_a_world_of_its_own, is_long, seconds},
+    stage::{Setup, Stage, budget, in_a_world_of_its_own, is_long, seconds},
     world::{
         apiserver::{
             link::Act,
@@ -249,6 +249,7 @@ fn cases(rights: &[String]) -> Vec<(usize, &str, Failure)> {
 
 #[test]
 fn every_call_to_the_api_server_that_fails_for_long_is_told() {
+    budget(100_000);
     let apart: Vec<_> =
         APART.iter().map(|(right, _)| *right).chain(OF_UPGRADES).chain(OF_BACKUPS).collect();
     let is_tried = |right: &String| !apart.contains(&right.as_str()) && right != OF_TWINS;

@@ -1,6 +1,8 @@
 //! How replicas return to the group (docs/design/promotion.md, section 6).
 
-use crate::stage::{Setup, Stage, clients::direct, in_a_world_of_its_own, seconds, with_an_engine};
+use crate::stage::{
+    Setup, Stage, budget, clients::direct, in_a_world_of_its_own, seconds, with_an_engine,
+};
 use crate::twins::regions::Regions;
 use futures::future::join_all;
 use standin::faults::FailoverEngine;
@@ -57,6 +59,7 @@ async fn a_secondary_that_no_other_cure_brings_back_joins_the_group_again_while_
 
 #[tokio::test(start_paused = true)]
 async fn secondaries_of_twins_join_their_groups_again_and_get_the_link_back() {
+    budget(150_000);
     let regions = Regions::linked(
         Setup::new(89).engine(FailoverEngine::MajorityBeforePromotion),
         "Asynchronous",
@@ -117,6 +120,7 @@ async fn all_down(seed: u64, order: [&str; 3]) {
 
 #[test]
 fn after_all_replicas_were_down_two_of_three_elect_in_whatever_order_they_return() {
+    budget(80_000);
     let [a, b, c] = ["orders-0", "orders-1", "orders-2"];
     let orders = [[a, b, c], [a, c, b], [b, a, c], [b, c, a], [c, a, b], [c, b, a]];
     for (seed, order) in (821..).zip(orders) {

@@ -6,7 +6,7 @@ mod mistakes;
 mod policy;
 
 use crate::{
-    stage::{Setup, Stage, in_a_world_of_its_own, seconds},
+    stage::{Setup, Stage, budget, in_a_world_of_its_own, seconds},
     world::{
         apiserver::{link::Act, request::Request},
         effects::{Edge, at_effects},
@@ -393,6 +393,7 @@ fn dies_in_updates(edge: Edge, sample: u64, least: u64, counts: fn(&str) -> bool
 
 #[test]
 fn an_operator_that_dies_in_an_update_before_an_effect_is_followed_by_one_that_goes_on() {
+    budget(70_000);
     dies_in_updates(Edge::NotSent, 42, 90, is_no_renewal);
 }
 

@@ -12,7 +12,7 @@ mod rehearsal;
 
 use crate::{
     stage::{
-        Setup, Stage,
+        Setup, Stage, budget,
         clients::{Writer, direct},
         condition_of, plays, seconds,
         upgrade::SCRIPT,
@@ -67,6 +67,7 @@ fn failure(stage: &Stage) -> String {
 
 #[tokio::test(start_paused = true)]
 async fn users_are_led_to_the_new_version_with_every_row_that_was_acknowledged() {
+    budget(70_000);
     let (stage, user) = staged(201).await;
     let reader = stage.reader(2);
     stage.upgrade(|_| {});
@@ -155,6 +156,7 @@ async fn paused(seed: u64) -> (Stage, Writer) {
 
 #[tokio::test(start_paused = true)]
 async fn a_script_that_failed_can_be_brought_to_its_end_by_hand() {
+    budget(70_000);
     let (stage, user) = paused(240).await;
     let stalled = told(&stage);
     for part in ["01-invoice.sql", "8134", "add Script to spec.approved", "or set spec.abort"] {
@@ -177,6 +179,7 @@ async fn a_script_that_failed_can_be_brought_to_its_end_by_hand() {
 
 #[tokio::test(start_paused = true)]
 async fn a_script_that_failed_can_be_given_up_by_a_person() {
+    budget(70_000);
     let (stage, user) = paused(241).await;
     stage.upgrade(|spec| {
         spec["script"]["onFailure"] = "Pause".into();
@@ -307,6 +310,7 @@ async fn another_attempt_keeps_a_stage_that_has_rows_which_production_has_lost()
 
 #[tokio::test(start_paused = true)]
 async fn whatever_an_attempt_left_on_the_stage_is_taken_away_for_the_next_one() {
+    budget(120_000);
     for (number, step) in
         STEPS.into_iter().take(9).enumerate().filter(|(number, _)| plays(*number, 1))
     {
@@ -431,6 +435,7 @@ async fn a_login_that_was_let_through_and_wrote_keeps_users_on_production() {
 
 #[tokio::test(start_paused = true)]
 async fn a_script_that_takes_too_long_is_not_waited_for() {
+    budget(70_000);
     let (stage, user) = Stage::staged(Setup::new(207), "WAITFOR DELAY '00:10:00';\nGO\n").await;
     stage.upgrade(|spec| {
         spec["readOnly"]["maximumSeconds"] = 30.into();
@@ -570,6 +575,7 @@ fn upgrade_with_tool(stage: &Stage, node_selector: serde_json::Value) {
 
 #[tokio::test(start_paused = true)]
 async fn a_tool_whose_init_containers_have_no_network_starts_when_the_stage_is_ready() {
+    budget(70_000);
     let (stage, user) = staged(5_921).await;
     upgrade_with_tool(&stage, json!({}));
     let pod = "shop-v2-script-1-pod";

@@ -18,7 +18,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 const _: Option<&str> = option_env!("QUORATE_TREE");
 
 /// A release, by the format that it stores.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd)]
 pub enum Release {
     Format1,
     Format2,

@@ -5,7 +5,7 @@ use super::history::History;
 use std::cell::Cell;
 
 /// The statements of a story that names no other budget.
-const USUAL: u64 = 100_000_000;
+const USUAL: u64 = 60_000;
 
 thread_local! {
     // A test has a thread of its own, also if it plays several worlds.
@@ -13,7 +13,8 @@ thread_local! {
     static SPENT: Cell<u64> = const { Cell::new(0) };
 }
 
-/// Gives the story that calls it a budget of this many statements.
+/// Gives the story that calls it a budget of this many statements. Take half as many again as it
+/// needs.
 pub fn budget(statements: u64) {
     LIMIT.set(statements);
 }
@@ -23,13 +24,19 @@ pub fn spend(batch: &str, history: &History) {
     let before = SPENT.get();
     SPENT.set(before + batch.matches(';').count().max(1) as u64);
     let limit = LIMIT.get();
-    // Budgets are for the usual cases and seeds.
-    if (before..SPENT.get()).contains(&limit) && !super::is_long() && !super::has_other_seeds() {
+    if (before..SPENT.get()).contains(&limit) && applies() {
         history.break_rule(format!(
             "the story has used up its budget of {limit} statements. To fix: find out what waits \
              or probes more than before, or begin the story with budget(..)"
         ));
     }
+}
+
+/// Budgets keep `cargo lab test --all` short. They are not for more cases, other seeds, or the
+/// stories that are ignored there.
+pub fn applies() -> bool {
+    let runs_ignored = std::env::args().any(|word| word.ends_with("-ignored"));
+    !super::is_long() && !super::has_other_seeds() && !runs_ignored
 }
 
 pub fn spent() -> u64 {

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::stage::Stage;
+use crate::stage::budget;
 
 async fn in_use(stage: &Stage, pod: &str, name: &str) -> String {
     let query = "SELECT CAST(value_in_use AS nvarchar(20)) FROM sys.configurations WHERE name =";
@@ -99,6 +100,7 @@ async fn a_script_that_runs_for_minutes_delays_no_promotion() {
 
 #[tokio::test(start_paused = true)]
 async fn a_script_that_fails_slowly_is_reported() {
+    budget(70_000);
     let stage = Stage::ready(Setup::new(5_623)).await;
     give_script(&stage, "WAITFOR DELAY '00:00:40'; SELECT 1 / 0;");
     assert!(warning(&stage, "ScriptFailed").await.contains("error 8134"));

@@ -1,7 +1,7 @@
 //! Backups around a staged upgrade.
 
 use super::*;
-use crate::stage::{clients::Writer, upgrade::SCRIPT};
+use crate::stage::{budget, clients::Writer, upgrade::SCRIPT};
 
 fn recoverable(stage: &Stage, group: &str) -> String {
     let group = stage.plane.api.find("availabilitygroups", "shop", group).unwrap_or_default();
@@ -57,6 +57,7 @@ async fn the_last_moment_of_the_old_version_is_there_after_an_upgrade() {
 
 #[tokio::test(start_paused = true)]
 async fn the_old_version_is_not_called_recoverable_while_its_last_log_backup_takes_minutes() {
+    budget(90_000);
     let (stage, _bucket, user) = staged(1203, SCRIPT).await;
     stage.upgrade(|_| {});
     assert!(stage.comes_to("Verifying").await);

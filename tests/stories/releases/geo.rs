@@ -2,7 +2,7 @@
 
 use super::{recorded::started, recording::Recording};
 use crate::{
-    stage::{Setup, Stage, clients::Writer, in_a_world_of_its_own, plays, seconds},
+    stage::{Setup, Stage, budget, clients::Writer, in_a_world_of_its_own, plays, seconds},
     upgrades::geo::{self, NEW_COPY, OLD_COPY},
 };
 use quorate_released::Release;
@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 /// The recording is the example of that release, which waits for the approval `Switch`.
 #[tokio::test(start_paused = true)]
 async fn a_recorded_upgrade_goes_on_with_its_copies() {
+    budget(90_000);
     let mut recording = Recording::read(Release::Format1, "geo");
     // As if the CRD of format 2 had been installed in between.
     let upgrade = recording
@@ -57,6 +58,7 @@ async fn taken_over(scene: &str) -> (Stage, Writer) {
 
 #[test]
 fn a_recorded_upgrade_goes_on_from_any_step() {
+    budget(110_000);
     for (_, step) in STEPS.into_iter().enumerate().filter(|(case, _)| plays(*case, 0)) {
         in_a_world_of_its_own(async {
             println!("recorded in {step}");
@@ -72,6 +74,7 @@ fn a_recorded_upgrade_goes_on_from_any_step() {
 /// Its script has failed, and a DBA had made a link of their own before.
 #[tokio::test(start_paused = true)]
 async fn an_upgrade_that_went_back_begins_again_and_keeps_the_link_of_a_dba() {
+    budget(70_000);
     let (stage, user) = taken_over("geo-RolledBack").await;
     stage.becomes_ready().await;
     // The release has left the stage open, so clients may have written there.

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{
     recovery,
-    stage::{Setup, Stage, in_a_world_of_its_own, plays, seconds, with_an_engine},
+    stage::{Setup, Stage, budget, in_a_world_of_its_own, plays, seconds, with_an_engine},
     world::effects::{EDGES, at_effects},
 };
 use quorate_released::Release;
@@ -195,6 +195,7 @@ fn pods_of_format_1_restart_for_a_spec_that_changes_before_or_after_the_update()
 
 #[test]
 fn an_upgrade_of_each_release_goes_on_or_back_from_behind_its_fence() {
+    budget(190_000);
     let cases =
         [("approved", json!(["Switch"]), "Succeeded"), ("abort", json!(true), "RolledBack")];
     for release in Release::ALL {
@@ -216,7 +217,8 @@ fn an_upgrade_of_each_release_goes_on_or_back_from_behind_its_fence() {
 }
 
 #[test]
-fn an_upgrade_of_each_release_goes_on_from_any_step() {
+fn an_upgrade_of_each_release_ends_on_one_side_from_any_step() {
+    budget(230_000);
     for (first, release) in Release::ALL.into_iter().enumerate() {
         let steps = scenes::STEPS.into_iter().enumerate();
         for (_, step) in steps.filter(|(case, _)| plays(*case, first % 3)) {
@@ -225,7 +227,11 @@ fn an_upgrade_of_each_release_goes_on_from_any_step() {
                 let stage = started(release, &format!("upgrade-{step}"), Setup::new(2_020)).await;
                 stage.start("operator");
                 stage.ends_on_one_side(stage.user(2, OFTEN)).await;
-                let end = if step == "RollingBack" { "RolledBack" } else { "Succeeded" };
+                // From format 3 on the pod of the script starts early, so the power cut ends it.
+                let has_lost_its_script = release >= Release::Format3
+                    && ["ReadOnly", "Terminating", "RunningScript"].contains(&step);
+                let goes_back = step == "RollingBack" || has_lost_its_script;
+                let end = if goes_back { "RolledBack" } else { "Succeeded" };
                 let status = stage.rolling_upgrade()["status"].clone();
                 stage.check(status["step"] == end && status["attempt"] == 1, &status.to_string());
                 is_migrated(&stage).await;
@@ -236,6 +242,7 @@ fn an_upgrade_of_each_release_goes_on_from_any_step() {
 
 #[test]
 fn an_election_that_each_release_has_begun_is_ended() {
+    budget(190_000);
     for (first, release) in Release::ALL.into_iter().enumerate() {
         let elections = scenes::ELECTIONS.into_iter().enumerate();
         for (_, (kind, state)) in elections.filter(|(case, _)| plays(*case, first % 3)) {

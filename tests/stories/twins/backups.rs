@@ -3,7 +3,7 @@
 use super::regions::*;
 use crate::{
     recovery::{azure, give_secret, open_bucket, setup},
-    stage::{Setup, Stage, clients::direct, seconds},
+    stage::{Setup, Stage, budget, clients::direct, seconds},
     world::bucket::{Azurite, Bucket},
 };
 use serde_json::json;
@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 
 #[tokio::test(start_paused = true)]
 async fn the_leader_takes_the_backups_and_what_a_forced_change_lost_can_be_restored_beside_it() {
+    budget(70_000);
     let regions = Regions::empty(setup(1_360), "Asynchronous");
     let Regions { east, west, .. } = &regions;
     let bucket = open_bucket(east);

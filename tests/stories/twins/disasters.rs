@@ -1,7 +1,7 @@
 //! A region is lost, a person forces the other one, and the old one returns.
 
 use super::regions::*;
-use crate::stage::{Setup, clients::direct, in_a_world_of_its_own, seconds};
+use crate::stage::{Setup, budget, clients::direct, in_a_world_of_its_own, seconds};
 use quorate::cli::KubeSession;
 use serde_json::json;
 use std::cell::RefCell;
@@ -28,6 +28,7 @@ async fn burn(regions: &Regions) {
 /// may have a role or none.
 #[test]
 fn a_region_without_power_asks_before_it_leads_and_keeps_what_was_lost_until_a_person_lets_it_go() {
+    budget(140_000);
     for worse in [true, false] {
         in_a_world_of_its_own(async {
             let setup = Setup::new(1_340).switch(|it| {
@@ -228,6 +229,7 @@ async fn a_leader_that_sees_only_the_repository_shuts_its_writers_out_and_rememb
 
 #[tokio::test(start_paused = true)]
 async fn required_commits_allow_one_writer_whatever_is_cut() {
+    budget(70_000);
     let regions = Regions::linked(Setup::new(1_344), "Required").await;
     let (Regions { east, west, .. }, writers) = (&regions, regions.writers());
     regions.takes_writes(east).await;

@@ -2,7 +2,7 @@
 
 use super::regions::*;
 use crate::{
-    stage::{Setup, Stage, in_a_world_of_its_own, is_long, seconds},
+    stage::{Setup, Stage, budget, in_a_world_of_its_own, is_long, seconds},
     world::effects::EDGES,
 };
 use quorate::{
@@ -107,6 +107,7 @@ async fn a_busy_leader_hands_over_to_a_distant_twin() {
 
 #[tokio::test(start_paused = true)]
 async fn a_hand_over_whose_path_breaks_goes_back_or_waits_for_a_person_and_never_has_two_leaders() {
+    budget(250_000);
     let regions = Regions::linked(Setup::new(1_321), "Asynchronous").await;
     let (Regions { east, west, .. }, writers) = (&regions, regions.writers());
     regions.takes_writes(east).await;
@@ -162,6 +163,7 @@ fn takes_over(mut observation: Observation, hardened: Lsn, fork: Option<&str>) -
 
 #[tokio::test(start_paused = true)]
 async fn a_restarted_twin_that_cannot_show_the_last_commit_waits_for_a_person() {
+    budget(130_000);
     let regions = Regions::linked(Setup::new(1_324), "Asynchronous").await;
     let Regions { east, west, .. } = &regions;
     let writers = regions.writers();
@@ -196,6 +198,7 @@ async fn a_restarted_twin_that_cannot_show_the_last_commit_waits_for_a_person() 
 
 #[tokio::test(start_paused = true)]
 async fn a_twin_that_restarts_before_it_has_read_of_the_hand_over_still_takes_over() {
+    budget(100_000);
     let setup = Setup::new(1_324).switch(|it| it.disconnected_forwarder_shows_lsn = true);
     let regions = Regions::linked(setup, "Asynchronous").await;
     let Regions { east, west, .. } = &regions;

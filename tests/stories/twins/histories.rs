@@ -5,7 +5,7 @@
 
 use super::regions::*;
 use crate::{
-    stage::{Setup, Stage, in_a_world_of_its_own, seconds, seeds},
+    stage::{Setup, Stage, budget, in_a_world_of_its_own, seconds, seeds},
     world::random::Random,
 };
 
@@ -102,6 +102,7 @@ fn histories(commit: &str, may_force: bool, usual: u64) {
 
 #[test]
 fn without_force_no_history_loses_a_row() {
+    budget(180_000);
     histories("Asynchronous", false, 1_400);
     histories("Required", false, 1_450);
 }

@@ -3,8 +3,8 @@
 use super::{regions::*, versions::*};
 use crate::{
     stage::{
-        Setup, Stage, clients::direct, in_a_world_of_its_own, is_long, seconds, upgrade::SCRIPT,
-        worker::Worker,
+        Setup, Stage, budget, clients::direct, in_a_world_of_its_own, is_long, seconds,
+        upgrade::SCRIPT, worker::Worker,
     },
     world::effects::EDGES,
 };
@@ -16,6 +16,7 @@ fn manual(spec: &mut Value) {
 
 #[tokio::test(start_paused = true)]
 async fn both_regions_get_the_new_version_and_after_a_disaster_the_old_one_is_refused() {
+    budget(70_000);
     let versions = Versions::staged(Setup::new(1_400), "Asynchronous", SCRIPT).await;
     let regions @ Regions { east, west, .. } = &versions.regions;
     let rehearsed = |spec: &mut Value| spec["rehearsal"] = "First".into();
@@ -49,6 +50,7 @@ async fn both_regions_get_the_new_version_and_after_a_disaster_the_old_one_is_re
 
 #[tokio::test(start_paused = true)]
 async fn a_corrected_script_starts_over_in_both_regions_and_both_go_back_after_the_switch() {
+    budget(100_000);
     let script = "CREATE TABLE dbo.half (id int);\nGO\nSELECT 1 / 0;\nGO\n";
     let versions = Versions::staged(Setup::new(1_401), "Synchronous", script).await;
     let regions @ Regions { east, west, .. } = &versions.regions;
@@ -115,6 +117,7 @@ async fn lost_in(step: &str, version: usize, advice: &str, seed: u64) {
 
 #[test]
 fn a_region_that_is_lost_after_the_barrier_loses_nothing_with_the_old_version() {
+    budget(80_000);
     in_a_world_of_its_own(lost_in("RunningScript", OLD, "nothing is lost", 1_402));
     if is_long() {
         in_a_world_of_its_own(lost_in("Switching", OLD, "nothing is lost", 1_403));
@@ -124,12 +127,14 @@ fn a_region_that_is_lost_after_the_barrier_loses_nothing_with_the_old_version() 
 
 #[test]
 fn a_region_that_is_lost_after_the_script_loses_nothing_with_the_new_version() {
+    budget(100_000);
     in_a_world_of_its_own(lost_in("Switching", NEW, "force orders-west-v2 instead", 1_405));
 }
 
 #[tokio::test(start_paused = true)]
 async fn nobody_is_switched_while_the_other_region_is_cut_off_and_its_old_version_can_lead_afterwards()
  {
+    budget(80_000);
     let versions = Versions::staged(Setup::new(1_406), "Asynchronous", SCRIPT).await;
     let regions @ Regions { east, west, .. } = &versions.regions;
     versions.upgrade(manual);
@@ -158,6 +163,7 @@ async fn nobody_is_switched_while_the_other_region_is_cut_off_and_its_old_versio
 #[tokio::test(start_paused = true)]
 async fn a_region_that_went_back_while_the_other_one_went_on_shuts_its_writers_out_when_they_meet()
 {
+    budget(140_000);
     let versions = Versions::staged(Setup::new(1_407), "Asynchronous", SCRIPT).await;
     let regions @ Regions { east, west, .. } = &versions.regions;
     versions.upgrade(manual);
@@ -227,6 +233,7 @@ fn failovers_cuts_and_dead_operators_in_either_region_change_nothing_but_the_tim
 /// upgrade.
 #[test]
 fn an_upgrade_survives_crashes_of_both_operators_at_their_effects() {
+    budget(120_000);
     for k in if is_long() { 15..=20 } else { 17..=17 } {
         in_a_world_of_its_own(async {
             let versions = Versions::staged(Setup::new(1_420), "Asynchronous", SCRIPT).await;

@@ -1,7 +1,7 @@
 //! Updates that wait for a person, for a window, or for other work.
 
 use super::{LIMIT, NEWER, OFTEN, has_all, image, reason, uids};
-use crate::stage::{Setup, Stage, seconds};
+use crate::stage::{Setup, Stage, budget, seconds};
 use serde_json::json;
 
 #[tokio::test(start_paused = true)]
@@ -163,6 +163,7 @@ async fn an_operator_that_starts_after_the_image_changed_knows_the_settings_that
 
 #[tokio::test(start_paused = true)]
 async fn the_primary_hands_over_when_its_full_backup_has_ended() {
+    budget(90_000);
     let stage = Stage::ready(Setup::new(917)).await;
     stage.host.faults().set(|switches| switches.backups_take = (seconds(1_200), seconds(1_200)));
     let connection = stage.connection("person", "orders-rw.shop.svc");

@@ -2,7 +2,7 @@
 
 use super::{back_within, correct, failure, told};
 use crate::stage::{
-    Setup, Stage, clients::Writer, plays, seconds, upgrade::SCRIPT, worker::Worker,
+    Setup, Stage, budget, clients::Writer, plays, seconds, upgrade::SCRIPT, worker::Worker,
 };
 use serde_json::{Value, json};
 
@@ -87,6 +87,7 @@ async fn a_paused_script_keeps_applications_out_through_a_failover_and_without_a
 
 #[tokio::test(start_paused = true)]
 async fn rows_of_the_new_version_are_named_and_kept_until_a_person_gives_them_up() {
+    budget(120_000);
     let (stage, user, worker) = open(5_902).await;
     abort(&stage);
     stage_closes_first(&stage, &worker).await;
@@ -138,6 +139,7 @@ async fn rows_of_the_new_version_are_named_and_kept_until_a_person_gives_them_up
 
 #[tokio::test(start_paused = true)]
 async fn rows_cannot_be_given_up_before_the_stage_opens() {
+    budget(90_000);
     let (stage, _user, worker) = both(5_908, SCRIPT).await;
     let discarding = |discards: bool| {
         stage.upgrade(|spec| {
@@ -239,6 +241,7 @@ async fn a_catalog_that_is_empty_for_a_moment_does_not_mean_that_the_barrier_is_
 
 #[tokio::test(start_paused = true)]
 async fn a_rollback_during_the_promotion_leaves_a_stage_that_can_be_read() {
+    budget(90_000);
     for tenths in (0..12).filter(|tenths| plays(*tenths, 1) || *tenths == 4) {
         let (stage, _user) = Stage::staged(Setup::new(5_910 + tenths as u64), SCRIPT).await;
         stage.upgrade(|_| {});

@@ -4,7 +4,7 @@
 use super::{failure, staged, told};
 use crate::{
     stage::{
-        Stage,
+        Stage, budget,
         clients::{Client, Connection, Stop, Writer},
         condition_of, in_a_world_of_its_own, seconds,
     },
@@ -192,6 +192,7 @@ async fn dies(k: u64, edge: Edge) -> bool {
 
 #[test]
 fn an_operator_that_dies_on_the_way_back_after_the_switch_is_followed_by_one_that_goes_on() {
+    budget(90_000);
     for edge in EDGES {
         at_effects(edge, 21, 20, |k| in_a_world_of_its_own(dies(k, edge)));
     }

@@ -2,7 +2,7 @@
 
 use super::{STEPS, failure, staged};
 use crate::{
-    stage::{Stage, in_a_world_of_its_own, is_long, seconds, worker::Worker},
+    stage::{Stage, budget, in_a_world_of_its_own, is_long, seconds, worker::Worker},
     world::{
         apiserver::link::Reach,
         effects::{EDGES, Edge, at_effects},
@@ -141,6 +141,7 @@ fn crashes(edge: Edge) {
 
 #[test]
 fn an_upgrade_survives_a_crash_before_each_effect() {
+    budget(80_000);
     crashes(EDGES[0]);
 }
 

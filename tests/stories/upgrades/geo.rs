@@ -2,7 +2,7 @@
 
 use super::{correct, failure, told};
 use crate::stage::{
-    Setup, Stage,
+    Setup, Stage, budget,
     clients::{Connection, Writer, direct_in},
     condition_of, in_a_world_of_its_own, is_long, seconds,
     upgrade::SLOTS,
@@ -245,6 +245,7 @@ async fn the_released_example_succeeds_and_its_copy_outlives_the_upgrade() {
 
 #[tokio::test(start_paused = true)]
 async fn a_corrected_script_starts_over_in_both_regions_and_can_be_rehearsed() {
+    budget(100_000);
     let (stage, user) = staged(502).await;
     break_script(&stage);
     apply(&stage, "shop-v2", |_| {});
@@ -403,6 +404,7 @@ async fn parted(step: &str, required: bool, reached: &str, seed: u64) {
 
 #[test]
 fn users_are_switched_without_the_copies_only_if_the_spec_allows_it() {
+    budget(100_000);
     let cases = [
         ("RunningScript", true, "Verifying"),
         ("ReadOnly", false, "Succeeded"),

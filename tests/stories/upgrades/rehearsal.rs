@@ -3,7 +3,7 @@
 use super::told;
 use crate::{
     stage::{
-        Setup, Stage,
+        Setup, Stage, budget,
         clients::{Writer, direct},
         condition_of,
         health::argo_cd,
@@ -79,6 +79,7 @@ async fn in_its_script(seed: u64) -> (Stage, Writer) {
 
 #[tokio::test(start_paused = true)]
 async fn a_rehearsal_is_not_felt_by_production() {
+    budget(80_000);
     let (stage, user) = Stage::staged(Setup::new(1_201), SCRIPT).await;
     let copy = "SELECT * INTO dbo.archive FROM dbo.ledger;\nGO\n";
     files(
@@ -156,6 +157,7 @@ async fn a_rehearsal_is_not_felt_by_production() {
 
 #[tokio::test(start_paused = true)]
 async fn neither_a_script_that_fails_nor_one_that_takes_too_long_makes_production_read_only() {
+    budget(100_000);
     let setup = Setup::new(1_202)
         .spec(|spec| spec["databases"] = json!([{ "name": "orders" }, { "name": "stock" }]));
     let (stage, user) = Stage::staged(setup, "SELECT 1 / 0;\nGO\n").await;
@@ -256,6 +258,7 @@ const FAULTS: [&str; 7] =
 
 #[test]
 fn whatever_interrupts_a_rehearsal_the_upgrade_can_still_succeed() {
+    budget(130_000);
     for (case, fault) in FAULTS.into_iter().enumerate().filter(|(case, _)| plays(*case, 1)) {
         in_a_world_of_its_own(async {
             let (stage, user) = in_its_script(1_210 + case as u64).await;

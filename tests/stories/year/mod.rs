@@ -16,7 +16,8 @@ use crate::{
     histories, recovery,
     releases::recording::Recording,
     stage::{
-        Setup, Stage, dba, in_a_world_of_its_own, ledger::Told, seconds, seeds, snapshots::Snapshot,
+        Setup, Stage, budget, dba, in_a_world_of_its_own, ledger::Told, seconds, seeds,
+        snapshots::Snapshot,
     },
     twins::regions::{self, Regions},
     world::{bucket::Bucket, random::Random},
@@ -349,6 +350,7 @@ fn years(seeds: Vec<u64>) {
     let total = Mutex::new(Counts::new());
     let failed = Mutex::new(BTreeMap::new());
     let play = || {
+        budget(230_000);
         while let Some(seed) = next() {
             match catch_unwind(AssertUnwindSafe(|| in_a_world_of_its_own(Box::pin(year(seed))))) {
                 Ok(counts) => {
