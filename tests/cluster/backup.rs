@@ -160,7 +160,7 @@ pub(crate) fn drill(limit: u64) {
     assert_eq!(condition(&group, "Proven"), "True", "{}", group["status"]);
     println!("drill: {}", speed(&group["status"]["backup"]["drill"]));
     patch(r#"{"backup": {"drill": null}}"#);
-    slowly(90, "its volume is gone", || match claims() {
+    wait_until(90, "its volume is gone", || match claims() {
         now if now == before => Ok(()),
         now => Err(now),
     });
@@ -178,7 +178,7 @@ fn protected_beyond(second: i64, limit: u64) -> (i64, i64) {
         std::net::SocketAddr::new(text(pod, "/status/podIP").parse().unwrap(), 8080)
     );
     let mut most = 0;
-    let reached = slowly(limit, "the log is in the bucket", || {
+    let reached = wait_until(limit, "the log is in the bucket", || {
         let (now, metrics) = (Timestamp::now().as_second(), lab(&["get", &page]));
         let line =
             metrics.lines().find(|line| line.starts_with("quorate_backup_unprotected_seconds"));
@@ -192,7 +192,7 @@ fn protected_beyond(second: i64, limit: u64) -> (i64, i64) {
 
 fn destroy() {
     remove(NAMESPACE, "--wait=false").unwrap();
-    slowly(60, "every volume is gone", || {
+    wait_until(60, "every volume is gone", || {
         let owners = kubectl(&["get", "pv", "-o", "jsonpath={.items[*].spec.claimRef.namespace}"]);
         if owners.split(' ').any(|owner| owner == NAMESPACE) { Err(owners) } else { Ok(()) }
     });

@@ -8,6 +8,9 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
+const SHORTEST_PAUSE: Duration = Duration::from_millis(50);
+const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+
 /// Runs the program `lab`, which `cargo lab exec` puts on the path.
 pub(crate) fn lab(arguments: &[&str]) -> String {
     assert!(std::env::var_os("QUORATE_LAB").is_some(), "run this on the lab: cargo lab test");
@@ -87,7 +90,10 @@ pub(crate) fn attempt(command: &mut Command, input: Option<&str>) -> Result<Stri
     }
 }
 
-/// Calls `look` every 50 ms until it returns a value. After `seconds` it fails with the last `Err`.
+/// Calls `look` until it returns a value. After `seconds` it fails with the last `Err`.
+///
+/// A look usually starts a program. The pauses grow to a second, so that the processors are left to
+/// the cluster.
 pub(crate) fn wait_until<T, E: Debug>(
     seconds: u64,
     what: &str,
@@ -103,18 +109,9 @@ pub(crate) fn wait_until<T, E: Debug>(
             Err(seen) if began.elapsed() > Duration::from_secs(seconds) => {
                 panic!("not within {seconds} s: {what}; last seen: {seen:?}")
             }
-            Err(_) => sleep(Duration::from_millis(50)),
+            Err(_) => sleep((began.elapsed() / 4).clamp(SHORTEST_PAUSE, LONGEST_PAUSE)),
         }
     }
-}
-
-/// Like [`wait_until`], but it leaves the processors to the cluster.
-pub(crate) fn slowly<T>(
-    seconds: u64,
-    what: &str,
-    mut look: impl FnMut() -> Result<T, String>,
-) -> T {
-    wait_until(seconds, what, || look().inspect_err(|_| sleep(Duration::from_secs(1))))
 }
 
 /// Waits until `look` finds what it wants in an object. After `seconds` it fails with the last

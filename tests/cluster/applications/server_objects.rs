@@ -41,7 +41,7 @@ impl Replicas {
     }
 
     fn wait_for(&self, replica: &str, what: &str, query: &str, wanted: impl Fn(u32) -> bool) {
-        slowly(90, &format!("{replica} {what}"), || match self.number(replica, query)? {
+        wait_until(90, &format!("{replica} {what}"), || match self.number(replica, query)? {
             number if wanted(number) => Ok(()),
             number => Err(number.to_string()),
         });
@@ -75,7 +75,7 @@ fn a_login_and_a_job_follow_the_primary_and_the_job_runs_nowhere_else() {
     let new = fail_over(&old);
     // The login gets into the database only if it has the SID of its user there.
     let read = || sqlcmd(CLERK, "SELECT TOP 1 @@SERVERNAME FROM dbo.ledger");
-    assert_eq!(slowly(30, "the login gets in", read), new);
+    assert_eq!(wait_until(30, "the login gets in", read), new);
     let committed_by_old = replicas.number(&new, &runs_on(&old)).unwrap();
     replicas.wait_for_the_job_enabled_only_on(&new);
 

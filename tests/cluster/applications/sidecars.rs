@@ -11,7 +11,7 @@ fn wait_for_the_metric_of(replica: &str) {
     let page = format!("{}:9237/metrics", host_of(replica));
     let server = format!("server=\"{replica}\"");
     let parts = ["sql_database_online{", "name=\"orders\"", &server, "} 1"];
-    slowly(90, &format!("{replica} serves a metric from SQL"), || {
+    wait_until(90, &format!("{replica} serves a metric from SQL"), || {
         let metrics = attempt(Command::new("lab").args(["get", &page]), None)?;
         let is_there = metrics.lines().any(|line| parts.iter().all(|part| line.contains(part)));
         if is_there { Ok(()) } else { Err(metrics) }
@@ -47,7 +47,7 @@ fn a_sidecar_that_crashes_again_and_again_is_named_and_causes_no_failover() {
     kubectl(&["patch", "configmap", "orders-exporter", "-n", NAMESPACE, broken]);
     refresh_volumes(&primary, "broken");
     let kill = ["fault", "kill", &primary, "--namespace", NAMESPACE, "--container=exporter"];
-    slowly(120, "the exporter fails by itself, too", || {
+    wait_until(120, "the exporter fails by itself, too", || {
         let pod = kubectl_json(&["get", "pod", "-n", NAMESPACE, &primary]);
         let mut containers = pod["status"]["containerStatuses"].as_array().unwrap().iter();
         let exporter = containers.find(|container| container["name"] == "exporter").unwrap();
