@@ -18,6 +18,10 @@ const SETTINGS: &str = ".cargo/lab.toml";
 /// the stand-in, and lets Clippy compile.
 const FOR_TESTS: [&str; 3] = ["--config=.cargo/optimized.toml", "--locked", "--workspace"];
 
+/// The options for a program that is compiled once, and as quickly as possible.
+pub(crate) const UNOPTIMIZED: [&str; 2] =
+    ["--config=profile.dev.debug=false", "--config=profile.dev.incremental=false"];
+
 /// How the programs in images are compiled.
 #[derive(Clone, Copy)]
 pub(crate) enum Profile {
@@ -78,10 +82,7 @@ impl Build {
 
     /// Lets Cargo, or a program that takes its options, compile as `.cargo/lab.toml` says.
     fn settings<'a>(&self, command: &'a mut Command) -> &'a mut Command {
-        // The first releases have these settings in `.cargo/config.toml`.
-        if self.tree.join(SETTINGS).exists() {
-            command.arg("--config").arg(self.tree.join(SETTINGS));
-        }
+        command.arg("--config").arg(self.tree.join(SETTINGS));
         command.current_dir(&self.tree).env("CARGO_TARGET_DIR", &self.target)
     }
 
@@ -109,8 +110,7 @@ impl Build {
         let lab = match profile {
             Profile::Unoptimized => {
                 self.settings(&mut command).args(["--locked", "--bin=quorate", "--bin=sqlservr"]);
-                command.args(["--config=profile.dev.debug=false"]);
-                command.args(["--config=profile.dev.incremental=false"]);
+                command.args(UNOPTIMIZED);
                 std::env::current_exe().at(Path::new("/proc/self/exe"))?
             }
             Profile::Optimized => {

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::cargo::Build;
+use crate::cargo::{self, Build};
 use crate::error::{AtPath as _, Error, Result};
 use crate::progress::Progress;
 use crate::{binaries, shell};
@@ -23,16 +23,11 @@ pub(crate) fn build(commit: &str, progress: Progress) -> Result<PathBuf> {
     let tree = binaries::workspace()?;
     let source = folder.join("source");
     export(&tree, commit, &source)?;
-    // The compiler that the commit names may not be on this machine.
-    fs::copy(tree.join("rust-toolchain.toml"), source.join("rust-toolchain.toml")).at(&source)?;
+    with_the_settings_of(&tree, &source)?;
     let target = source.join("target");
     let build = Build::new(source, target.clone());
-    // With the examples, libraries have the features of the tests, for which they may be compiled
-    // already.
-    let mut command = build.command(&["build", "--locked", "--bin=quorate", "--examples"]);
-    command
-        .arg("--config=profile.dev.package.quorate.opt-level=0")
-        .env("RUSTC_WORKSPACE_WRAPPER", "");
+    let mut command = build.command(&["build", "--locked", "--bin=quorate"]);
+    command.args(cargo::UNOPTIMIZED);
     shell::long_job(
         &mut command,
         &folder.join("build.log"),
@@ -42,6 +37,21 @@ pub(crate) fn build(commit: &str, progress: Progress) -> Result<PathBuf> {
     fs::rename(build.program("debug/quorate", &target)?, &program).at(&program)?;
     fs::remove_dir_all(&target).at(&target)?;
     Ok(folder)
+}
+
+/// Lets a release be compiled like the demo of this tree, with which it then shares its libraries.
+/// The compiler that the commit names may not be on this machine anyway.
+fn with_the_settings_of(tree: &Path, source: &Path) -> Result<()> {
+    for file in ["rust-toolchain.toml", ".cargo/config.toml", ".cargo/lab.toml"] {
+        fs::copy(tree.join(file), source.join(file)).at(source)?;
+    }
+    // Profiles are the last part of each manifest.
+    let halves = |folder: &Path| -> Result<(String, String)> {
+        let mut head = fs::read_to_string(folder.join("Cargo.toml")).at(folder)?;
+        let profiles = head.split_off(head.find("\n[profile.").unwrap_or(head.len()));
+        Ok((head, profiles))
+    };
+    fs::write(source.join("Cargo.toml"), halves(source)?.0 + &halves(tree)?.1).at(source)
 }
 
 /// Writes the files of a commit into a folder.
