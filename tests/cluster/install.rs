@@ -44,13 +44,14 @@ pub(crate) fn try_the_readmes_manifest() {
     kill_the_primary(Writer::start());
 }
 
-/// The lab has run `cargo install --git`, and has put that program into the image
-/// `quorate:installed`.
+/// The lab has run `cargo install --git` with `QUORATE_REPOSITORY`, and has put that program into
+/// the image `quorate:installed`.
 #[test]
 #[ignore = "needs the lab"]
 fn with_the_program_that_cargo_installs_a_killed_primary_loses_no_row() {
     let clone = tempfile::tempdir().unwrap();
-    shell(&format!("git clone --quiet --depth=1 \"file://$PWD\" '{}'", clone.path().display()));
+    let folder = clone.path().display();
+    shell(&format!("git clone --quiet --depth=1 \"file://$QUORATE_REPOSITORY\" '{folder}'"));
     deploy(clone.path(), "installed", SERVER_SIDE);
     try_the_readmes_manifest();
 }

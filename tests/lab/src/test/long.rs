@@ -4,7 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
-use super::{mutants, prepare, run::Run};
+use super::{Tier, in_real_time, in_simulated_time, mutants, prepare, run::Run};
 use crate::cargo::{Build, Profile};
 use crate::drivers::Driver;
 use crate::error::{AtPath as _, Result};
@@ -54,34 +54,41 @@ pub(super) fn only(run: &Run<'_>, part: Part) -> Result<()> {
     }
 }
 
-/// Runs every part that `--all` has not run.
+/// Runs `--all` and every part. The lab never waits for work that does not need it.
 pub(super) fn all(run: &Run<'_>, images: &[PathBuf]) -> Result<()> {
-    let on_the_lab = || {
+    let with_these_images = || {
+        in_real_time(run, images, Tier::All)?;
         import(run)?;
         drivers(run, images)?;
         platforms(run, images)?;
         faults(run, images)
     };
-    let without_the_lab = || {
+    let other_operators = || {
         parallel::take_only_idle_time();
-        let built = (trial_release(run)?, cargo_install(run)?);
         history::RELEASES.iter().try_for_each(|commit| released(run, commit).map(drop))?;
+        Ok((trial_release(run)?, cargo_install(run)?))
+    };
+    let on_the_lab = || {
+        let ((), (release, installed)) = parallel::both(with_these_images, other_operators)?;
+        versions(run, images)?;
+        try_release(run, &release, images)?;
+        try_installed(run, installed, images)
+    };
+    let without_the_lab = || {
+        in_simulated_time(run, Tier::All)?;
         long_stories(run)?;
         with_the_last_release(run)?;
-        // Last, because it changes the source from which the demo builds its images.
-        mutants::kill(run, "")?;
-        Ok(built)
+        // Last, because it changes the source in the copy of the tree.
+        mutants::kill(run, "")
     };
-    let ((), (release, installed)) = parallel::both(on_the_lab, without_the_lab)?;
-    try_release(run, &release, images)?;
-    try_installed(run, installed, images)?;
-    versions(run, images)
+    parallel::both(on_the_lab, without_the_lab).map(drop)
 }
 
 /// Runs the cluster tests of some modules on a lab that is up.
 fn modules(run: &Run<'_>, names: &[&str]) -> Result<()> {
     let filter = format!("test(/^({})/)", names.join("|"));
-    run.cluster_tests(Region::East, "cluster", &["--filterset", &filter])
+    let tests = || run.count(run.on_a_cluster(Region::East)?.args(["-E", &filter]), "cluster");
+    run.step(&format!("cluster tests ({})", names.join(" ")), tests)
 }
 
 fn faults(run: &Run<'_>, images: &[PathBuf]) -> Result<()> {
@@ -133,14 +140,11 @@ fn platforms(run: &Run<'_>, images: &[PathBuf]) -> Result<()> {
     Ok(())
 }
 
-/// Writes a release. The folder of an earlier run is removed.
 fn trial_release(run: &Run<'_>) -> Result<Release> {
-    let folder = run.logs.join("release");
-    let _ = fs::remove_dir_all(&folder);
     let release = Release {
         version: "0.0.0".into(),
         image: "lab.local/quorate".into(),
-        folder,
+        folder: run.logs.join("release"),
         ..Release::default()
     };
     run.step("writing the release", || release::write(&release, run.progress))?;
@@ -162,6 +166,7 @@ fn cargo_install(run: &Run<'_>) -> Result<PathBuf> {
 }
 
 fn try_installed(run: &Run<'_>, program: PathBuf, images: &[PathBuf]) -> Result<()> {
+    run.set("QUORATE_REPOSITORY", binaries::workspace()?);
     with_operator(run, images::other_operator("installed", &program)?, "install::", images)
 }
 

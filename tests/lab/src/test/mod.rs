@@ -52,14 +52,14 @@ enum Tier {
     All,
 }
 
-/// Runs tests, and stops at the first part that fails. Returns the exit code.
+/// Runs tests. Returns the exit code.
 pub(crate) fn run(layout: &Layout, choice: &Choice, progress: Progress) -> Result<i32> {
     Run::reported(layout, progress, |run| match *choice {
         Choice { only: Some(part), .. } => long::only(run, part),
         Choice { cluster: true, .. } => on_two_clusters(run, &prepare(run)?, Tier::All),
-        Choice { long: true, .. } => long::all(run, &usual(run, Tier::All)?),
-        Choice { all: true, .. } => usual(run, Tier::All).map(drop),
-        _ if choice.names.is_empty() => usual(run, Tier::BeforeMerge).map(drop),
+        Choice { long: true, .. } => long::all(run, &prepare(run)?),
+        Choice { all: true, .. } => usual(run, Tier::All),
+        _ if choice.names.is_empty() => usual(run, Tier::BeforeMerge),
         _ => {
             run.install_tools()?;
             let names: Vec<_> = choice.names.iter().map(String::as_str).collect();
@@ -101,22 +101,21 @@ fn prepare(run: &Run<'_>) -> Result<Vec<PathBuf>> {
     Ok(images)
 }
 
-/// Runs a tier. Returns the images.
-fn usual(run: &Run<'_>, tier: Tier) -> Result<Vec<PathBuf>> {
+fn usual(run: &Run<'_>, tier: Tier) -> Result<()> {
     let images = prepare(run)?;
-    let in_real_time = || {
-        on_two_clusters(run, &images, tier)?;
-        run.tests("real-time", &[])
-    };
-    // Tests on a cluster mostly wait. The compiler and tests with a simulated clock can do with the
-    // processor time that they leave.
-    let simulated = || {
-        parallel::take_only_idle_time();
-        run.compile(&["--tests", "--benches"])?;
-        run.tests("simulated", &["--filterset", &tiers::filter(run, tier)?])
-    };
-    parallel::both(in_real_time, simulated)?;
-    Ok(images)
+    parallel::both(|| in_real_time(run, &images, tier), || in_simulated_time(run, tier)).map(drop)
+}
+
+fn in_real_time(run: &Run<'_>, images: &[PathBuf], tier: Tier) -> Result<()> {
+    on_two_clusters(run, images, tier)?;
+    run.tests("real-time", &[])
+}
+
+/// The compiler and tests with a simulated clock can do with the processor time that others leave.
+fn in_simulated_time(run: &Run<'_>, tier: Tier) -> Result<()> {
+    parallel::take_only_idle_time();
+    run.compile(&["--tests", "--benches"])?;
+    run.tests("simulated", &["--filterset", &tiers::filter(run, tier)?])
 }
 
 fn on_two_clusters(run: &Run<'_>, images: &[PathBuf], tier: Tier) -> Result<()> {

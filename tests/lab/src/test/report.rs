@@ -23,6 +23,8 @@ pub(super) struct Test {
 pub(super) struct Report {
     parts: Vec<(String, Duration)>,
     tests: Vec<Test>,
+    /// Why tests have failed, for each part in which some did.
+    pub(super) failures: Vec<String>,
 }
 
 impl Report {
@@ -34,8 +36,8 @@ impl Report {
         self.tests.extend(tests);
     }
 
-    /// The last line on standard output has the number of tests.
-    pub(super) fn print(&mut self, error: Option<&Error>, progress: Progress) {
+    /// The last line on standard output has the number of tests. Returns whether all has passed.
+    pub(super) fn print(&mut self, error: Option<&Error>, progress: Progress) -> bool {
         eprintln!("\nParts, some of which ran at the same time:");
         for (what, took) in &self.parts {
             eprintln!("{:>7} s  {what}", took.as_secs());
@@ -46,14 +48,15 @@ impl Report {
             eprintln!("{:>7.0} s  {}", test.seconds, test.name);
         }
         eprintln!();
-        if let Some(error) = error {
-            eprintln!("lab: {error}");
+        for failure in self.failures.iter().cloned().chain(error.map(Error::to_string)) {
+            eprintln!("lab: {failure}");
         }
         progress.say("done");
         let passed = self.tests.iter().filter(|test| !test.has_failed).count();
         // A failure that is not a test counts as one, such as a wrong format.
         let failed = (self.tests.len() - passed).max(usize::from(error.is_some()));
         println!("{passed} passed, {failed} failed");
+        failed == 0
     }
 }
 

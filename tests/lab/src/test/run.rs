@@ -21,8 +21,6 @@ use crate::{binaries, cli, cluster, images, kubectl, packages, product, python, 
 /// one, so it is empty.
 const NO_TRUST_STORE: [(&str, &str); 2] =
     [("SSL_CERT_FILE", "/dev/null"), ("SSL_CERT_DIR", "/nonexistent")];
-/// The folder beside the logs for the state of the clusters after a failure.
-const EVIDENCE: &str = "cluster-evidence";
 
 pub(super) struct Run<'a> {
     pub(super) layout: &'a Layout,
@@ -46,8 +44,9 @@ impl<'a> Run<'a> {
         work: impl FnOnce(&Self) -> Result<()>,
     ) -> Result<i32> {
         let logs = binaries::cache()?.join("logs");
-        fs::create_dir_all(&logs).at(&logs)?;
         let build = Build::of_the_copy(progress)?;
+        let _ = fs::remove_dir_all(&logs);
+        fs::create_dir_all(&logs).at(&logs)?;
         let run = Self {
             layout,
             progress,
@@ -57,8 +56,8 @@ impl<'a> Run<'a> {
             report: Mutex::default(),
         };
         let outcome = run.build.fetch(progress).and_then(|()| work(&run));
-        locked(&run.report).print(outcome.as_ref().err(), progress);
-        Ok(i32::from(outcome.is_err()))
+        let has_passed = locked(&run.report).print(outcome.as_ref().err(), progress);
+        Ok(i32::from(!has_passed))
     }
 
     /// Runs one part. Its name is shown when it begins, and its duration in the report.
@@ -136,20 +135,26 @@ impl<'a> Run<'a> {
         self.step(&what, || self.count(self.nextest("run")?.args(arguments), profile))
     }
 
-    /// Runs the tests of a profile in the network of a cluster.
+    /// A command of nextest that runs tests in the network of a cluster.
+    pub(super) fn on_a_cluster(&self, region: Region) -> Result<Command> {
+        let mut command = cli::inside(&self.layout.of(region), &[self.nextest_program()?.into()])?;
+        command.args(["nextest", "run", "--run-ignored=only", "--test-threads=1"]);
+        command.arg("--success-output=final");
+        command.arg("--binaries-metadata").arg(self.logs.join("binaries.json"));
+        command.arg("--cargo-metadata").arg(self.logs.join("metadata.json"));
+        command.current_dir(self.build.tree()).envs(locked(&self.settings).iter());
+        Ok(command)
+    }
+
+    /// Runs the tests of a profile that need a cluster.
     pub(super) fn cluster_tests(
         &self,
         region: Region,
         profile: &str,
         arguments: &[&str],
     ) -> Result<()> {
-        let mut command = cli::inside(&self.layout.of(region), &[self.nextest_program()?.into()])?;
-        command.args(["nextest", "run", "--run-ignored=only", "--test-threads=1"]);
-        command.arg("--success-output=final").args(arguments);
-        command.arg("--binaries-metadata").arg(self.logs.join("binaries.json"));
-        command.arg("--cargo-metadata").arg(self.logs.join("metadata.json"));
-        command.current_dir(self.build.tree()).envs(locked(&self.settings).iter());
-        self.step(&format!("cluster tests ({profile})"), || self.count(&mut command, profile))
+        let what = format!("cluster tests ({profile})");
+        self.step(&what, || self.count(self.on_a_cluster(region)?.args(arguments), profile))
     }
 
     /// The file in which nextest writes the results of a profile.
@@ -157,25 +162,48 @@ impl<'a> Run<'a> {
         self.build.tree().join("target/nextest").join(profile).join("junit.xml")
     }
 
-    /// Runs nextest with a profile, and adds its results to the report.
+    /// Runs nextest with a profile, and adds its results to the report. A failed test is told at
+    /// once, but is no error, so that one run finds them all.
     pub(super) fn count(&self, nextest: &mut Command, profile: &str) -> Result<()> {
         let results = self.results(profile);
         let _ = fs::remove_file(&results);
-        let log = self.logs.join(format!("{profile}.log"));
+        let log = self.unused_path(profile, ".log");
         let outcome =
             shell::long_job(nextest.env("NEXTEST_PROFILE", profile), &log, profile, self.progress);
         let tests = report::tests(&results);
         let has_failures = tests.iter().any(|test| test.has_failed);
         locked(&self.report).add_tests(tests);
-        outcome.map_err(|error| match error {
-            Error::Command { .. } if has_failures => Error::refused(format!(
-                "tests have failed; their whole output is in {}\n{}",
-                log.display(),
-                report::causes(&shell::lines(&log))
-            )),
-            Error::Command { .. } => cargo::first_message(&log, "error").unwrap_or(error),
+        match outcome {
+            Err(Error::Command { .. }) if has_failures => {
+                let failure = format!(
+                    "tests have failed; their whole output is in {}\n{}",
+                    log.display(),
+                    report::causes(&shell::lines(&log))
+                );
+                self.progress.say(&failure);
+                locked(&self.report).failures.push(failure);
+                Ok(())
+            }
+            Err(error @ Error::Command { .. }) => {
+                Err(cargo::first_message(&log, "error").unwrap_or(error))
+            }
             other => other,
-        })
+        }
+    }
+
+    /// Fails unless every test has passed when the profile ran last.
+    pub(super) fn has_passed(&self, profile: &str) -> Result<()> {
+        match report::tests(&self.results(profile)).iter().find(|test| test.has_failed) {
+            Some(test) => Err(Error::refused(format!("{} has failed", test.name))),
+            None => Ok(()),
+        }
+    }
+
+    /// A path among the logs. It has a number if an earlier part has used the name.
+    fn unused_path(&self, name: &str, extension: &str) -> PathBuf {
+        let first = self.logs.join(format!("{name}{extension}"));
+        let others = (2..).map(|number| self.logs.join(format!("{name}-{number}{extension}")));
+        std::iter::once(first.clone()).chain(others).find(|path| !path.exists()).unwrap_or(first)
     }
 
     /// Starts a lab with these images for some tests, and removes it afterwards.
@@ -193,10 +221,12 @@ impl<'a> Run<'a> {
             product::put_on_path(self.layout, &images::program("lab")?, "lab")?;
             images.iter().try_for_each(|image| cluster::load(self.layout, image, self.progress))
         });
+        let failures = || locked(&self.report).failures.len();
+        let before = failures();
         let outcome = up.and_then(|()| tests());
-        if outcome.as_ref().is_err_and(|error| !matches!(error, Error::Stopped)) {
-            let folder = self.logs.join(EVIDENCE);
-            let _ = fs::remove_dir_all(&folder);
+        let has_error = outcome.as_ref().is_err_and(|error| !matches!(error, Error::Stopped));
+        if has_error || failures() > before {
+            let folder = self.unused_path("cluster-evidence", "");
             cluster::running(self.layout).for_each(|layout| keep_evidence(&layout, &folder));
             self.progress.say(format!("objects, events and logs are kept in {}", folder.display()));
         }

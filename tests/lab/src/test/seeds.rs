@@ -32,7 +32,8 @@ pub(crate) fn run(layout: &Layout, options: &Seeds, progress: Progress) -> Resul
             let mut tests = run.nextest("run")?;
             tests.args(["--test=stories", "--test=decide", "--test=outside"]);
             tests.arg("--run-ignored=all").args(&options.names);
-            run.count(tests.env("QUORATE_SEED", seed.to_string()), "seeds").map_err(|error| {
+            run.count(tests.env("QUORATE_SEED", seed.to_string()), "seeds")?;
+            run.has_passed("seeds").map_err(|error| {
                 Error::refused(format!(
                     "{error}\nTo replay: QUORATE_SEED={seed} cargo lab test NAME"
                 ))
