@@ -166,7 +166,8 @@ async fn tempted(engine: FailoverEngine) {
 
 #[test]
 fn a_voter_that_was_sent_to_the_new_primary_does_not_follow_the_old_one() {
-    with_an_engine(8, tempted);
+    // With this engine, a row is lost if the voter follows the old primary.
+    with_an_engine(FailoverEngine::Local as u64, tempted);
 }
 
 /// The elected replica is cut off from its partners at the moment of its election. No replica

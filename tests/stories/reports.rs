@@ -347,6 +347,7 @@ async fn what_is_changed_while_a_group_is_paused_is_not_shown_as_in_force() {
         stage.condition("Ready") == ready("False") && !is_observed(&stage),
         "another operator says the same",
     );
+    stage.check(stage.plane.api.all("pods", "shop").len() == 3, "a pod was added in the pause");
     stage.change(|spec| spec["paused"] = false.into());
     stage.until("in force", seconds(120), |stage| stage.is_ready() && is_observed(stage)).await;
     stage.ends_well(seconds(60), vec![]).await;

@@ -32,11 +32,12 @@ pub fn spend(batch: &str, history: &History) {
     }
 }
 
-/// Budgets keep `cargo lab test --all` short. They are not for more cases, other seeds, or the
-/// stories that are ignored there.
+/// Budgets keep `cargo lab test --all` short. They are not for more cases, other seeds, the
+/// stories that are ignored there, or a mutant, which has to die of an assertion.
 pub fn applies() -> bool {
     let runs_ignored = std::env::args().any(|word| word.ends_with("-ignored"));
-    !super::is_long() && !super::has_other_seeds() && !runs_ignored
+    let is_mutant = std::env::var_os("QUORATE_MUTANT").is_some();
+    !super::is_long() && !super::has_other_seeds() && !runs_ignored && !is_mutant
 }
 
 pub fn spent() -> u64 {
