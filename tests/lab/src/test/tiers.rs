@@ -2,26 +2,31 @@
 //!
 //! The lists name the tests that wait. A new test therefore runs before each merge.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use serde_json::Value;
+
 use super::{Tier, mutants, report, run::Run};
 use crate::binaries::{self, Binaries};
-use crate::error::{AtPath as _, Result};
+use crate::error::{AtPath as _, Error, Result};
 use crate::{parallel, shell};
 
 const STORIES: &str = ".config/deferred-stories.txt";
 const CLUSTER_TESTS: &str = ".config/deferred-cluster-tests.txt";
 const HEADER: &str = "\
-# Written by `cargo lab tiers`. These stories wait for `cargo lab test --all`: the stories that run before a merge reach every
-# line of src/ that these reach. The number is the seconds that one took while its lines were counted.
+# Written by `cargo lab tiers`. These stories wait for `cargo lab test --all`. Each has the processor seconds that it took while its
+# lines were counted, and the number of lines of src/ that it reaches and no story before a merge does.
 ";
 /// It reads what the compiler in `rust-toolchain.toml` writes (`rustc -vV`).
 const LLVM: &str = "llvm-tools==22.1.2";
 /// A story that takes less than this share of the average runs before a merge in any case.
 const CHEAP: f64 = 0.25;
+/// The share of the time of all stories that those before a merge may take. To reach the last two
+/// percent of the lines would take three times as long.
+const SHARE: f64 = 0.2;
 
 /// The filter of nextest for a tier.
 pub(super) fn filter(run: &Run<'_>, tier: Tier) -> Result<String> {
@@ -52,23 +57,27 @@ pub(super) fn choose(run: &Run<'_>) -> Result<()> {
     let llvm = binaries::from_conda_forge("LLVM", &[LLVM], run.progress)?;
     run.install_tools()?;
     let counts = run.logs.join("counts");
-    let _ = fs::remove_dir_all(&counts);
+    fs::create_dir_all(&counts).at(&counts)?;
     run.set("QUORATE_COUNTS", &counts);
     let options = ["--config=.cargo/coverage.toml", "--test=stories"];
     run.tests("coverage", &options)?;
+    run.has_passed("coverage")?;
 
     let mut list = run.nextest("list")?;
-    list.args(options).args(["--list-type=binaries-only", "--message-format=oneline"]);
-    let listed = shell::output(&mut list)?;
-    let program = Path::new(listed.split_whitespace().last().unwrap_or_default());
+    list.args(options).args(["--list-type=binaries-only", "--message-format=json"]);
+    let listed: Value = serde_json::from_str(&shell::output(&mut list)?)
+        .map_err(|source| Error::Json { what: "nextest list".into(), source })?;
+    let program = listed.pointer("/rust-binaries/quorate::stories/binary-path");
+    let program = Path::new(program.and_then(Value::as_str).unwrap_or_default());
     let tests = report::tests(&run.results("coverage"));
     let read = |tests: &[report::Test]| -> Result<Vec<Story>> {
         let story = |(test, nth): (&report::Test, usize)| {
             if nth % 50 == 0 {
                 run.progress.say(format!("{nth} of {}", tests.len()));
             }
-            let lines = reached(&llvm, program, &counts.join(&test.name))?;
-            Ok(Story { name: test.name.clone(), seconds: test.seconds, lines })
+            let files = counts.join(&test.name);
+            let seconds = processor_time(&files.with_extension("seconds"))?;
+            Ok(Story { name: test.name.clone(), seconds, lines: reached(&llvm, program, &files)? })
         };
         tests.iter().zip(1..).map(story).collect()
     };
@@ -77,19 +86,29 @@ pub(super) fn choose(run: &Run<'_>) -> Result<()> {
     let stories: Vec<_> = halves.0.into_iter().chain(halves.1).collect();
     fs::remove_dir_all(&counts).at(&counts)?;
 
-    let deferred = deferred(&stories);
-    let lines = deferred.iter().map(|(name, seconds)| format!("{name} {seconds:.1}\n"));
+    let (kept, waiting) = divide(&stories, SHARE);
+    let covered = lines(kept.iter().copied());
+    let row = |story: &&Story| {
+        let own = story.lines.iter().filter(|line| !covered.contains(line)).count();
+        format!("{} {:.1} {own}\n", story.name, story.seconds)
+    };
+    let rows: BTreeSet<_> = waiting.iter().map(row).collect();
     let file = binaries::workspace()?.join(STORIES);
-    fs::write(&file, HEADER.to_owned() + &lines.collect::<String>()).at(&file)?;
-    run.progress.say(format!(
-        "{} stories reach {} lines in {:.0} s; {} of them, with {:.0} s, can wait",
-        stories.len(),
-        stories.iter().flat_map(|story| &story.lines).collect::<BTreeSet<_>>().len(),
-        stories.iter().map(|story| story.seconds).sum::<f64>(),
-        deferred.len(),
-        deferred.values().sum::<f64>()
-    ));
+    fs::write(&file, HEADER.to_owned() + &String::from_iter(rows)).at(&file)?;
+    for (tier, stories) in [("in all", stories.iter().collect()), ("before a merge", kept)] {
+        run.progress.say(format!(
+            "{tier}, {} stories reach {} lines in {:.0} s",
+            stories.len(),
+            lines(stories.iter().copied()).len(),
+            seconds(stories)
+        ));
+    }
     Ok(())
+}
+
+fn processor_time(file: &Path) -> Result<f64> {
+    let seconds = fs::read_to_string(file).at(file)?.trim().replace(',', ".").parse();
+    seconds.map_err(|_| Error::refused(format!("{} has no number", file.display())))
 }
 
 /// The lines that a story has reached. Every report lists all lines of the program in the same
@@ -106,28 +125,38 @@ fn reached(llvm: &Binaries, program: &Path, story: &Path) -> Result<Vec<usize>> 
     Ok(lines.filter(|(_, line)| !line.ends_with(",0")).map(|(place, _)| place).collect())
 }
 
-/// The stories that can wait, with their seconds.
+fn lines<'a>(stories: impl IntoIterator<Item = &'a Story>) -> BTreeSet<usize> {
+    stories.into_iter().flat_map(|story| story.lines.iter().copied()).collect()
+}
+
+fn seconds<'a>(stories: impl IntoIterator<Item = &'a Story>) -> f64 {
+    stories.into_iter().map(|story| story.seconds).sum()
+}
+
+/// The stories that run before a merge, and those that wait.
 ///
 /// Cheap stories, those of releases and those that kill a mutant never wait. To these it adds the
-/// story with the most new lines for its time, until no line is left.
-fn deferred(stories: &[Story]) -> BTreeMap<&str, f64> {
-    let average = stories.iter().map(|story| story.seconds).sum::<f64>() / stories.len() as f64;
-    let (kept, mut waiting): (Vec<_>, Vec<_>) = stories.iter().partition(|story| {
-        story.seconds < CHEAP * average
+/// story with the most new lines for its time, for as long as one fits into this share of the time.
+fn divide(stories: &[Story], share: f64) -> (Vec<&Story>, Vec<&Story>) {
+    let total = seconds(stories);
+    let (mut kept, mut waiting): (Vec<_>, Vec<_>) = stories.iter().partition(|story| {
+        story.seconds < CHEAP * total / stories.len() as f64
             || story.name.starts_with("releases::")
             || mutants::is_killer(&story.name)
     });
-    let mut left: BTreeSet<_> = waiting.iter().flat_map(|story| &story.lines).collect();
-    kept.iter().flat_map(|story| &story.lines).for_each(|line| _ = left.remove(line));
-    let mut new: Vec<Vec<_>> = waiting.iter().map(|story| story.lines.iter().collect()).collect();
-    while !left.is_empty() {
-        new.iter_mut().for_each(|lines| lines.retain(|line| left.contains(line)));
-        let worths = new.iter().zip(&waiting).map(|(lines, it)| lines.len() as f64 / it.seconds);
-        let Some((best, _)) = worths.enumerate().max_by(|a, b| a.1.total_cmp(&b.1)) else { break };
-        waiting.remove(best);
-        new.remove(best).into_iter().for_each(|line| _ = left.remove(line));
+    let mut new: Vec<_> = waiting.iter().map(|story| story.lines.clone()).collect();
+    let mut covered = lines(kept.iter().copied());
+    loop {
+        new.iter_mut().for_each(|lines| lines.retain(|line| !covered.contains(line)));
+        let time_left = share * total - seconds(kept.iter().copied());
+        let best = (waiting.iter().zip(&new).enumerate())
+            .filter(|(_, (story, lines))| !lines.is_empty() && story.seconds <= time_left)
+            .map(|(place, (story, lines))| (place, lines.len() as f64 / story.seconds))
+            .max_by(|a, b| a.1.total_cmp(&b.1));
+        let Some((place, _)) = best else { return (kept, waiting) };
+        kept.push(waiting.remove(place));
+        covered.extend(new.remove(place));
     }
-    waiting.into_iter().map(|story| (story.name.as_str(), story.seconds)).collect()
 }
 
 #[cfg(test)]
@@ -135,9 +164,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_story_waits_only_if_cheaper_ones_reach_its_lines() {
+    fn a_story_waits_if_cheaper_ones_reach_its_lines_or_the_time_is_used_up() {
         let stories = [
-            ("cheap", 0.1, vec![1]),
+            ("cheap", 1.0, vec![1]),
             ("releases::recorded", 9.0, vec![1]),
             ("alone_at_a_line", 20.0, vec![1, 2, 3]),
             ("first_half", 3.0, vec![4]),
@@ -147,7 +176,15 @@ mod tests {
         ];
         let stories =
             stories.map(|(name, seconds, lines)| Story { name: name.into(), seconds, lines });
-        assert_eq!(deferred(&stories), [("both_halves", 10.0), ("nothing_new", 4.0)].into());
+        for (share, wanted) in [
+            (1.0, "both_halves nothing_new"),
+            (0.5, "alone_at_a_line both_halves nothing_new"),
+            (0.0, "alone_at_a_line first_half second_half both_halves nothing_new"),
+        ] {
+            let (_, waiting) = divide(&stories, share);
+            let names: Vec<_> = waiting.iter().map(|story| story.name.as_str()).collect();
+            assert_eq!(names.join(" "), wanted, "{share}");
+        }
     }
 
     #[test]
