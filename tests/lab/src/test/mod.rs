@@ -88,12 +88,18 @@ pub(crate) fn choose_tiers(layout: &Layout, progress: Progress) -> Result<i32> {
 /// Installs, lints and builds whatever a cluster needs, before one competes for the processors.
 /// Returns the images.
 fn prepare(run: &Run<'_>) -> Result<Vec<PathBuf>> {
+    prepare_for(run, Tier::All)
+}
+
+fn prepare_for(run: &Run<'_>, tier: Tier) -> Result<Vec<PathBuf>> {
     let others = || {
         run.step("linters", || lint::run(run.progress))?;
         run.install_tools()?;
         run.choose_drivers(&[Driver::Python])?;
         cluster::install(run.progress)?;
-        store::program(run.progress)?;
+        if tier == Tier::All {
+            store::program(run.progress)?;
+        }
         images::exporter(run.progress)
     };
     let (mut images, exporter) = parallel::both(|| run.images(), others)?;
@@ -102,13 +108,13 @@ fn prepare(run: &Run<'_>) -> Result<Vec<PathBuf>> {
 }
 
 fn usual(run: &Run<'_>, tier: Tier) -> Result<()> {
-    let images = prepare(run)?;
+    let images = prepare_for(run, tier)?;
     parallel::both(|| in_real_time(run, &images, tier), || in_simulated_time(run, tier)).map(drop)
 }
 
 fn in_real_time(run: &Run<'_>, images: &[PathBuf], tier: Tier) -> Result<()> {
     on_two_clusters(run, images, tier)?;
-    run.tests("real-time", &[])
+    run.tests("real-time", &["--filterset", &tiers::filter(run, tier)?])
 }
 
 /// The compiler and tests with a simulated clock can do with the processor time that others leave.

@@ -15,7 +15,7 @@ use crate::error::{AtPath as _, Error, Result};
 use crate::{parallel, shell};
 
 const STORIES: &str = ".config/deferred-stories.txt";
-const CLUSTER_TESTS: &str = ".config/deferred-cluster-tests.txt";
+const OTHERS: &str = ".config/deferred-tests.txt";
 const HEADER: &str = "\
 # Written by `cargo lab tiers`. These stories wait for `cargo lab test --all`. Each has the processor seconds that it took while its
 # lines were counted, and the number of lines of src/ that it reaches and no story before a merge does.
@@ -31,7 +31,7 @@ const SHARE: f64 = 0.2;
 /// The filter of nextest for a tier.
 pub(super) fn filter(run: &Run<'_>, tier: Tier) -> Result<String> {
     let mut filter = String::from("all()");
-    for list in [STORIES, CLUSTER_TESTS].into_iter().filter(|_| tier == Tier::BeforeMerge) {
+    for list in [STORIES, OTHERS].into_iter().filter(|_| tier == Tier::BeforeMerge) {
         let file = run.build.tree().join(list);
         let names = names(&fs::read_to_string(&file).at(&file)?).join("|");
         filter.push_str(&format!(" - test(/^({names})$/)"));
