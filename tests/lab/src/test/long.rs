@@ -65,8 +65,10 @@ pub(super) fn all(run: &Run<'_>, images: &[PathBuf]) -> Result<()> {
     };
     let other_operators = || {
         parallel::take_only_idle_time();
+        let built = (trial_release(run)?, cargo_install(run)?);
+        // Last, because Cargo compiles no test while it compiles these.
         history::RELEASES.iter().try_for_each(|commit| released(run, commit).map(drop))?;
-        Ok((trial_release(run)?, cargo_install(run)?))
+        Ok(built)
     };
     let on_the_lab = || {
         let ((), (release, installed)) = parallel::both(with_these_images, other_operators)?;
