@@ -1,7 +1,7 @@
 //! The kinds of test that only `cargo lab test --long` runs.
 
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use super::{Tier, in_real_time, in_simulated_time, mutants, prepare, run::Run};
@@ -13,6 +13,7 @@ use crate::layout::{Layout, Region};
 use crate::release::{self, Release};
 use crate::{
     binaries, cluster, demo_import, history, images, lint, parallel, platforms, product, shell,
+    store,
 };
 
 #[derive(Debug, Clone, Copy, clap::ValueEnum)]
@@ -86,11 +87,23 @@ pub(super) fn all(run: &Run<'_>, images: &[PathBuf]) -> Result<()> {
     parallel::both(on_the_lab, without_the_lab).map(drop)
 }
 
-/// Runs the cluster tests of some modules on a lab that is up.
+/// Runs the cluster tests whose names begin with one of these, in the east.
 fn modules(run: &Run<'_>, names: &[&str]) -> Result<()> {
-    let filter = format!("test(/^({})/)", names.join("|"));
-    let tests = || run.count(run.on_a_cluster(Region::East)?.args(["-E", &filter]), "cluster");
-    run.step(&format!("cluster tests ({})", names.join(" ")), tests)
+    modules_in(run, Region::East, names, &[])
+}
+
+/// The same in any cluster that is up, and with environment variables for these tests alone.
+fn modules_in(
+    run: &Run<'_>,
+    region: Region,
+    names: &[&str],
+    settings: &[(&str, &Path)],
+) -> Result<()> {
+    let mut tests = run.on_a_cluster(region)?;
+    tests.args(["--filterset", &format!("test(/^({})/)", names.join("|"))]);
+    tests.envs(settings.iter().copied());
+    let what = format!("cluster tests ({})", names.join(" "));
+    run.step(&what, || run.count(&mut tests, &format!("modules-{region}")))
 }
 
 fn faults(run: &Run<'_>, images: &[PathBuf]) -> Result<()> {
@@ -126,20 +139,25 @@ fn drivers(run: &Run<'_>, images: &[PathBuf]) -> Result<()> {
 fn platforms(run: &Run<'_>, images: &[PathBuf]) -> Result<()> {
     let programs = run.step("the programs of platforms", || platforms::build(run.progress))?;
     run.set("QUORATE_GITOPS", programs.join("gitops"));
-    for (family, names) in [
-        (IpFamily::Ipv6, ["ipv6::"].as_slice()),
-        (IpFamily::Dual, &["ipv6::"]),
-        (IpFamily::Ipv4, &["gitops::", "network_policies::"]),
-    ] {
+    for family in [IpFamily::Ipv6, IpFamily::Dual] {
         let up = |layout: &Layout, progress| {
             family.choose(layout).and_then(|()| cluster::up(layout, progress))
         };
         run.on_a_new_lab(up, images, || {
             product::install(run.layout, run.progress)?;
-            modules(run, names)
+            modules(run, &["ipv6::"])
         })?;
     }
-    Ok(())
+    // Otherwise both clusters would load it at the same time.
+    let store = images::store(&store::program(run.progress)?)?;
+    run.on_a_new_lab(cluster::up_with_twin, &[images, &[store]].concat(), || {
+        product::install(run.layout, run.progress)?;
+        parallel::both(
+            || run.cluster_tests(Region::East, "platforms-east", &[]),
+            || run.cluster_tests(Region::West, "platforms-west", &[]),
+        )
+        .map(drop)
+    })
 }
 
 fn trial_release(run: &Run<'_>) -> Result<Release> {
@@ -182,11 +200,21 @@ fn versions(run: &Run<'_>, images: &[PathBuf]) -> Result<()> {
     let [earlier @ .., last] = history::RELEASES;
     let updates = earlier.map(|commit| (commit, "versions::an_update"));
     let with_the_last = [(last, "versions::"), (last, "versions::the_way_back")];
-    for (commit, tests) in updates.into_iter().chain(with_the_last) {
-        let folder = released(run, commit)?;
-        let image = images::other_operator(commit, &folder.join("quorate"))?;
-        run.set("QUORATE_RELEASED", folder);
-        with_operator(run, image, tests, images)?;
+    // Each needs a new cluster, and a lab has two.
+    for pair in [updates.as_slice(), &with_the_last].concat().chunks(2) {
+        let mut images = images.to_vec();
+        for (commit, _) in pair {
+            images.push(images::other_operator(commit, &released(run, commit)?.join("quorate"))?);
+        }
+        let play = |region: Region, chosen: Option<&(&str, &str)>| {
+            let Some((commit, tests)) = chosen else { return Ok(()) };
+            let folder = history::build(commit, run.progress)?;
+            modules_in(run, region, &[tests], &[("QUORATE_RELEASED", &folder)])
+        };
+        run.on_a_new_lab(cluster::up_with_twin, &images, || {
+            parallel::both(|| play(Region::East, pair.first()), || play(Region::West, pair.get(1)))
+                .map(drop)
+        })?;
     }
     Ok(())
 }
