@@ -109,7 +109,11 @@ pub(crate) fn wait_until<T, E: Debug>(
             Err(seen) if began.elapsed() > Duration::from_secs(seconds) => {
                 panic!("not within {seconds} s: {what}; last seen: {seen:?}")
             }
-            Err(_) => sleep((began.elapsed() / 4).clamp(SHORTEST_PAUSE, LONGEST_PAUSE)),
+            Err(_) => {
+                let pause = (began.elapsed() / 4).clamp(SHORTEST_PAUSE, LONGEST_PAUSE);
+                let left = Duration::from_secs(seconds).saturating_sub(began.elapsed());
+                sleep(pause.min(left));
+            }
         }
     }
 }
