@@ -173,6 +173,7 @@ fn options(
         edition: edition.into(),
         engine_edition,
         hadr_enabled: true,
+        log_folder: None,
         disk,
         collation: "SQL_Latin1_General_CP1_CI_AS".into(),
         seed: name.bytes().map(u64::from).sum(),

@@ -78,6 +78,7 @@ impl Stage {
             edition: "Developer Edition (64-bit)".into(),
             engine_edition: 3,
             hadr_enabled: true,
+            log_folder: None,
             disk: Disk::memory(),
             collation: "SQL_Latin1_General_CP1_CI_AS".into(),
             seed: 7,

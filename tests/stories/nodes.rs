@@ -36,6 +36,8 @@ impl Idle {
 }
 
 impl ContainerHost for Idle {
+    fn delete_volume(&self, _: &str) {}
+
     fn prepare(&self, container: &Container) -> BoxFuture<'static, Result<(), String>> {
         self.note("prepare", container);
         async { Ok(()) }.boxed()

@@ -67,9 +67,11 @@ impl Stage {
             .history
             .note("fault", format!("the volumes of {} come from a snapshot", self.namespace));
         for (claim, files) in &snapshot.volumes {
-            let Some(pod) = claim.strip_prefix("data-") else { continue };
-            self.plane.api.remove("person", "pods", &self.namespace, pod, Some(0));
-            self.host.destroy(&self.host_of(pod));
+            // The log volumes come later, by their names.
+            if let Some(pod) = claim.strip_prefix("data-") {
+                self.plane.api.remove("person", "pods", &self.namespace, pod, Some(0));
+                self.host.destroy(&self.host_of(pod));
+            }
             let disk = self.host.disk_of(&qualified(&self.namespace, claim));
             files.iter().for_each(|(file, bytes)| disk.write(file, bytes).unwrap());
         }

@@ -4,6 +4,7 @@
 //! They use the API server without a network and without faults. Only nodes and containers can
 //! fail.
 
+pub mod claims;
 pub mod deployment;
 pub mod jobs;
 pub mod kubelet;
@@ -66,6 +67,8 @@ pub trait ContainerHost: Send + Sync + 'static {
     fn kill(&self, container: &Container);
     /// What an exited process has left in its termination log.
     fn last_words(&self, container: &Container) -> Option<String>;
+    /// The claim of this qualified name is gone, and its volume with it.
+    fn delete_volume(&self, claim: &str);
 }
 
 struct Inner {
@@ -117,6 +120,7 @@ impl Cluster {
         loop {
             revisions.borrow_and_update();
             for namespace in &self.0.api.take_changed() {
+                claims::control(&self, namespace);
                 statefulset::control(&self.0.api, namespace);
                 deployment::control(&self.0.api, namespace);
                 jobs::control(&self.0.api, namespace);

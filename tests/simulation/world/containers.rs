@@ -375,13 +375,18 @@ fn is_sql_server(container: &Container) -> bool {
 }
 
 impl ContainerHost for Containers {
+    fn delete_volume(&self, claim: &str) {
+        self.sql.delete_volume(claim);
+    }
+
     fn prepare(&self, container: &Container) -> BoxFuture<'static, Result<(), String>> {
         if is_sql_server(container) && !prints_its_version(container) {
             return self.sql.prepare(container);
         }
         // The kubelet starts no container before its Secrets exist.
         let volumes = container.object["spec"]["volumes"].as_array().into_iter().flatten();
-        let mut secrets = volumes.filter_map(|volume| volume["secret"]["secretName"].as_str());
+        let needed = volumes.filter(|volume| volume["secret"]["optional"] != true);
+        let mut secrets = needed.filter_map(|volume| volume["secret"]["secretName"].as_str());
         let missing = secrets
             .find(|name| self.sql.api().find("secrets", &container.namespace, name).is_none());
         if let Some(waiter) = waiter(container).filter(|_| missing.is_none()) {

@@ -157,7 +157,11 @@ impl SqlHost {
 
     /// Deletes the disk of a pod, so that its next container finds an empty one.
     pub fn wipe(&self, pod: &str) {
-        self.0.disks.lock().unwrap().retain(|claim, _| *claim != format!("data-{pod}"));
+        self.0
+            .disks
+            .lock()
+            .unwrap()
+            .retain(|claim, _| ![format!("data-{pod}"), format!("log-{pod}")].contains(claim));
     }
 
     /// One value of a Secret.
@@ -226,6 +230,10 @@ impl SqlHost {
             edition: edition.into(),
             engine_edition,
             hadr_enabled: true,
+            log_folder: container.claims.get("log").map(|claim| instance::LogFolder {
+                path: format!("{}/", variable(spec, "MSSQL_LOG_DIR")),
+                disk: self.disk_of(&qualified(&container.namespace, claim)),
+            }),
             disk: self.disk(&container),
             collation: self
                 .0
@@ -318,6 +326,11 @@ impl ContainerHost for SqlHost {
         if self.0.net.is_up(&container.host()) {
             self.0.net.kill(&container.host());
         }
+    }
+
+    fn delete_volume(&self, claim: &str) {
+        self.0.disks.lock().unwrap().remove(claim);
+        self.0.destroyed.lock().unwrap().extend(claim.strip_prefix("data-").map(String::from));
     }
 
     fn last_words(&self, container: &Container) -> Option<String> {

@@ -29,6 +29,8 @@ pub struct Settings {
     hadr: bool,
     pub agent: bool,
     collation: String,
+    /// The folder for the log files of new databases.
+    logs: Option<String>,
     edition: (&'static str, i32),
     version: String,
     /// `network.tlscert` and `network.tlskey` of `mssql.conf`.
@@ -339,6 +341,7 @@ impl Settings {
                 .is_some_and(|text| switched_on(&text)),
             agent: value("MSSQL_AGENT_ENABLED", "sqlagent.enabled")
                 .is_some_and(|text| switched_on(&text)),
+            logs: value("MSSQL_LOG_DIR", "filelocation.defaultlogdir"),
             collation: value("MSSQL_COLLATION", "language.collation")
                 .unwrap_or_else(|| "SQL_Latin1_General_CP1_CI_AS".into()),
             edition: standin::instance::edition(&variable("MSSQL_PID").unwrap_or_default())?,
@@ -359,6 +362,10 @@ impl Settings {
             edition: self.edition.0.into(),
             engine_edition: self.edition.1,
             hadr_enabled: self.hadr,
+            log_folder: self.logs.as_ref().map(|folder| instance::LogFolder {
+                path: format!("{}/", folder.trim_end_matches('/')),
+                disk: instance::Disk::Folder(folder.into()),
+            }),
             disk: instance::Disk::Folder(self.data.clone()),
             collation: self.collation.clone(),
             seed: rand::random(),

@@ -39,6 +39,7 @@ impl Source {
             edition: "Developer Edition (64-bit)".into(),
             engine_edition: 3,
             hadr_enabled: false,
+            log_folder: None,
             disk: disk.clone(),
             collation: "SQL_Latin1_General_CP1_CI_AS".into(),
             seed: host.bytes().map(u64::from).sum(),

@@ -391,6 +391,7 @@ async fn start(net: &SimNet, pod: &str, tls: TlsSettings) -> Server {
         edition: "Developer Edition (64-bit)".into(),
         engine_edition: 3,
         hadr_enabled: true,
+        log_folder: None,
         disk: Disk::memory(),
         collation: "SQL_Latin1_General_CP1_CI_AS".into(),
         seed: pod.bytes().map(u64::from).sum(),

@@ -151,6 +151,7 @@ impl Site {
             edition: "Developer Edition (64-bit)".into(),
             engine_edition: 3,
             hadr_enabled: host != SPARE,
+            log_folder: None,
             disk: if host == SPARE { Disk::memory() } else { disk },
             collation: "SQL_Latin1_General_CP1_CI_AS".into(),
             seed: host.bytes().map(u64::from).sum::<u64>() + 1000 * self.clock.elapsed().as_secs(),

@@ -172,11 +172,12 @@ impl Worker {
         self.pod().is_none_or(|pod| is_over(&pod))
     }
 
-    /// Pulls the image of the container. An image with tag `mistyped` does not exist. Returns
+    /// Pulls the images of the pod. An image with tag `mistyped` does not exist. Returns
     /// `true` if the pod is gone.
     async fn pull(&mut self) -> bool {
-        let image = &self.container.object["spec"]["containers"][0]["image"];
-        if !image.as_str().is_some_and(|image| image.ends_with(":mistyped")) {
+        let spec = &self.container.object["spec"];
+        let images = [&spec["initContainers"][0]["image"], &spec["containers"][0]["image"]];
+        if !images.iter().any(|it| it.as_str().is_some_and(|it| it.ends_with(":mistyped"))) {
             return false;
         }
         report(self.cluster.api(), &self.container, &Phase::Waiting("ImagePullBackOff".into()));

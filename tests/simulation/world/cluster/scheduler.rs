@@ -81,6 +81,7 @@ fn choose(api: &ApiServer, pod: &Value, claims: &[String]) -> Option<String> {
     let mut fixed = None;
     for claim in claims {
         let claim = api.find("persistentvolumeclaims", &namespace, claim)?;
+        claim["metadata"]["deletionTimestamp"].is_null().then_some(())?;
         if let Some(node) = claim["metadata"]["annotations"][SELECTED_NODE].as_str() {
             fixed = Some(node.to_owned());
         }

@@ -69,7 +69,8 @@ fn revision(set: &Value) -> String {
 fn ensure_claims(api: &ApiServer, set: &Value, namespace: &str, pod: &str) {
     for template in set["spec"]["volumeClaimTemplates"].as_array().into_iter().flatten() {
         let name = format!("{}-{pod}", text(&template["metadata"]["name"]));
-        if api.find("persistentvolumeclaims", namespace, &name).is_some() {
+        if let Some(claim) = api.find("persistentvolumeclaims", namespace, &name) {
+            apply_policy(api, set, &claim);
             continue;
         }
         let mut claim = template.clone();
@@ -88,9 +89,28 @@ fn ensure_claims(api: &ApiServer, set: &Value, namespace: &str, pod: &str) {
         if set["spec"]["persistentVolumeClaimRetentionPolicy"]["whenDeleted"] == "Delete" {
             claim["metadata"]["ownerReferences"] = json!([owner(set, false)]);
         }
+        claim["metadata"]["finalizers"] = json!([super::claims::PROTECTION]);
         claim["status"] = json!({"phase": "Pending"});
         api.make(WHO, claim);
     }
+}
+
+/// Kubernetes does this only for the claims of pods that the set is to have
+/// (`stateful_set_control.go`).
+fn apply_policy(api: &ApiServer, set: &Value, claim: &Value) {
+    let deletes = set["spec"]["persistentVolumeClaimRetentionPolicy"]["whenDeleted"] == "Delete";
+    let metadata = &claim["metadata"];
+    let mut owners = metadata["ownerReferences"].as_array().cloned().unwrap_or_default();
+    let is_set = |owner: &Value| owner["uid"] == set["metadata"]["uid"];
+    if owners.iter().any(is_set) == deletes {
+        return;
+    }
+    owners.retain(|owner| !is_set(owner));
+    owners.extend(deletes.then(|| owner(set, false)));
+    let [namespace, name] = ["namespace", "name"].map(|it| text(&metadata[it]));
+    api.change(WHO, "persistentvolumeclaims", &namespace, &name, |claim| {
+        claim["metadata"]["ownerReferences"] = owners.into();
+    });
 }
 
 fn owner(set: &Value, controller: bool) -> Value {

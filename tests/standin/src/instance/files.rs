@@ -1,7 +1,7 @@
 //! The files of a database (SQL Server docs, "CREATE DATABASE", "ALTER DATABASE file and filegroup
 //! options"). Every path is accepted, so that an instance can stand for one on Windows.
 
-use super::Instance;
+use super::{Instance, log_folder::LogFile};
 use crate::{
     backup::chain::{DatabaseFile, Lsn},
     errors::{Message, SqlResult},
@@ -17,6 +17,9 @@ impl Instance {
         self.0.change_entry(name, |entry| {
             for (path, file) in entry.paths.iter_mut().zip(std::iter::once(data).chain(&log)) {
                 path.clone_from(&file.path);
+            }
+            if log.is_some() {
+                entry.log_file = LogFile::Elsewhere;
             }
             entry.chain.first_name.clone_from(&data.name);
             entry.chain.log_name = Some(log.map_or_else(|| format!("{name}_log"), |log| log.name));

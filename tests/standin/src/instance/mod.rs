@@ -5,6 +5,7 @@ pub mod backup;
 mod checks;
 mod files;
 mod listen;
+mod log_folder;
 mod own_commits;
 pub mod restore;
 mod shared;
@@ -46,6 +47,7 @@ pub use crate::store::{
     database::{Database as OpenDatabase, RowSet, Transaction},
     disk::{Disk, MemoryDisk},
 };
+pub use log_folder::LogFolder;
 pub use snapshot::{DatabaseMoment, Snapshot};
 
 #[derive(Clone, Debug)]
@@ -59,6 +61,8 @@ pub struct Config {
     pub engine_edition: i32,
     pub hadr_enabled: bool,
     pub disk: Disk,
+    /// `None`: log files lie beside the data.
+    pub log_folder: Option<LogFolder>,
     pub collation: String,
     /// Seed of the random numbers.
     pub seed: u64,
@@ -107,6 +111,8 @@ pub struct DatabaseEntry {
     pub left: Option<Uuid>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub damage: Option<sickness::Damage>,
+    #[serde(default)]
+    pub log_file: log_folder::LogFile,
 }
 
 impl DatabaseEntry {
@@ -121,6 +127,7 @@ impl DatabaseEntry {
             restoring: false,
             left: None,
             damage: None,
+            log_file: log_folder::LogFile::Elsewhere,
         }
     }
 }
@@ -328,7 +335,8 @@ impl Instance {
             return Err(Message::new(3702, 16, text).state(3));
         }
         self.0.databases().remove(name);
-        self.0.entries().remove(name);
+        let entry = self.0.entries().remove(name);
+        entry.iter().try_for_each(|it| self.0.remove_log_file(it)).map_err(disk_error)?;
         self.0.save_entries().map_err(disk_error)?;
         Database::erase(&self.0.config.disk, name).map_err(disk_error)
     }

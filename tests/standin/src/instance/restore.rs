@@ -173,6 +173,7 @@ impl Restore {
             left: None,
             redo: None,
             damage: None,
+            log_file: super::log_folder::LogFile::Elsewhere,
         };
         if has == 0 {
             return self.shared.create_as(&self.name, entry).map(drop).map_err(disk_error);

@@ -1,6 +1,6 @@
 //! What the parts of an instance share: databases, groups, files, tasks and random numbers.
 
-use super::{DatabaseEntry, ENTRIES, SYSTEM, Shared, disk_error, lock, unknown};
+use super::{DATA, DatabaseEntry, ENTRIES, SYSTEM, Shared, disk_error, lock, unknown};
 use crate::{
     errors::SqlResult,
     group::{
@@ -67,6 +67,7 @@ impl Shared {
                 self.entries().insert(name.into(), DatabaseEntry::new(name, id, false));
             }
         }
+        self.entries().values_mut().try_for_each(|entry| self.find_log_file(entry))?;
         self.save_entries()?;
         let names: Vec<String> = self.entries().keys().cloned().collect();
         for name in names {
@@ -106,7 +107,8 @@ impl Shared {
         if let Some(database) = self.database(name) {
             return Ok(database);
         }
-        self.create_as(name, |id| DatabaseEntry::new(name, id, true))
+        let paths = vec![format!("{DATA}{name}.mdf"), format!("{}{name}_log.ldf", self.log_path())];
+        self.create_as(name, |id| DatabaseEntry { paths, ..DatabaseEntry::new(name, id, true) })
     }
 
     /// Creates a database. `entry` gets its `database_id`.
@@ -138,7 +140,8 @@ impl Shared {
     pub(super) fn save_entries(&self) -> io::Result<()> {
         // The lock is held until the file is written, because backups of several databases end at
         // the same time.
-        let entries = self.entries();
+        let mut entries = self.entries();
+        entries.values_mut().try_for_each(|entry| self.create_log_file(entry))?;
         self.config.disk.write(ENTRIES, &serde_json::to_vec(&*entries)?)
     }
 

@@ -317,6 +317,7 @@ impl Session {
         if used.state || !used.views.is_empty() {
             let mut described: BTreeSet<String> =
                 used.views.iter().map(|(_, database)| database.clone()).collect();
+            described.extend(used.asked.iter().cloned());
             // For a login that may use every database, it is not necessary to check each of them.
             if used.everywhere
                 && !self.is_sysadmin()

@@ -127,6 +127,7 @@ impl Cluster {
             edition: "Developer Edition (64-bit)".into(),
             engine_edition: 3,
             hadr_enabled: true,
+            log_folder: None,
             disk: self.disks[name].clone(),
             collation: "SQL_Latin1_General_CP1_CI_AS".into(),
             seed: name.bytes().map(u64::from).sum(),

@@ -277,6 +277,12 @@ impl Emitter<'_> {
         if let Some((_, kind)) = STATE.iter().find(|(known, _)| *known == name) {
             self.used.state = true;
             self.used.everywhere |= name == "has_dbaccess";
+            if name == "object_id" {
+                let quoted = list.split('\'').nth(1).unwrap_or_default();
+                let database =
+                    crate::tsql::parse::object_name(quoted).ok().and_then(|it| it.database);
+                self.used.asked.extend(database.map(|it| it.to_lowercase()));
+            }
             let separator = if list.is_empty() { "" } else { ", " };
             return Ok(Piece::new(
                 format!("tsql_state({}{separator}{list})", literal(name)),

@@ -108,6 +108,8 @@ pub struct Used {
     pub tables: BTreeSet<(String, String)>,
     /// Whether a function asks the server.
     pub state: bool,
+    /// The databases that a literal in `OBJECT_ID` names.
+    pub asked: BTreeSet<String>,
     /// Whether such a function asks about databases whose names are only known when the statement
     /// runs.
     pub everywhere: bool,

@@ -91,9 +91,8 @@ impl State {
             | "islocaldb" => Lite::Integer(0),
             "lcid" => Lite::Integer(1033),
             "processid" => Lite::Integer(i64::from(std::process::id())),
-            "instancedefaultdatapath" | "instancedefaultbackuppath" | "instancedefaultlogpath" => {
-                text("/var/opt/mssql/data/")
-            }
+            "instancedefaultdatapath" | "instancedefaultbackuppath" => text("/var/opt/mssql/data/"),
+            "instancedefaultlogpath" => text(self.server.instance.shared().log_path()),
             "errorlogfilename" => text("/var/opt/mssql/log/errorlog"),
             _ => Lite::Null,
         }

@@ -75,6 +75,10 @@ async fn object_id_finds_tables_by_one_to_three_names() {
     run(&mut session, "IF OBJECT_ID(N'master.dbo.t') IS NULL CREATE TABLE master.dbo.t (id int)")
         .await
         .fine();
+    for _ in 0..2 {
+        let create = "IF OBJECT_ID(N'msdb.dbo.t') IS NULL CREATE TABLE msdb.dbo.t (id int)";
+        run(&mut session, create).await.fine();
+    }
 }
 
 #[tokio::test]
