@@ -42,6 +42,12 @@ spec:
     # A new group gets the volumes and Secrets that one of its name has left. Everybody may use images that begin like this.
     - name: images
       expression: '["mcr.microsoft.com/mssql/"]'
+    # For the new spec and the old one: the settings that make somebody an administrator, as key=value. YAML may nest the keys.
+    - name: signIn
+      expression: >-
+        [dyn(object.spec), oldObject == null ? dyn({}) : dyn(oldObject.spec)].map(spec, 'configuration' in spec ? spec.configuration : {})
+        .map(all, all.map(key, type(all[key]) == map ? all[key].map(name, key + '.' + name + '=' + string(all[key][name])) : [key + '=' + string(all[key])])
+        .map(lines, lines.filter(line, line.matches('^(?i)network[.](aad|kerberos|privilegedadaccount|disablesssd|enablekdcfromkrb5conf|forcesecureldap)'))))
     - name: now
       expression: >-
         [object.spec.image] + (has(object.spec.adminSecret) ? [object.spec.image + ' sa ' + object.spec.adminSecret.name + ' ' + object.spec.adminSecret.key] : [])
@@ -129,6 +135,24 @@ spec:
         readers send their passwords to spec.readOnlyRouting.address: setting it requires permission to get secrets in this namespace
       reason: Forbidden
     - expression: >-
+        [0, 1].all(side, variables.signIn[side].all(lines, lines.all(line, variables.signIn[1 - side].exists(others, line in others))))
+        || authorizer.group('').resource('secrets').namespace(request.namespace)
+        .check('get').allowed()
+      message: >-
+        the settings for Entra ID and Active Directory in spec.configuration decide who is an administrator: changing them requires
+        permission to get secrets in this namespace
+      reason: Forbidden
+    - expression: >-
+        oldObject == null || (has(object.spec.adminSecret) || !has(oldObject.spec.adminSecret))
+        && (object.spec.?tls.?secretName.orValue('') != '' || oldObject.spec.?tls.?secretName.orValue('') == '')
+        && (has(object.spec.twin) || !has(oldObject.spec.twin))
+        || authorizer.group('').resource('secrets').namespace(request.namespace)
+        .check('get').allowed()
+      message: >-
+        removing spec.adminSecret, spec.tls.secretName or spec.twin replaces the password of sa or the certificate, or ends the copy in the
+        other region: it requires permission to get secrets in this namespace
+      reason: Forbidden
+    - expression: >-
         !has(object.spec.twin)
         || (oldObject != null && has(oldObject.spec.twin) && object.spec.twin.card == oldObject.spec.twin.card)
         || authorizer.group('').resource('secrets').namespace(request.namespace)
@@ -157,18 +181,19 @@ spec:
   variables:
     - name: fields
       expression: "['env', 'volumes', 'volumeMounts', 'sidecars', 'serviceAccountName', 'hostAliases', 'dnsPolicy', 'dnsConfig', 'securityContext']"
-    # For the new spec and the old one: for each pod template, those of the fields that it has.
+    # For the new spec and the old one: for each mode, those of the fields that its pods get. A mode's own block replaces spec.pod.
     - name: pods
       expression: >-
         [dyn(object.spec), oldObject == null ? dyn({}) : dyn(oldObject.spec)].map(spec,
-        ([spec] + ['synchronous', 'asynchronous', 'configurationOnly'].map(mode, mode in spec, spec[mode])).map(block, 'pod' in block,
-        variables.fields.map(field, field in block.pod, [dyn(field), block.pod[field], spec.image])))
+        ['synchronous', 'asynchronous', 'configurationOnly']
+        .map(mode, mode in spec && 'pod' in spec[mode] ? spec[mode].pod : 'pod' in spec ? spec.pod : dyn({}))
+        .map(pod, variables.fields.map(field, field in pod, [dyn(field), pod[field], spec.image])))
   validations:
     - expression: >-
-        variables.pods[0].all(pod, size(pod) == 0 || pod in variables.pods[1]) ||
+        variables.pods[0] == variables.pods[1] ||
         authorizer.group('').resource('pods').namespace(request.namespace).check('create').allowed()
       message: >-
-        changing the pods' variables, volumes, sidecars, service account, DNS or security context, or the image of such pods,
+        changing or removing the pods' variables, volumes, sidecars, service account, DNS or security context, or the image of such pods,
         requires permission to create pods in this namespace
       reason: Forbidden
 ---
@@ -196,6 +221,14 @@ spec:
         .check('create').allowed()
       message: >-
         spec.script.job requires permission to create jobs in this namespace
+      reason: Forbidden
+    - expression: >-
+        !has(dyn(object.spec).geo) || oldObject != null && has(dyn(oldObject.spec).geo) && dyn(object.spec).geo == dyn(oldObject.spec).geo
+        || [dyn(object.spec).geo.production, dyn(object.spec).geo.stage].all(copy, !('namespace' in copy) || copy['namespace'] == request.namespace)
+        || authorizer.group('').resource('secrets').namespace(request.namespace)
+        .check('get').allowed()
+      message: >-
+        a copy of spec.geo receives all data and password hashes: naming another namespace requires permission to get secrets in this one
       reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -254,6 +287,7 @@ spec:
           [pods, pods/status, services, configmaps, secrets, persistentvolumeclaims, deployments, statefulsets, jobs, poddisruptionbudgets, networkpolicies]
         operations: [CREATE, UPDATE, DELETE]
         scope: "*"
+      - {apiGroups: [quorate.dev], apiVersions: ["*"], resources: [rollingupgrades], operations: [UPDATE], scope: "*"}
   matchConditions:
     - name: by-the-operator
       expression: >-
@@ -263,9 +297,11 @@ spec:
     - name: labels
       expression: "(oldObject == null ? object : oldObject).metadata.?labels.orValue({})"
   validations:
-    - expression: "'quorate.dev/group' in variables.labels || 'quorate.dev/upgrade' in variables.labels"
+    - expression: >-
+        request.resource.resource == 'rollingupgrades' ? object.spec == oldObject.spec
+        : 'quorate.dev/group' in variables.labels || 'quorate.dev/upgrade' in variables.labels
       message: >-
-        the operator's account may change only objects labelled quorate.dev/group or quorate.dev/upgrade
+        the operator's account may change only objects labelled quorate.dev/group or quorate.dev/upgrade, and no spec of an upgrade
       reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -444,3 +444,55 @@ fn what_is_labelled_as_protected_cannot_be_deleted_until_the_label_is_taken_off(
         delete().unwrap();
     }
 }
+
+#[test]
+#[ignore = "needs the lab"]
+fn taking_a_setting_away_needs_the_right_that_setting_it_needs() {
+    let _namespace = with_policies();
+    let sidecars = json!([{ "name": "audit", "image": "of-the-auditor:1" }]);
+    let cases = [
+        ("pod/sidecars", sidecars.clone(), "create pods"),
+        ("adminSecret", json!({ "name": "sa", "key": "password" }), "get secrets"),
+        ("tls/secretName", json!("ours"), "get secrets"),
+        ("twin", json!({ "card": "other", "firstLeader": "orders" }), "get secrets"),
+        ("configuration", json!({ "network.aadserveradminname": "me" }), "get secrets"),
+        ("configuration", json!({ "Network": { "PrivilegedAdAccount": "me" } }), "get secrets"),
+    ];
+    let as_admin = |manifest: &Value| {
+        try_apply_as("admin", &["--as-group=system:masters"], &manifest.to_string()).unwrap()
+    };
+    for (field, value, right) in cases {
+        let mut manifest = with(field, value);
+        as_admin(&group());
+        is_refused(&manifest, right);
+        as_admin(&manifest);
+        is_refused(&group(), right);
+        manifest["spec"]["configuration"]["sqlagent.enabled"] = true.into();
+        ask(&manifest).unwrap();
+    }
+    let mut manifest = with("pod/sidecars", sidecars);
+    as_admin(&manifest);
+    manifest["spec"]["synchronous"]["pod"] = json!({});
+    is_refused(&manifest, "create pods");
+}
+
+#[test]
+#[ignore = "needs the lab"]
+fn a_copy_in_another_namespace_is_for_those_who_may_read_secrets() {
+    let _namespace = with_policies();
+    let upgrade = |namespace: &str| {
+        let slot = |group: &str| json!({ "availabilityGroup": group, "endpoint": group });
+        let copy = |group: &str| json!({ "availabilityGroup": group, "endpoint": group, "namespace": namespace });
+        json!({
+            "apiVersion": "quorate.dev/v1alpha1", "kind": "RollingUpgrade",
+            "metadata": { "name": "up", "namespace": NAMESPACE },
+            "spec": {
+                "production": slot("one"), "stage": slot("two"), "traffic": { "service": "shop" },
+                "script": { "configMap": { "name": "sql" } },
+                "geo": { "production": copy("one-dr"), "stage": copy("two-dr") },
+            },
+        })
+    };
+    is_refused(&upgrade("of-others"), "get secrets");
+    ask(&upgrade(NAMESPACE)).unwrap();
+}

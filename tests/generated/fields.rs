@@ -13,6 +13,8 @@ const GUARDED: &[(&str, &str)] = &[
     ("databases.restoreFrom.line", "has(database.restoreFrom.line)"),
     ("databases.restoreFrom.store.*", "has(database.restoreFrom.store)"),
     ("databases.masterKeyPasswordSecret.*", "has(dyn(database).masterKeyPasswordSecret)"),
+    ("configuration", "variables.signIn[side]"),
+    ("geo.*", "copy['namespace'] == request.namespace"),
     ("encryption.*", "'encryption'"),
     ("image", "object.spec.image.startsWith"),
     ("logins.name", "login.name"),
@@ -51,7 +53,7 @@ const FREE: &[&str] = &[
     "script.configMap.name script.configMap.database script.configMap.variables",
     "databases.name databases.restoreFrom.database databases.restoreFrom.pointInTime",
     // Groups and Services of the same namespace, or of one that agrees in `upgradesFrom`.
-    "availabilityGroup target leader twin.firstLeader upgradesFrom geo.* traffic.service",
+    "availabilityGroup target leader twin.firstLeader upgradesFrom traffic.service",
     "production.availabilityGroup production.endpoint stage.availabilityGroup stage.endpoint",
     // The namespace's own quotas and policies judge the pods and claims.
     "pod.affinity.* pod.tolerations.* pod.topologySpreadConstraints.* pod.nodeSelector \
@@ -60,9 +62,32 @@ const FREE: &[&str] = &[
      resources.requests",
     "storage.size storage.log.size storage.storageClassName",
     // Settings of the group's own instances, and of Quorate's work on them.
-    "configuration collation edition certificateRotation acceptDataLoss",
+    "collation edition certificateRotation acceptDataLoss",
     "update.restart update.window.schedule update.window.timeZone",
 ];
+
+/// Of the guarded fields, those whose removal needs the right, too.
+const GUARDED_REMOVALS: &[(&str, &str)] = &[
+    ("adminSecret", "has(object.spec.adminSecret) || !has(oldObject.spec.adminSecret)"),
+    ("backup", "has(object.spec.backup) == has(oldObject.spec.backup)"),
+    ("configuration", "variables.signIn[1 - side]"),
+    ("encryption", "!(field in dyn(oldObject.spec))"),
+    ("pod", "variables.pods[0] == variables.pods[1]"),
+    ("serverObjects", "!(field in dyn(oldObject.spec))"),
+    ("tls", "oldObject.spec.?tls.?secretName"),
+    ("twin", "has(object.spec.twin) || !has(oldObject.spec.twin)"),
+];
+
+/// Those that anybody may remove. That only ends a use of a Secret or an address, and leaves
+/// logins, keys and data as they are.
+const FREE_REMOVALS: &str =
+    "databases geo importFrom logins readOnlyRouting restoreFrom script.job";
+
+/// Keys of `spec.configuration`, or their sections, that let nobody in. A setting that weakens TLS
+/// gives the editor no password, because clients choose what they accept.
+const FREE_SETTINGS: &str = "control. coredump. distributedtransaction. errorlog. extensibility. \
+    language. memory. network.forceencryption network.rpcport network.tls  sqlagent. telemetry. \
+    traceflag.";
 
 /// Parts of a spec that have the same fields as their siblings.
 const ALIKE: [&str; 6] = [
@@ -138,5 +163,33 @@ fn every_text_needs_a_right_or_has_a_reason_not_to() {
             known.iter().any(covers),
             "does spec.{path} name a Secret, an address, an image or a login?"
         );
+    }
+}
+
+#[test]
+fn removing_a_guarded_field_needs_the_right_or_has_a_reason_not_to() {
+    let policies = include_str!("../../deploy/policies/policies.yaml");
+    for (field, words) in GUARDED_REMOVALS {
+        assert!(policies.contains(words), "no policy notices that {field} is gone");
+    }
+    let judged = GUARDED_REMOVALS.iter().map(|(field, _)| *field).chain(FREE_REMOVALS.split(' '));
+    let judged: Vec<_> = judged.collect();
+    // The schema requires the image.
+    for (field, _) in GUARDED.iter().filter(|(field, _)| *field != "image") {
+        assert!(
+            judged.iter().any(|it| field.starts_with(it)),
+            "what does removing spec.{field} do?"
+        );
+    }
+}
+
+#[test]
+fn every_setting_needs_a_right_or_has_a_reason_not_to() {
+    let policies = include_str!("../../deploy/policies/policies.yaml");
+    let (_, rest) = policies.split_once("line.matches('^(?i)network[.](").unwrap();
+    let guarded = rest.split_once(')').unwrap().0.split('|').map(|it| format!("network.{it}"));
+    let known: Vec<_> = guarded.chain(FREE_SETTINGS.split(' ').map(String::from)).collect();
+    for key in quorate::decide::rollout::configuration::known_keys() {
+        assert!(known.iter().any(|it| key.starts_with(it)), "does {key} decide who gets in?");
     }
 }

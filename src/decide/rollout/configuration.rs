@@ -16,6 +16,11 @@ enum Values {
     Any,
 }
 
+/// The keys of [`SETTINGS`].
+pub fn known_keys() -> impl Iterator<Item = &'static str> {
+    SETTINGS.iter().map(|(key, _)| *key)
+}
+
 /// The settings that a spec may have (SQL Server docs, "Configure SQL Server on Linux with the
 /// mssql-conf tool"; section `control` is from the performance best practices for Linux). `*`
 /// stands for any ending.

@@ -1,6 +1,6 @@
 //! Rolls new pod settings out (docs/design/updates.md). Start at [`update`].
 
-pub(super) mod configuration;
+pub mod configuration;
 pub(super) mod image;
 pub mod outdated;
 pub(super) mod precheck;
