@@ -7,7 +7,7 @@ use crate::{
     model::{DatabaseName, ReplicaName},
     sql::{Batch, Error, probe},
 };
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 /// How often secondaries are asked while there is much room. They mostly fill like their primary,
 /// and it may cost a login.
@@ -18,7 +18,7 @@ type Fullest = Option<(ReplicaName, Volume)>;
 #[derive(Default)]
 pub struct FreeSpace {
     primary: Background<Result<Fullest, String>>,
-    secondaries: Background<Fullest>,
+    secondaries: Background<BTreeMap<ReplicaName, Volume>>,
 }
 
 impl FreeSpace {
@@ -26,24 +26,19 @@ impl FreeSpace {
     pub async fn ask(&mut self, instances: &Instances, primary: &ReplicaName) -> Option<String> {
         self.primary.ask(SELDOM, || of_primary(instances.clone(), primary.clone())).await;
         let is_short = self.fullest().is_some_and(|(_, volume)| volume.free < volume.size / 5);
+        let known = self.secondaries.get().cloned().unwrap_or_default();
         self.secondaries
             .ask(if is_short { SELDOM } else { SECONDARIES }, || {
-                of_secondaries(instances.clone(), primary.clone())
+                of_secondaries(instances.clone(), primary.clone(), known)
             })
             .await;
         self.primary.get()?.clone().err()
     }
 
     pub fn fullest(&self) -> Fullest {
-        fullest(
-            self.primary
-                .get()
-                .into_iter()
-                .flatten()
-                .chain(self.secondaries.get())
-                .flatten()
-                .cloned(),
-        )
+        let primary = self.primary.get().into_iter().flatten().flatten().cloned();
+        let secondaries = self.secondaries.get().cloned().unwrap_or_default();
+        fullest(primary.chain(secondaries))
     }
 }
 
@@ -62,12 +57,18 @@ async fn of_primary(instances: Instances, primary: ReplicaName) -> Option<Result
     }
 }
 
-async fn of_secondaries(instances: Instances, primary: ReplicaName) -> Option<Fullest> {
-    let mut volumes = Vec::new();
+/// One that does not answer keeps its last value, because a full volume may be why.
+async fn of_secondaries(
+    instances: Instances,
+    primary: ReplicaName,
+    known: BTreeMap<ReplicaName, Volume>,
+) -> Option<BTreeMap<ReplicaName, Volume>> {
+    let mut volumes = BTreeMap::new();
     for replica in instances.group.replicas.keys().filter(|replica| **replica != primary) {
-        volumes.extend(read(&instances, replica, None).await.unwrap_or_default());
+        let last = || known.get(replica).map(|volume| (replica.clone(), *volume));
+        volumes.extend(read(&instances, replica, None).await.unwrap_or_else(|_| last()));
     }
-    Some(fullest(volumes))
+    Some(volumes)
 }
 
 /// A database that cannot be opened may cause a refusal. The volume of `master` is read then.
