@@ -61,6 +61,10 @@ spec:
       name: Recoverable
       priority: 1
       type: string
+    - jsonPath: .status.role
+      name: Role
+      priority: 1
+      type: string
     - jsonPath: .status.twin.role
       name: Twin
       priority: 1
@@ -3313,6 +3317,12 @@ spec:
                     - Ignore
                     - Synchronize
                     type: string
+                  reinstate:
+                    description: |-
+                      Makes a group of role Retired or Clone production, so that its Agent jobs run. Copy
+                      `status.election.role.since`; any other value has no effect.
+                    format: int64
+                    type: integer
                   scripts:
                     description: |-
                       Repeatable T-SQL for linked servers, Database Mail and the like. Each script runs as
@@ -5086,7 +5096,9 @@ spec:
                     description: Edition of the configuration-only replica, if there is one.
                     type: string
                   deletionPolicy:
-                    description: Whether volumes are deleted together with the `AvailabilityGroup`.
+                    description: |-
+                      What deleting the `AvailabilityGroup` would do to its volumes, as their claims show: Delete,
+                      Retain, or Unknown (see condition `VolumesIntact`).
                     type: string
                   edition:
                     description: Edition of the data replicas.
@@ -5160,6 +5172,9 @@ spec:
                       type: integer
                     description: "Deprecated: `leftBehind` in format 1."
                     type: object
+                  awaitedTail:
+                    description: UID of the object whose import has waited for a tail-log backup.
+                    type: string
                   bootstrapping:
                     description: True until the first election settles.
                     type: boolean
@@ -5231,6 +5246,9 @@ spec:
                           type: object
                         description: The databases, until every replica has joined or dropped its copies.
                         type: object
+                      givenUp:
+                        description: Set if the twin took the lead first, so that no writer was let in.
+                        type: boolean
                       line:
                         description: The backup line that was read.
                         type: string
@@ -5361,6 +5379,27 @@ spec:
                   request:
                     description: UID of the `Failover` that started the election.
                     type: string
+                  role:
+                    description: The role of the group as it was recorded last.
+                    properties:
+                      name:
+                        description: Production, Importing, Stage, Follower, Retired or Clone.
+                        enum:
+                        - Production
+                        - Importing
+                        - Stage
+                        - Follower
+                        - Retired
+                        - Clone
+                        type: string
+                      since:
+                        description: When the group got it, in Unix seconds.
+                        format: int64
+                        type: integer
+                    required:
+                    - name
+                    - since
+                    type: object
                   startsEndpointFirst:
                     description: |-
                       Whether the candidate's mirroring endpoint is started before FAILOVER, because SQL Server
@@ -5748,6 +5787,16 @@ spec:
                 required:
                 - at
                 type: object
+              role:
+                description: What the group is to its users. Agent jobs run only in Production.
+                enum:
+                - Production
+                - Importing
+                - Stage
+                - Follower
+                - Retired
+                - Clone
+                type: string
               sequenceNumber:
                 description: Sequence number of the primary, `major:minor`.
                 type: string
@@ -5907,8 +5956,8 @@ spec:
                     type: object
                   switched:
                     description: >-
-                      Whether users were switched to the new version. The stage's backups start only
-                      then.
+                      Whether users were switched to the new version. Backups and jobs of the stage
+                      start then.
                     type: boolean
                   uid:
                     description: UID of the `RollingUpgrade`.

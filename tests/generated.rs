@@ -75,6 +75,7 @@ fn the_words_of_a_status_are_in_the_documentation() {
     let rows = [
         "| Field | Values |\n|---|---|\n".into(),
         row::<ConditionType>("conditions[].type"),
+        row::<quorate::model::GroupRole>("role"),
         row::<Mode>("replicas[].mode"),
         row::<FailoverMode>("effective.failoverMode"),
         row::<SecondaryConnections>("effective.secondaryConnections"),
@@ -82,6 +83,31 @@ fn the_words_of_a_status_are_in_the_documentation() {
         row::<Approval>("approvals[].step"),
     ];
     table("docs/design/product.md", "the enums of src/model and src/decide", &rows.concat());
+}
+
+#[test]
+fn the_tables_of_roles_are_in_the_documentation() {
+    use quorate::{decide::role::CHANGES, model::GroupRole};
+    use strum::VariantArray as _;
+    let mut may = "| Role | Runs jobs | Records logins and jobs | Takes backups | Disposable |\n\
+                   |---|---|---|---|---|\n"
+        .to_string();
+    for role in GroupRole::VARIANTS {
+        let it = role.permissions();
+        let cells = [it.runs_jobs, it.records_objects, it.takes_backups, it.is_disposable];
+        may += &format!(
+            "| `{role}` | {} |\n",
+            cells.map(|may| if may { "yes" } else { "no" }).join(" | ")
+        );
+    }
+    table("docs/design/roles.md", "src/model/group_role.rs", &may);
+    let mut changes = "| From | To | Because |\n|---|---|---|\n".to_string();
+    for (cause, from, to) in CHANGES {
+        let names: Vec<_> = from.iter().map(ToString::to_string).collect();
+        let from = if from == GroupRole::VARIANTS { "any".into() } else { names.join(", ") };
+        changes += &format!("| {from} | {to} | {cause} |\n");
+    }
+    table("docs/design/roles.md", "src/decide/role.rs", &changes);
 }
 
 #[test]

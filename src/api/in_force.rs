@@ -1,7 +1,10 @@
 //! The settings that are in force while a spec is invalid: each part with an error is taken from
 //! the last valid spec.
 
-use super::{AvailabilityGroup, FieldErrors, parse, parse::parse_leniently, size};
+use super::{
+    AvailabilityGroup, FieldErrors, parse, parse::parse_leniently, size,
+    v1alpha1::pods::DeletionPolicy,
+};
 use crate::model::Group;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
@@ -52,6 +55,20 @@ pub struct InForce {
 /// Reads a group whose spec may be invalid. `last_valid` is an earlier [`InForce::spec`]; the
 /// default is in the status.
 pub fn in_force(
+    object: &AvailabilityGroup,
+    last_valid: Option<&str>,
+    prepare_image: &str,
+) -> InForce {
+    let mut found = with_valid_parts(object, last_valid, prepare_image);
+    // An error in another field must not keep a Delete that the user has taken back.
+    if let Some(group) = &mut found.group {
+        group.pods.delete_volumes =
+            object.spec.storage.deletion_policy == Some(DeletionPolicy::Delete);
+    }
+    found
+}
+
+fn with_valid_parts(
     object: &AvailabilityGroup,
     last_valid: Option<&str>,
     prepare_image: &str,

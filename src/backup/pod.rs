@@ -6,7 +6,10 @@ use crate::{
     decide::backup::due::{BackupHistory, Primary},
     model::{
         DatabaseName,
-        backup::{BackupFault, PodOrder, Problem, SAS_TOKEN, STORE_FOLDER, SqlAddress, Store},
+        backup::{
+            BackupFault, OWN_STORE_FOLDER, PodOrder, Problem, SAS_TOKEN, STORE_FOLDER, SqlAddress,
+            Store,
+        },
     },
     sql::{
         Answer, Dial, Secret, Servers, Target,
@@ -52,6 +55,8 @@ pub struct World {
 
 pub(super) struct BackupPod {
     pub order: PodOrder,
+    /// Where the Secret of the store is mounted.
+    store_folder: &'static str,
     pub world: World,
     /// A sentence about each database that this pod has dropped.
     pub dropped: Mutex<Vec<String>>,
@@ -65,9 +70,16 @@ impl BackupPod {
             servers: Servers::new(world.dialer.clone()).closing_after_errors(),
             bucket: Mutex::default(),
             dropped: Mutex::default(),
+            store_folder: STORE_FOLDER,
             order,
             world,
         }
+    }
+
+    /// The same pod, for the store of `spec.backup` during an import.
+    pub fn for_own_store(&self, store: Store) -> Self {
+        let order = PodOrder { store, ..self.order.clone() };
+        Self { store_folder: OWN_STORE_FOLDER, ..Self::new(order, self.world.clone()) }
     }
 
     pub fn say(&self, line: impl AsRef<str>) {
@@ -75,8 +87,9 @@ impl BackupPod {
     }
 
     fn access(&self) -> Result<StoreCredentials, BackupError> {
-        let file =
-            |key: &str| (self.world.read)(&format!("{STORE_FOLDER}/{key}")).unwrap_or_default();
+        let file = |key: &str| {
+            (self.world.read)(&format!("{}/{key}", self.store_folder)).unwrap_or_default()
+        };
         let Store { provider, secret, .. } = &self.order.store;
         StoreCredentials::read(*provider, file).map_err(|why| {
             BackupError::new(BackupFault::StoreRefused, format!("Secret {secret} {why}"))
@@ -187,8 +200,12 @@ impl BackupPod {
         for (name, database) in databases.iter_mut().filter(|(_, database)| database.has_containers)
         {
             // The backup of a database that cannot be entered fails, and says why.
-            database.bytes =
-                self.ask(at, &probe::size(name), probe::read_size).await.unwrap_or(database.bytes);
+            match self.ask(at, &probe::size(name), probe::read_size).await {
+                Ok(bytes) => database.bytes = bytes,
+                Err(error) => {
+                    self.say(format!("the size of {name} is estimated: {}", error.message))
+                }
+            }
         }
         Ok(databases)
     }

@@ -48,7 +48,7 @@ pub async fn hibernate(
         return Err(format!("nothing was changed: {name} has a twin. To fix: remove spec.twin"));
     }
     change(&session, &group, json!({ "hibernate": hibernate })).await?;
-    let what = if hibernate { "stop, and their volumes are kept" } else { "start" };
+    let what = if hibernate { "stop, unless that would lose data" } else { "start" };
     let when = if group.spec.paused == Some(true) { "once it is resumed, " } else { "" };
     Ok(format!(
         "{when}the pods of {name} {what}. For progress: kubectl quorate status {name} -n {}",

@@ -253,7 +253,9 @@ impl From<Result<(), k8s::Error>> for Ended {
         let outcome = match &answer {
             Ok(()) => Outcome::Done,
             Err(k8s::Error::Retry(_) | k8s::Error::NotLeader) => Outcome::NotSent,
-            Err(k8s::Error::Refused(_) | k8s::Error::NameTaken(_)) => Outcome::Refused,
+            Err(
+                k8s::Error::Refused(_) | k8s::Error::NameTaken(_) | k8s::Error::StorageChanged(_),
+            ) => Outcome::Refused,
             Err(k8s::Error::Lost(_) | k8s::Error::Unreadable(_)) => Outcome::Lost,
         };
         Self { outcome, number: None, why: answer.err().map(|error| error.to_string()) }

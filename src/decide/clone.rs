@@ -17,7 +17,9 @@ use super::{
     proof::{Successor, superseded},
     timing::{POLL, WATCH},
 };
-use crate::model::{DatabaseName, ReplicaName, clone::Cloned, position::Position};
+use crate::model::{
+    DatabaseName, GroupRole, ReplicaName, clone::Cloned, group_role::RoleRecord, position::Position,
+};
 use std::collections::BTreeSet;
 
 /// The instances that have the availability group of another namespace, each with that namespace.
@@ -201,6 +203,7 @@ fn begin(observation: &Observation, from: &str) -> Plan {
     let record = Election {
         epoch,
         cloned: Some(Box::new(cloned)),
+        role: Some(RoleRecord { name: GroupRole::Clone, since: observation.at / 1_000 }),
         ..Election::first(first, observation.at)
     };
     plan.record(record).announce()

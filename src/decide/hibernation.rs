@@ -9,9 +9,8 @@ use super::{
     diagnose::{View, list},
     maintain::routing,
     managed,
-    report::served,
     rollout::outdated,
-    twin,
+    twin, volumes,
 };
 use crate::model::{
     FenceState, ReplicaName,
@@ -45,7 +44,7 @@ pub fn plan(observation: &Observation, awake: impl FnOnce() -> Plan) -> Plan {
         (false, None) => awake(),
         (_, Some(Waking)) => waking(observation, awake),
         (false, Some(_)) => enter(Waking, Reason::Waking, "starting the pods"),
-        (true, None) if !served(observation) || restore::is_new(observation) => awake(),
+        (true, None) if !observation.has_served() || restore::is_new(observation) => awake(),
         (true, None) => match obstacle(observation) {
             Some((reason, why)) => explained(
                 awake(),
@@ -54,6 +53,12 @@ pub fn plan(observation: &Observation, awake: impl FnOnce() -> Plan) -> Plan {
             ),
             None => enter(BlockingWrites, Reason::Hibernating, "blocking writes"),
         },
+        (true, Some(_)) if volumes::holds_pods(observation).is_some() => {
+            enter(Waking, Reason::Waking, "starting the pods again, because a PVC is being deleted")
+        }
+        (true, Some(BackingUp | SecondariesStopped)) if observation.claims.is_none() => {
+            Plan::new(waiting(observation), volumes::UNREAD)
+        }
         (true, Some(BlockingWrites)) => block_writes(observation, awake()),
         (true, Some(BackingUp)) => match without_backup(observation) {
             Some((_, why)) => explained(
@@ -66,8 +71,12 @@ pub fn plan(observation: &Observation, awake: impl FnOnce() -> Plan) -> Plan {
         (true, Some(SecondariesStopped)) => stopping(observation, observation.primary_name())
             .unwrap_or_else(|| enter(AllStopped, Reason::Hibernating, "stopping the primary")),
         (true, Some(AllStopped)) => stopping(observation, None).unwrap_or_else(|| {
-            Plan::new(Reason::Hibernated, "all pods are stopped, and their volumes are kept")
-                .recheck(STOPPED)
+            let message = match observation.claims.is_some() && volumes::risk(observation).is_none()
+            {
+                true => "all pods are stopped, and their volumes are kept",
+                false => "all pods are stopped; see condition VolumesIntact",
+            };
+            Plan::new(Reason::Hibernated, message).recheck(STOPPED)
         }),
     }
 }
@@ -100,6 +109,10 @@ fn explained(plan: Plan, reason: Reason, message: String) -> Plan {
 
 /// Why hibernation cannot begin.
 fn obstacle(observation: &Observation) -> Option<(Reason, String)> {
+    let unread = observation.claims.is_none().then(|| volumes::UNREAD.into());
+    if let Some(why) = volumes::terminating(observation, |_| true).or(unread) {
+        return Some((Reason::HibernationBlocked, why));
+    }
     if twin::is_involved(observation) {
         let why = "without its twin, a leader's log grows until its volume is full. To fix: \
                    remove spec.twin from both groups, or spec.hibernate";

@@ -19,6 +19,7 @@ pub mod plan;
 pub mod proof;
 pub mod reason;
 pub mod report;
+pub mod role;
 pub mod rollout;
 pub mod saved;
 pub mod serving;
@@ -26,6 +27,7 @@ pub mod step;
 pub mod timing;
 pub mod twin;
 pub mod upgrade;
+pub mod volumes;
 
 pub use election::{Election, Part, Phase};
 use failover::{counting, detect, forced, promote, switchover};
@@ -42,7 +44,7 @@ pub fn decide(observation: &Observation) -> Plan {
     if let Some(plan) = migration::leave_untouched(observation) {
         return plan;
     }
-    hibernation::plan(observation, || awake(observation))
+    volumes::guard(observation, hibernation::plan(observation, || awake(observation)))
 }
 
 fn awake(observation: &Observation) -> Plan {

@@ -14,6 +14,7 @@ use super::{
     },
     managed::{self, spec_login},
     observation::Replica,
+    role,
     rollout::update,
     timing::{POLL, WATCH},
     twin,
@@ -77,6 +78,7 @@ pub fn maintain(view: &View<'_>) -> Plan {
     }
     let fence = fence::work(view);
     steps.extend(fence.beside);
+    steps.extend(role::steps(view.observation, &record));
     let first = if record == *view.record { vec![] } else { vec![Step::Record(Box::new(record))] };
     let route =
         if routing::is_routed(view) { vec![] } else { vec![Step::Route(Some(primary.clone()))] };

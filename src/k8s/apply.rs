@@ -15,12 +15,23 @@ use serde_json::{Value, json};
 
 /// Annotation with the hash of what was applied.
 const APPLIED: &str = "quorate.dev/applied";
+const STAMP: &str = "/metadata/annotations/quorate.dev~1applied";
 
 impl Kube {
     /// Applies an object of the group. An object of that name that does not belong to the group is
     /// left alone.
     pub async fn apply(&self, wanted: &Value) -> Result<(), Error> {
+        self.apply_over_edits(wanted, &mut Vec::new()).await
+    }
+
+    /// The same. If that undoes somebody's edit, the object is added to `undone`.
+    pub async fn apply_over_edits(
+        &self,
+        wanted: &Value,
+        undone: &mut Vec<String>,
+    ) -> Result<(), Error> {
         let object = self.of_manifest(wanted);
+        let mut was_edited = false;
         let mut stamped = stamp(wanted);
         if let Some(live) = object.json().await? {
             ours(wanted, &live, &object.what)?;
@@ -33,8 +44,14 @@ impl Kube {
             if contains(&live, &stamped) {
                 return Ok(());
             }
+            was_edited = live.pointer(STAMP) == stamped.pointer(STAMP);
         }
-        object.apply(manager::OBJECTS, &stamped).await
+        object.apply(manager::OBJECTS, &stamped).await?;
+        // What a webhook changes is there again after the write.
+        if was_edited && object.json().await?.is_some_and(|now| contains(&now, &stamped)) {
+            undone.push(object.what);
+        }
+        Ok(())
     }
 
     /// Applies some fields of an existing object, under a field manager of their own.

@@ -20,6 +20,9 @@ pub enum Error {
          another name"
     )]
     NameTaken(String),
+    /// The claims were made for another spec.
+    #[error("{0}")]
+    StorageChanged(String),
     /// The answer of the API server cannot be read.
     #[error("{0}")]
     Unreadable(String),

@@ -14,6 +14,7 @@ pub mod upgrade;
 
 pub use error::Error;
 pub use read::{Data, text};
+pub use sets::is_workload;
 
 use crate::leader::Permits;
 use futures::{StreamExt as _, stream::FuturesUnordered};

@@ -4,32 +4,105 @@ use super::{Error, Kube, manager};
 use crate::model::{group::Claim, quantity};
 use k8s_openapi::{
     api::{apps::v1::StatefulSet, core::v1::PersistentVolumeClaim},
-    apimachinery::pkg::api::resource::Quantity,
+    apimachinery::pkg::{api::resource::Quantity, apis::meta::v1::OwnerReference},
 };
-use kube::ResourceExt;
+use kube::{Api, Resource as _, ResourceExt, api::ListParams, core::PartialObjectMeta};
 use serde_json::json;
 use std::collections::BTreeMap;
 
+type ClaimMeta = PartialObjectMeta<PersistentVolumeClaim>;
+
+/// Whether an owner of a claim is one that the controller of StatefulSets sets.
+pub fn is_workload(owner: &OwnerReference) -> bool {
+    ["StatefulSet", "Pod"].contains(&owner.kind.as_str())
+}
+
 impl Kube {
-    /// Refuses a claim that lacks this label. Another StatefulSet then left it behind under a name
-    /// of this group, and the group's pods would mount its data. A claim that does not exist yet
-    /// will be created and labelled by the group's own StatefulSet.
-    pub async fn claim_is_ours(
+    /// The claims of a namespace with these labels.
+    pub async fn claims(&self, namespace: &str, labels: &str) -> Result<Vec<ClaimMeta>, Error> {
+        let api = Api::<PersistentVolumeClaim>::namespaced(self.client.clone(), namespace);
+        let params = ListParams::default().labels(labels);
+        let what = format!("PVCs of {namespace}");
+        Ok(self.read(Some(namespace), &what, api.list_metadata(&params)).await?.items)
+    }
+
+    pub async fn claim(&self, namespace: &str, name: &str) -> Result<Option<ClaimMeta>, Error> {
+        self.named(namespace, name).metadata().await
+    }
+
+    /// Whether a claim exists. One that lacks this label is refused: another StatefulSet has left
+    /// it behind under a name of this group, and the group's pods would mount its data.
+    pub async fn has_claim(
         &self,
         namespace: &str,
-        claim: &str,
+        name: &str,
         (label, value): (&str, &str),
-    ) -> Result<(), Error> {
-        let claim = self.named::<PersistentVolumeClaim>(namespace, claim);
-        let Some(live) = claim.metadata().await? else { return Ok(()) };
-        let what = claim.what;
+    ) -> Result<bool, Error> {
+        let Some(live) = self.claim(namespace, name).await? else { return Ok(false) };
         match live.labels().get(label).is_some_and(|there| there == value) {
-            true => Ok(()),
+            true => Ok(true),
             false => Err(Error::Refused(format!(
-                "{what} already exists: if its data is meant for this group, label it \
-                 {label}={value}; otherwise delete it or rename the group"
+                "PersistentVolumeClaim {namespace}/{name} already exists: if its data is meant for \
+             this group, label it {label}={value}; otherwise delete it or rename the group"
             ))),
         }
+    }
+
+    /// The names of the claim templates of a StatefulSet. `None`: it does not exist.
+    pub async fn claim_templates(
+        &self,
+        namespace: &str,
+        set: &str,
+    ) -> Result<Option<Vec<String>>, Error> {
+        let live = self.get::<StatefulSet>(namespace, set).await?;
+        let templates = live.and_then(|it| it.spec?.volume_claim_templates);
+        Ok(templates.map(|all| all.iter().map(ResourceExt::name_any).collect()))
+    }
+
+    /// Sets whether a StatefulSet of the group with this UID takes its claims with it. Returns the
+    /// owner that they need for that.
+    pub async fn set_deletion_policy(
+        &self,
+        namespace: &str,
+        set: &str,
+        group: &str,
+        deletes: bool,
+    ) -> Result<Option<OwnerReference>, Error> {
+        let set = self.named::<StatefulSet>(namespace, set);
+        let is_ours = |live: &StatefulSet| {
+            live.metadata.deletion_timestamp.is_none()
+                && live.owner_references().iter().any(|it| it.uid == group)
+        };
+        let Some(live) = set.get().await?.filter(is_ours) else { return Ok(None) };
+        let wanted = if deletes { "Delete" } else { "Retain" };
+        let policy =
+            live.spec.as_ref().and_then(|it| it.persistent_volume_claim_retention_policy.as_ref());
+        if policy.and_then(|it| it.when_deleted.as_deref()) != Some(wanted) {
+            let policy = json!({ "whenDeleted": wanted });
+            set.merge(&json!({ "spec": { "persistentVolumeClaimRetentionPolicy": policy } }))
+                .await?;
+        }
+        Ok(live.owner_ref(&()).filter(|_| deletes))
+    }
+
+    /// Replaces the StatefulSet or pod that owns a claim. Other owners stay.
+    pub async fn set_claim_owner(
+        &self,
+        namespace: &str,
+        name: &str,
+        owner: Option<OwnerReference>,
+    ) -> Result<(), Error> {
+        let Some(live) = self.claim(namespace, name).await? else { return Ok(()) };
+        if live.owner_references().iter().any(is_workload) == owner.is_some() {
+            return Ok(());
+        }
+        let others = live.owner_references().iter().filter(|it| !is_workload(it));
+        let owners: Vec<_> = others.chain(&owner).collect();
+        let metadata =
+            json!({ "resourceVersion": live.resource_version(), "ownerReferences": owners });
+        self.named::<PersistentVolumeClaim>(namespace, name)
+            .merge(&json!({ "metadata": metadata }))
+            .await
     }
 
     /// An annotation of a StatefulSet. `None`: there is no such StatefulSet, or it lacks the

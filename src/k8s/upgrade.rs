@@ -1,14 +1,21 @@
 //! What a staged upgrade reads: the endpoints and the Job of its script. Updates have Jobs, too.
 
-use super::{Data, Error, Kube};
+use super::{Data, Error, Kube, manager};
+use crate::api::RollingUpgrade;
 use k8s_openapi::api::{
     batch::v1::Job,
     core::v1::{ConfigMap, ContainerStateTerminated, Pod, Service, ServicePort},
     discovery::v1::EndpointSlice,
 };
-use kube::{ResourceExt, api::ListParams};
-use serde_json::Value;
+use kube::{
+    ResourceExt,
+    api::{ListParams, Patch, PatchParams},
+};
+use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
+
+/// Finalizer of an upgrade in the middle of its switch.
+pub const SWITCHING: &str = "quorate.dev/switching";
 
 /// Label of EndpointSlices with the name of their Service.
 const SERVICE: &str = "kubernetes.io/service-name";
@@ -51,6 +58,24 @@ pub struct Seconds {
 }
 
 impl Kube {
+    /// Adds or removes [`SWITCHING`], by compare-and-swap. Returns the new object.
+    pub async fn set_finalizer(
+        &self,
+        read: &RollingUpgrade,
+        is_wanted: bool,
+    ) -> Result<RollingUpgrade, Error> {
+        let mut finalizers = read.finalizers().to_vec();
+        finalizers.retain(|it| it != SWITCHING);
+        finalizers.extend(is_wanted.then(|| SWITCHING.into()));
+        let metadata =
+            json!({ "resourceVersion": read.resource_version(), "finalizers": finalizers });
+        let patch = Patch::Merge(json!({ "metadata": metadata }));
+        let params =
+            PatchParams { field_manager: Some(manager::UPGRADE.into()), ..PatchParams::default() };
+        let upgrade = self.of(read);
+        upgrade.write(upgrade.api.patch(&upgrade.name, &params, &patch)).await
+    }
+
     /// The Services with these names in a namespace, with their pods. Those that do not exist are
     /// left out.
     pub async fn services_with_pods(

@@ -23,6 +23,8 @@ pub const LOGIN: &str = "quorate_backup";
 pub const ORDER: &str = "QUORATE_ORDER";
 /// The folder in which a pod finds the Secret of the store.
 pub const STORE_FOLDER: &str = "/store";
+/// The same for the store of `spec.backup`, in an import.
+pub const OWN_STORE_FOLDER: &str = "/own-store";
 /// Keys of that Secret: see [`Provider::keys`]. The last one is optional.
 pub const ACCESS_KEY_ID: &str = "accessKeyId";
 pub const SECRET_ACCESS_KEY: &str = "secretAccessKey";

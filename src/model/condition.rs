@@ -32,6 +32,7 @@ pub enum ConditionType {
     ServerObjectsSynchronized,
     KeysAvailable,
     ReadOnlyRouting,
+    VolumesIntact,
     // Of a request, and of an upgrade.
     Succeeded,
     // Of an upgrade.

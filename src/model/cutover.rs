@@ -39,6 +39,8 @@ pub struct CutoverRecord {
     pub recovered: Option<i64>,
     /// When writers were let in.
     pub opened: Option<i64>,
+    /// Set if the twin took the lead first, so that no writer was let in.
+    pub given_up: Option<bool>,
 }
 
 /// One database of a cutover.

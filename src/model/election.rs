@@ -5,7 +5,7 @@
 //! group unreadable. Empty fields are left out: server-side apply would treat a map that has become
 //! empty as null.
 
-use super::{clone::Cloned, cutover::CutoverRecord, twin::TwinRecord};
+use super::{clone::Cloned, cutover::CutoverRecord, group_role::RoleRecord, twin::TwinRecord};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
@@ -79,6 +79,10 @@ pub struct WrittenElection {
     pub cloned: Option<Box<Cloned>>,
     /// Set if the databases came from an import or a restore.
     pub cutover: Option<Box<CutoverRecord>>,
+    /// UID of the object whose import has waited for a tail-log backup.
+    pub awaited_tail: Option<String>,
+    /// The role of the group as it was recorded last.
+    pub role: Option<RoleRecord>,
     /// Deprecated: `leftBehind` in format 1.
     pub apart: Option<BTreeMap<String, i64>>,
     /// Deprecated: `followers` in format 1, while there is a `previous`.

@@ -1,6 +1,6 @@
 //! `spec.importFrom`, the order of its Job, and what that Job reports (docs/design/import.md).
 
-use super::{DatabaseName, ReplicaName};
+use super::{DatabaseName, ReplicaName, backup::Store};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -22,6 +22,12 @@ pub struct ImportOrder {
     #[schemars(with = "Vec<String>")]
     pub synchronous: Vec<ReplicaName>,
     pub needed: usize,
+    /// A tail-log backup that was stored before this time ends no import.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub not_before: Option<Time>,
+    /// The store of `spec.backup`. An earlier group of this namespace may have newer data there.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub own_store: Option<Store>,
 }
 
 /// How far the import of a database is.

@@ -10,6 +10,7 @@ pub mod cutover;
 pub mod election;
 pub mod format;
 pub mod group;
+pub mod group_role;
 pub mod hibernation;
 pub mod import;
 pub mod line;
@@ -32,6 +33,7 @@ pub mod upgrade;
 pub mod version;
 
 pub use group::{Database, FailoverMode, Group, Login, Management, SecondaryConnections, Writers};
+pub use group_role::GroupRole;
 pub use lsn::Lsn;
 pub use name::{DatabaseName, GroupName, LoginName, ReplicaName};
 pub use replica::{Mode, Role};

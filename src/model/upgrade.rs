@@ -21,8 +21,7 @@ pub struct ActiveUpgrade {
     pub fence: Option<Fence>,
     /// What keeps applications out of a stage before the switch.
     pub stage_fence: Option<StageFence>,
-    /// Whether users were led to the new version. Only a stage with backups, and groups that follow
-    /// a twin, get it.
+    /// Whether users were led to the new version. Production gets it only where it follows a twin.
     #[serde(default)]
     pub switched: bool,
     /// The secondary of this stage whose copies are outside the group, because the script is

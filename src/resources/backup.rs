@@ -4,8 +4,8 @@
 //! and no token for Kubernetes.
 
 use super::{
-    OWN_NAMESPACE, PASSWORD, merged, namespace_variable, node_affinity, node_selector, object,
-    own_secret, read_write_host, replicas_service,
+    OWN_IMAGE, OWN_NAMESPACE, PASSWORD, merged, namespace_variable, node_affinity, node_selector,
+    object, own_secret, read_write_host, replicas_service,
     secrets::password,
     upgrade::stays,
     with,
@@ -17,10 +17,12 @@ use super::{
 use crate::model::{
     Group, Mode, ReplicaName,
     backup::{
-        KEY_FOLDER, LOGIN, METRICS_PORT, ORDER, PodOrder, PodTask, STORE_FOLDER, SqlAddress, Store,
+        KEY_FOLDER, LOGIN, METRICS_PORT, ORDER, OWN_STORE_FOLDER, PodOrder, PodTask, STORE_FOLDER,
+        SqlAddress, Store,
     },
     backup_spec::{Backup, Job, JobKind, login_secret},
     group::PodSettings,
+    import::ImportOrder,
     line::Owner,
     managed::CERTIFICATE_KEYS,
 };
@@ -115,9 +117,10 @@ pub fn job(group: &Group, job: &Job) -> Value {
         spec = with(spec, "activeDeadlineSeconds", json!(LONGEST_DRILL));
     }
     let spec = with(spec, "template", template);
+    let annotations = json!({ ID: job.id, OWN_IMAGE: group.pods.prepare_image });
     merged(
         unwanted_job(group, job.kind),
-        json!({ "metadata": { "annotations": { ID: job.id } }, "spec": spec }),
+        json!({ "metadata": { "annotations": annotations }, "spec": spec }),
     )
 }
 
@@ -211,6 +214,11 @@ fn template(group: &Group, component: &str, store: &Store, task: &PodTask) -> Va
         passwords,
         secret_volume("authorities", &access_name(group), &["ca.crt"]),
     ];
+    if let PodTask::Import(ImportOrder { own_store: Some(own), .. }) = task {
+        let secret = json!({ "secretName": own.secret, "defaultMode": 288, "optional": true });
+        mounts.push(mount("own-store", OWN_STORE_FOLDER));
+        volumes.push(json!({ "name": "own-store", "secret": secret }));
+    }
     // Only a drill gets private keys.
     let (certificates, keys) = match task {
         PodTask::Stream(_) | PodTask::Once { .. } => {

@@ -1,7 +1,7 @@
 //! Names and labels of the group's objects. Four more names are methods of
 //! [`crate::model::GroupName`].
 
-use crate::model::Group;
+use crate::model::{Group, backup_spec::login_secret};
 use serde_json::{Map, Value, json};
 
 /// Label with the group's name, on all of its objects.
@@ -19,6 +19,9 @@ pub const MODE: &str = "quorate.dev/mode";
 pub const REVISION: &str = "quorate.dev/revision";
 /// Annotation of StatefulSets with the settings that all pods had before an update, as JSON.
 pub const FORMER: &str = "quorate.dev/old-settings";
+/// Annotation of pods and Jobs with Quorate's image as it was asked for. A webhook may rewrite the
+/// image itself.
+pub const OWN_IMAGE: &str = "quorate.dev/image";
 /// Condition type of the operator's readiness gate.
 pub const GATE: &str = "quorate.dev/ready";
 /// Label of StatefulSet pods with their own name.
@@ -67,6 +70,11 @@ pub fn operator_secret_name(group: &str) -> String {
     format!("{group}-operator")
 }
 
+/// Secret with the last values of that one.
+pub fn operator_history_name(group: &Group) -> String {
+    format!("{}-operator-history", group.name)
+}
+
 /// Secret with the key of the group's CA.
 pub fn authority_secret_name(group: &Group) -> String {
     format!("{}-ca-key", group.name)
@@ -105,4 +113,18 @@ pub fn twin_service(group: &Group) -> String {
 /// Secret with the card of the group of this name.
 pub fn card_name(group: &str) -> String {
     format!("{group}-card")
+}
+
+/// The Secrets that Quorate may have generated, and that stay as long as the volumes do.
+pub fn generated_secrets(group: &Group) -> [String; 8] {
+    [
+        operator_secret_name(group.name.as_str()),
+        operator_history_name(group),
+        group.name.admin_secret(),
+        authority_secret_name(group),
+        group.name.tls_secret(),
+        tls_history_name(group),
+        certificates_name(group),
+        login_secret(&group.name),
+    ]
 }

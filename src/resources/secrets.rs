@@ -1,7 +1,9 @@
 //! Secrets that the operator generates. They belong to the volumes: they stay when the group is
 //! deleted, unless its volumes are deleted, too.
 
-use super::{PASSWORD, card_name, object, operator_secret_name, with};
+use super::{
+    HISTORY, PASSWORD, card_name, object, operator_history_name, operator_secret_name, with,
+};
 use crate::model::{
     Group,
     twin::{CARD, Card},
@@ -38,6 +40,12 @@ pub fn operator_secret(group: &Group, random: [[u8; 24]; 3]) -> Value {
     let secret = own_secret(group, &operator_secret_name(group.name.as_str()));
     let [look, act, admin] = random.map(|random| password(&random));
     with(secret, "stringData", json!({ "look": look, "act": act, "admin": admin }))
+}
+
+/// Secret with the last values of [`operator_secret`], which an instance may still have.
+pub fn operator_history(group: &Group, history: &str) -> Value {
+    let data = json!({ HISTORY: ByteString(history.into()) });
+    with(own_secret(group, &operator_history_name(group)), "data", data)
 }
 
 /// Secret with the card of the group. It is public text, and a Secret because its content decides

@@ -1,7 +1,7 @@
 //! StatefulSets and the disruption budget.
 
 use super::{
-    CONTAINER, FORMER, GATE, GROUP, MODE, REVISION, labels, manifest, merged, object,
+    CONTAINER, FORMER, GATE, GROUP, MODE, OWN_IMAGE, REVISION, labels, manifest, merged, object,
     replicas_service, revision, server_secret_name, unless_empty, with,
 };
 use crate::model::{
@@ -191,7 +191,8 @@ fn template(group: &Group, mode: Mode, settings: &PodSettings) -> Value {
     let mut labels = labels(group);
     labels.insert(MODE.into(), json!(mode_label(mode)));
     labels.insert(REVISION.into(), json!(revision(&group.pods, mode)));
-    let annotations = merged(json!({ ISTIO.0: ISTIO.1 }), json!(group.pods.annotations));
+    let own = json!({ ISTIO.0: ISTIO.1, OWN_IMAGE: group.pods.prepare_image });
+    let annotations = merged(own, json!(group.pods.annotations));
     let metadata = json!({ "labels": labels, "annotations": annotations });
     let mut containers = vec![server(group, mode, settings)];
     containers.extend(settings.items("sidecars").map(sidecar));

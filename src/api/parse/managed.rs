@@ -66,6 +66,7 @@ pub(super) fn managed(validator: &mut Validator, spec: &AvailabilityGroupSpec) -
         certificates,
         backup_certificate,
         routing: routing(validator, spec),
+        reinstate: objects.and_then(|it| it.reinstate),
     }
 }
 

@@ -46,6 +46,7 @@ use std::collections::BTreeMap;
     printcolumn(name = "Version", type_ = "string", json_path = ".status.version", priority = 1),
     printcolumn(name = "Updated", type_ = "string", json_path = ".status.update.updated", priority = 1),
     printcolumn(name = "Recoverable", type_ = "string", json_path = ".status.conditions[?(@.type=='Recoverable')].reason", priority = 1),
+    printcolumn(name = "Role", type_ = "string", json_path = ".status.role", priority = 1),
     printcolumn(name = "Twin", type_ = "string", json_path = ".status.twin.role", priority = 1),
     printcolumn(name = "Image", type_ = "string", json_path = ".spec.image", priority = 1),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),

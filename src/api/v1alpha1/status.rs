@@ -5,7 +5,7 @@ use super::{
     twin::TwinStatus,
 };
 use crate::model::{
-    FenceState, Slot,
+    FenceState, GroupRole, Slot,
     election::WrittenElection as Election,
     format::Format,
     hibernation::Hibernation,
@@ -32,6 +32,8 @@ pub struct AvailabilityGroupStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
+    /// What the group is to its users. Agent jobs run only in Production.
+    pub role: Option<GroupRole>,
     /// The primary that serves clients.
     pub primary: Option<String>,
     /// Synchronized secondaries out of the desired synchronous secondaries: `2/2`.
@@ -106,7 +108,7 @@ pub struct Upgrade {
     pub fence: Option<FenceStatus>,
     /// Logon triggers that block applications from the stage before the switch.
     pub stage_fence: Option<StageFenceStatus>,
-    /// Whether users were switched to the new version. The stage's backups start only then.
+    /// Whether users were switched to the new version. Backups and jobs of the stage start then.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub switched: bool,
     /// The stage replica that is detached for rehearsal.
@@ -229,7 +231,8 @@ pub struct Effective {
     /// Memory limit of SQL Server (`MSSQL_MEMORY_LIMIT_MB`) in MiB, by mode.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub memory_limit_mib: BTreeMap<String, i64>,
-    /// Whether volumes are deleted together with the `AvailabilityGroup`.
+    /// What deleting the `AvailabilityGroup` would do to its volumes, as their claims show: Delete,
+    /// Retain, or Unknown (see condition `VolumesIntact`).
     pub deletion_policy: String,
 }
 

@@ -1,6 +1,7 @@
 //! The Job of `spec.importFrom`. It restores another server's backups on every instance as they
 //! arrive, and ends when the operator can cut over (docs/design/import.md).
 
+mod earlier;
 mod files;
 mod follow;
 mod next;
@@ -46,6 +47,7 @@ pub(super) async fn run(pod: &BackupPod, order: &ImportOrder) -> Result<JobOutco
         biased;
         (error, ..) = select_all(followers) => Err(error),
         done = Box::pin(completion(import)) => Ok(JobOutcome::Done(done)),
+        never = Box::pin(earlier::read(import)) => match never {},
         never = Box::pin(scan::keep_listing(import)) => match never {},
         never = Box::pin(scan::keep_looking_ahead(import)) => match never {},
         never = Box::pin(scan::keep_reading(import)) => match never {},
@@ -95,7 +97,7 @@ fn result(import: &Import<'_>) -> Option<(JobResult, bool)> {
     };
     let mut is_one_late = false;
     for name in &order.databases {
-        let last = report::last_backup(state, name, order.cutover).ok()??;
+        let last = report::last_backup(state, name, order).ok()??;
         let end = state.furthest(name)?;
         let (complete, others): (Vec<_>, Vec<_>) = state.copies(name).partition(|(_, copy)| {
             matches!(copy.activity, Activity::Idle)

@@ -59,6 +59,9 @@ fn choose(
         if !state.knows_all(name) {
             return Ok(vec![]);
         }
+        if state.furthest(name).is_some_and(|furthest| !backups.is_source_of(furthest)) {
+            return Err(backups.why_not_source());
+        }
         return match backups.ambiguity().filter(|_| state.furthest(name).is_none()) {
             Some(problem) => Err(problem),
             None => unless_refused(backups.for_new_copy()?.sets),

@@ -1,6 +1,9 @@
 //! What an import tells the operator about a database, and whether that database is complete.
 
-use super::state::{Activity, Import, ImportState};
+use super::{
+    earlier,
+    state::{Activity, Import, ImportState},
+};
 use crate::{
     backup::error::BackupError,
     decide::backup::sets::defect,
@@ -8,7 +11,7 @@ use crate::{
         DatabaseName,
         backup::{BackupFault, BackupKind, BackupReport, HEARTBEAT, ImportReport, Problem},
         backup_set::BackupSet,
-        import::{CutoverMode, ImportStatus},
+        import::{CutoverMode, ImportOrder, ImportStatus},
     },
     sql::backup::{reports, url::url},
 };
@@ -24,8 +27,9 @@ const PAUSE: Duration = Duration::from_secs(1);
 pub(super) fn last_backup<'a>(
     state: &'a ImportState,
     name: &DatabaseName,
-    cutover: CutoverMode,
+    order: &ImportOrder,
 ) -> Result<Option<&'a BackupSet>, Problem> {
+    let cutover = order.cutover;
     let Some(point) = state.furthest(name).filter(|_| state.knows_all(name)) else {
         return Ok(None);
     };
@@ -51,8 +55,8 @@ pub(super) fn last_backup<'a>(
     {
         return Err(problem);
     }
-    Ok((is_proven || cutover == CutoverMode::Now && backups.beyond(point).is_none())
-        .then_some(last))
+    let is_last = is_proven || cutover == CutoverMode::Now && backups.beyond(point).is_none();
+    Ok((is_last && earlier::allows(state, order, last)?).then_some(last))
 }
 
 fn waiting_for(why: String) -> Problem {
@@ -75,7 +79,7 @@ fn problem(import: &Import<'_>, state: &ImportState, name: &DatabaseName) -> Opt
         _ => None,
     });
     let Some((replica, Problem { cause, message })) = failed else {
-        return last_backup(state, name, import.order.cutover).err();
+        return last_backup(state, name, import.order).err().or_else(|| earlier::unreadable(state));
     };
     // What is missing may be in a file that cannot be read.
     let unreadable =
@@ -112,7 +116,7 @@ fn progress(
         Activity::Unreachable(why) => Some(format!("waiting for {replica} ({why:.150})")),
         _ => None,
     }));
-    if matches!(last_backup(state, name, import.order.cutover), Ok(Some(_))) {
+    if matches!(last_backup(state, name, import.order), Ok(Some(_))) {
         parts.push(format!(
             "the cutover begins when {} synchronous replicas have all databases",
             import.order.needed

@@ -42,6 +42,8 @@ pub(super) struct ImportState {
     pub escapes: bool,
     pub listing_error: Option<BackupError>,
     pub reading_error: Option<BackupError>,
+    /// The last line of `spec.backup` that an earlier group has begun, and when. `None`: not read.
+    pub earlier_line: Option<Result<Option<(String, Timestamp)>, BackupError>>,
     /// By database and replica.
     pub copies: BTreeMap<DatabaseName, BTreeMap<String, CopyState>>,
 }

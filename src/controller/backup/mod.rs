@@ -23,7 +23,10 @@ use crate::{
         backup::{BackupFault, BackupReport, JobOutcome, Problem, Store},
         backup_spec::JobKind,
     },
-    resources::backup::{BACKUP, COMPONENT, ID, STREAM, job_name},
+    resources::{
+        OWN_IMAGE,
+        backup::{BACKUP, COMPONENT, ID, STREAM, job_name},
+    },
     sql::probe,
 };
 use std::{
@@ -246,7 +249,12 @@ async fn read(
     for kind in kinds {
         let answer = kube.annotated_job(&group.namespace, &job_name(group, kind), &group.uid).await;
         let found = |(view, mut annotations): (_, BTreeMap<_, _>)| {
-            Some((annotations.remove(ID).unwrap_or_default(), state(view)?))
+            let state = state(view)?;
+            // Without its ID it is replaced, and gets the image that this operator names.
+            let waits = matches!(&state, JobState::Runs(why) if !why.is_empty());
+            let is_outdated =
+                waits && annotations.get(OWN_IMAGE) != Some(&group.pods.prepare_image);
+            Some((annotations.remove(ID).filter(|_| !is_outdated).unwrap_or_default(), state))
         };
         jobs.push((kind, answer.map(found)));
     }

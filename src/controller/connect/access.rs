@@ -3,6 +3,7 @@
 
 use super::{
     instances::Access,
+    passwords::{self, OwnPasswords},
     tls::{self, BEGIN, CA, CHAIN, KEY},
     trust::{KnownCertificate, Trust},
 };
@@ -13,6 +14,7 @@ use crate::{
     resources,
     sql::{Secret, password_on, statement::name::in_version},
 };
+use futures::future::try_join;
 use jiff::Timestamp;
 use std::{collections::BTreeMap, time::Duration};
 
@@ -182,13 +184,13 @@ pub async fn read(kube: &Kube, group: &Group, known: Option<&Access>, wall: Time
     let operator = resources::operator_secret_name(group.name.as_str());
     let ours = read.secret(kube, group, &operator, &["look", "act"], None).await;
     let earlier = match known {
-        Some(known) => Ok(known.trust.clone()),
-        None => remembered(kube, group)
+        Some(known) => Ok((known.trust.clone(), known.all_own().cloned().collect())),
+        None => try_join(remembered(kube, group), passwords::read(kube, group))
             .await
             .map_err(|error| error.to_string())
             .inspect_err(|why| read.wrong.push(why.clone())),
     };
-    let ((ours, ours_at), earlier) = match (ours, earlier) {
+    let ((ours, ours_at), (earlier, known_passwords)) = match (ours, earlier) {
         (Ok(ours), Ok(earlier)) => (ours, earlier),
         (Err(why), _) | (_, Err(why)) => return Read { unusable: Some(why), ..read },
     };
@@ -224,13 +226,12 @@ pub async fn read(kube: &Kube, group: &Group, known: Option<&Access>, wall: Time
     if let (Some(authorities), Some(look), Some(act)) =
         (trust.present(), password(&ours, "look"), password(&ours, "act"))
     {
-        let admin = password(&ours, "admin");
+        let own = OwnPasswords { look, act, admin: password(&ours, "admin") };
         read.access = Some(Access {
             authorities,
             trust,
-            look,
-            act,
-            admin,
+            earlier: passwords::before(&own, known_passwords),
+            own,
             sa,
             logins,
             version,
@@ -263,20 +264,21 @@ async fn remembered(kube: &Kube, group: &Group) -> Result<Trust, Error> {
 }
 
 /// Publishes for clients which authorities signed the certificates that the pods serve. Also stores
-/// the earlier certificates of the servers for other operators.
+/// the last passwords and certificates for other operators.
 pub async fn publish(
     kube: &Kube,
     group: &Group,
     access: &Access,
     pods: &WatchedPods,
 ) -> Result<(), Error> {
+    passwords::store(kube, group, access.all_own()).await?;
     let trust = &access.trust;
     let history = serde_json::to_string(trust).unwrap_or_default();
     kube.apply(&resources::tls_history(group, &history)).await?;
     if group.pods.tls_secret.is_none() {
         kube.apply(&resources::published_authority(group, &trust.authorities(pods))).await?;
     }
-    if let Some(secret) = access.admin.as_ref().filter(|_| group.backups.is_asked_for()) {
+    if let Some(secret) = access.own.admin.as_ref().filter(|_| group.backups.is_asked_for()) {
         let admin =
             |replica: &ReplicaName| password_on(replica.as_str(), secret).reveal().to_string();
         kube.apply(&resources::backup::access(group, &trust.authorities(pods), admin)).await?;

@@ -1,6 +1,6 @@
 //! The instances of one group: which login the operator uses where, and batches with deadlines.
 
-use super::trust::Trust;
+use super::{passwords::OwnPasswords, trust::Trust};
 use crate::{
     model::{DatabaseName, Group, LoginName, ReplicaName, service::SQL_PORT},
     sql::{
@@ -26,13 +26,9 @@ pub const PROBE_LIMIT: Duration = Duration::from_secs(10);
 pub struct Access {
     /// PEM bundle of the authorities that sign server certificates of this group.
     pub authorities: Arc<[u8]>,
-    /// The secret from which the passwords of `quorate_look` are derived, see [`password_on`].
-    pub look: Secret,
-    /// The same for `quorate_act`.
-    pub act: Secret,
-    /// The same for `quorate_admin`. `None`: the Secret has format 1, and the operator has not
-    /// added it yet.
-    pub admin: Option<Secret>,
+    pub own: OwnPasswords,
+    /// What the operator's Secret held before, the newest first.
+    pub earlier: Vec<OwnPasswords>,
     /// Password of `sa`. `None`: its Secret cannot be read.
     pub sa: Option<Secret>,
     /// The certificates that the instances may present, and the authorities that signed them.
@@ -58,20 +54,23 @@ impl Access {
         has_format_1: bool,
     ) -> Vec<(&'static str, Secret)> {
         let derived = |secret| (login.name(), password_on(replica.as_str(), secret));
-        let secret = match login {
-            RunAs::Look => &self.look,
-            RunAs::Act => &self.act,
-            RunAs::Admin => {
-                return self
-                    .admin
-                    .iter()
-                    .map(derived)
-                    .chain(self.sa.clone().map(|sa| (name::SA, sa)))
-                    .collect();
-            }
-        };
-        let shared = has_format_1.then(|| (login.name(), secret.clone()));
-        shared.into_iter().chain([derived(secret)]).collect()
+        let secrets = self.all_own().filter_map(|own| match login {
+            RunAs::Look => Some(&own.look),
+            RunAs::Act => Some(&own.act),
+            RunAs::Admin => own.admin.as_ref(),
+        });
+        let is_admin = login == RunAs::Admin;
+        let shared = secrets
+            .clone()
+            .filter(|_| has_format_1 && !is_admin)
+            .map(|it| (login.name(), it.clone()));
+        let sa = self.sa.clone().filter(|_| is_admin).map(|sa| (name::SA, sa));
+        shared.chain(secrets.map(derived)).chain(sa).collect()
+    }
+
+    /// The present passwords, and then the earlier ones.
+    pub fn all_own(&self) -> impl Iterator<Item = &OwnPasswords> + Clone {
+        [&self.own].into_iter().chain(&self.earlier)
     }
 }
 
@@ -144,8 +143,10 @@ impl Instances {
         database: &DatabaseName,
     ) -> Result<bool, Error> {
         let access = self.access()?;
-        let password =
-            password_on(replica.as_str(), &self.credentials.get(replica).unwrap_or(access).look);
+        let password = password_on(
+            replica.as_str(),
+            &self.credentials.get(replica).unwrap_or(access).own.look,
+        );
         let target = self.target(access, replica, (name::LOOK, &password), Some(database), PROGRAM);
         self.servers.redirects(&target, PROBE_LIMIT).await
     }

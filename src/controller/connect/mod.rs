@@ -6,6 +6,7 @@ pub mod diagnostics;
 pub mod free_space;
 pub mod instances;
 pub mod logs;
+pub mod passwords;
 pub mod probes;
 pub mod queries;
 pub mod tls;

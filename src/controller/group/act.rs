@@ -293,12 +293,12 @@ impl Actor<'_> {
             .chain(self.observation.group.replicas.keys())
             .cloned()
             .collect();
-        let admin = access.admin.as_ref().map(|secret| password_on(replica.as_str(), secret));
+        let admin = access.own.admin.as_ref().map(|secret| password_on(replica.as_str(), secret));
         let context = Context {
             group: &self.observation.group,
             partners,
-            look: &password_on(replica.as_str(), &access.look),
-            act: &password_on(replica.as_str(), &access.act),
+            look: &password_on(replica.as_str(), &access.own.look),
+            act: &password_on(replica.as_str(), &access.own.act),
             admin: admin.as_ref(),
             sa: access.sa.as_ref(),
             logins: &access.logins,

@@ -4,10 +4,11 @@ use super::objects;
 use crate::{
     api::AvailabilityGroup,
     controller::{runtime::backoff::Tries, shared::Shared},
-    decide::{Observation, Plan, Reason, report},
+    decide::{Observation, Plan, Reason, diagnose::list},
     k8s,
-    model::Group,
+    model::{Group, group::Pods},
 };
+use kube::core::DeserializeGuard;
 use std::{sync::Arc, time::Duration};
 
 /// A volume that has not grown after this time will hardly grow any more.
@@ -77,14 +78,17 @@ impl Applied {
     ) -> Option<String> {
         let wanted = Some(objects::fingerprint(observation));
         let tried = self.tries.filter(|_| self.fingerprint == wanted);
+        let mut undone = Vec::new();
         let outcome = objects::apply(
             &shared.kube,
             observation,
             &shared.namespace,
             &*shared.random,
             &shared.keys,
+            &mut undone,
         )
         .await;
+        announce_undone(shared, &observation.group, undone);
         let (refused, growing) = match &outcome {
             Ok(volumes) if volumes.refused.is_some() => (volumes.refused.clone(), None),
             Ok(volumes) => (None, volumes.growing.clone()),
@@ -102,12 +106,7 @@ impl Applied {
             self.group = spec.cloned();
         }
         self.fingerprint = wanted;
-        self.refusal = outcome.err().and_then(|error| {
-            tracing::warn!(group = %observation.group.name, namespace = observation.group.namespace, %error, "objects not applied");
-            let reason =
-                if matches!(error, k8s::Error::NameTaken(_)) { Reason::NameTaken } else { Reason::WaitingForPods };
-            (!report::served(observation)).then(|| Plan::new(reason, error.to_string()))
-        });
+        self.refusal = outcome.err().and_then(|error| refusal(observation, &error));
         error
     }
 
@@ -122,7 +121,34 @@ impl Applied {
             let observed = object.status.as_ref().and_then(|status| status.observed_generation);
             return observed.is_some_and(|observed| observed != group.generation);
         };
-        let but_paused = |group: &Group| Group { paused: false, generation: 0, ..group.clone() };
+        // The deletion policy is applied all the same.
+        let but_paused = |group: &Group| {
+            let pods = Pods { delete_volumes: false, ..group.pods.clone() };
+            Group { paused: false, generation: 0, pods, ..group.clone() }
+        };
         but_paused(applied) != but_paused(group)
+    }
+}
+
+fn refusal(observation: &Observation, error: &k8s::Error) -> Option<Plan> {
+    let Group { name, namespace, .. } = &observation.group;
+    tracing::warn!(group = %name, namespace, %error, "objects not applied");
+    let reason = match error {
+        k8s::Error::NameTaken(_) => Reason::NameTaken,
+        k8s::Error::StorageChanged(_) => Reason::StorageChanged,
+        _ => Reason::WaitingForPods,
+    };
+    (!observation.has_served()).then(|| Plan::new(reason, error.to_string()))
+}
+
+fn announce_undone(shared: &Shared, group: &Group, undone: Vec<String>) {
+    let Some(objects) = list(undone) else { return };
+    let message = format!(
+        "an edit of {objects} was set back. To keep a change, make it in the spec of the \
+         AvailabilityGroup, or set spec.paused first"
+    );
+    let key = (group.namespace.clone(), group.name.to_string());
+    if let Some(DeserializeGuard(Ok(object))) = shared.stores.group(&key) {
+        shared.announce(&object, true, Reason::EditUndone, &message);
     }
 }

@@ -18,4 +18,5 @@ pub mod state;
 pub mod status;
 pub mod timers;
 pub mod upgrade_check;
-pub mod writes;
+pub mod volumes;
+mod writes;

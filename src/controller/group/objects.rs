@@ -1,12 +1,12 @@
 //! Applies the Kubernetes objects of a group.
 
-use super::rollout;
+use super::{rollout, volumes};
 use crate::{
     controller::{
         connect::tls::{CA, KEY},
         runtime::keys::{Keys, Random},
     },
-    decide::{Observation, backup::recoverable::paused, desired, report::served},
+    decide::{Observation, backup::recoverable::paused, desired},
     k8s::{Data, Error, Kube, manager, text},
     model::{Group, ReplicaName, name::hash},
     resources::{self, Authority},
@@ -27,13 +27,14 @@ pub struct Volumes {
 ///
 /// Replicas keep their pods until they have left the group. `operator` is the namespace in which
 /// Quorate runs. The result names volumes that cannot grow and a backup pod that is refused,
-/// because they must hold up nothing else.
+/// because they must hold up nothing else. `undone` gets the objects whose edits were set back.
 pub async fn apply(
     kube: &Kube,
     observation: &Observation,
     operator: &str,
     random: &Random,
     keys: &Keys,
+    undone: &mut Vec<String>,
 ) -> Result<Volumes, Error> {
     let group = &*desired::for_objects(observation);
     let operator_secret = resources::operator_secret(group, [random(), random(), random()]);
@@ -45,7 +46,9 @@ pub async fn apply(
     }
     let mut first_refusal = None;
     let mut go_on = |outcome: Result<(), Error>| match outcome {
-        Err(error @ (Error::Refused(_) | Error::NameTaken(_))) if served(observation) => {
+        Err(error @ (Error::Refused(_) | Error::NameTaken(_) | Error::StorageChanged(_)))
+            if observation.has_served() =>
+        {
             first_refusal.get_or_insert(error);
             Ok(())
         }
@@ -53,12 +56,12 @@ pub async fn apply(
     };
     go_on(kube.create_if_absent(&operator_secret).await)?;
     for service in resources::services(group) {
-        go_on(kube.apply(&service).await)?;
+        go_on(kube.apply_over_edits(&service, undone).await)?;
     }
-    go_on(kube.apply(&resources::disruption_budget(group)).await)?;
-    go_on(pods(kube, observation, random, keys).await)?;
+    go_on(kube.apply_over_edits(&resources::disruption_budget(group), undone).await)?;
+    go_on(pods(kube, observation, random, keys, undone).await)?;
     go_on(match resources::network_policy(group, operator) {
-        Some(policy) => kube.apply(&policy).await,
+        Some(policy) => kube.apply_over_edits(&policy, undone).await,
         None => kube.remove(&resources::unwanted_network_policy(group)).await,
     })?;
     let mut volumes = Volumes::default();
@@ -71,8 +74,9 @@ pub async fn apply(
             other => volumes.growing = other?.or(volumes.growing),
         }
     }
-    refused
-        .extend(backup_pod(kube, observation, random).await.err().map(|error| error.to_string()));
+    refused.extend(
+        backup_pod(kube, observation, random, undone).await.err().map(|error| error.to_string()),
+    );
     volumes.refused = (!refused.is_empty()).then(|| refused.join("; "));
     first_refusal.map_or(Ok(volumes), Err)
 }
@@ -83,6 +87,7 @@ async fn pods(
     observation: &Observation,
     random: &Random,
     keys: &Keys,
+    undone: &mut Vec<String>,
 ) -> Result<(), Error> {
     let group = &*desired::for_objects(observation);
     let members = &observation.replicas.keys().cloned().collect();
@@ -96,12 +101,9 @@ async fn pods(
         certificates(kube, group, keys).await?;
     }
     let all = with_members(group, members);
-    for claim in resources::claims(&all) {
-        kube.claim_is_ours(&group.namespace, &claim.name, (resources::GROUP, group.name.as_str()))
-            .await?;
-    }
+    volumes::check_claims(kube, &all).await?;
     for set in rollout::stateful_sets(observation, &all) {
-        kube.apply(&set).await?;
+        kube.apply_over_edits(&set, undone).await?;
     }
     // The watches deliver a pod only if it has the label of the group. Others may have its name.
     for (name, replica) in &observation.replicas {
@@ -116,7 +118,12 @@ async fn pods(
     Ok(())
 }
 
-async fn backup_pod(kube: &Kube, observation: &Observation, random: &Random) -> Result<(), Error> {
+async fn backup_pod(
+    kube: &Kube,
+    observation: &Observation,
+    random: &Random,
+    undone: &mut Vec<String>,
+) -> Result<(), Error> {
     let group = &*desired::for_objects(observation);
     let Some(backup) = &group.backups.backup else {
         return kube.remove(&resources::backup::unwanted_deployment(group)).await;
@@ -126,7 +133,8 @@ async fn backup_pod(kube: &Kube, observation: &Observation, random: &Random) -> 
     if observation.awaits_last_backup() {
         backup.policy.log_interval = Duration::from_secs(30);
     }
-    kube.apply(&resources::backup::deployment(group, &backup, paused(observation).is_none())).await
+    let deployment = resources::backup::deployment(group, &backup, paused(observation).is_none());
+    kube.apply_over_edits(&deployment, undone).await
 }
 
 /// A group has at most the pods `-0` to `-8` of each mode. Higher numbers are ignored, because an

@@ -1,7 +1,7 @@
 //! The first stage of a pass: builds the observation from the watches, the probes, and the state
 //! kept between passes.
 
-use super::{act, deleted, publish, rollout, state::State, status::stored};
+use super::{act, deleted, publish, rollout, state::State, status::stored, volumes};
 use crate::{
     api::{AvailabilityGroup, Failover, v1alpha1::FailoverRequestMode},
     controller::{
@@ -74,6 +74,7 @@ pub async fn observe(shared: &Shared, key: &Key, state: &mut State) -> Result<Ob
     let live = OptionFuture::from(state.rest.is_none().then(|| shared.kube.group(&key.0, &key.1)));
     let (mut observation, live) =
         tokio::join!(observation(shared, &object, &instances, &snapshot, state), live);
+    observation.claims = volumes::observe(shared, &observation).await;
     let error = state.backups.observe(&shared.kube, &instances, &mut observation).await;
     state.failures.work("reading its Jobs", error);
     observation.update.crowded =
@@ -232,6 +233,7 @@ fn add_object(
         replica.wanted = group.replicas.contains_key(name);
     }
     observation.at = wall.as_millisecond();
+    observation.created = object.creation_timestamp().map(|it| it.0);
     observation.record = stored::record_of(object);
     observation.upgrade = stored::upgrade_of(object);
     observation.hibernation = object.status.as_ref().and_then(|status| status.hibernation.clone());
@@ -312,7 +314,10 @@ fn replica(
         state.queries.add_users(name, facts);
     }
     let pod = match pod {
-        Some(pod) => pod_facts(name, pod, &shared.stores, state, shared.wall()),
+        Some(pod) => PodFacts {
+            has_other_init_image: pod.prepare_image.as_ref() != Some(&shared.prepare_image),
+            ..pod_facts(name, pod, &shared.stores, state, shared.wall())
+        },
         None => PodFacts { trouble: state.missing_pods.why(), ..PodFacts::default() },
     };
     Replica { probe_is_outdated: state.probes.is_outdated(name), ..Replica::new(mode, pod, probe) }

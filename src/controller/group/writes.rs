@@ -1,6 +1,6 @@
 //! The steps of a plan that write to Kubernetes.
 
-use super::rollout::placement;
+use super::{rollout::placement, volumes};
 use crate::{
     api::{
         self, AvailabilityGroup, Backup, Failover,
@@ -159,8 +159,10 @@ impl KubeWriter {
                     .get(replica)
                     .and_then(|replica| replica.pod.uid.as_deref());
                 let Some(uid) = uid else { return Ok(()) };
+                volumes::check_stop(&self.kube, observation, replica).await?;
                 self.kube.delete_pod(&group.namespace, replica.as_str(), uid).await
             }
+            Step::SetOwners => volumes::set_owners(&self.kube, observation).await,
             Step::MigratePod(replica) => {
                 let Some(observed) = observation.replicas.get(replica) else { return Ok(()) };
                 let pod = self.kube.get::<Pod>(&group.namespace, replica.as_str()).await?;

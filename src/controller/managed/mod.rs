@@ -13,7 +13,9 @@ use super::{
     shared::Shared,
 };
 use crate::{
-    decide::{Observation, diagnose::View, managed, observation::managed::ManagedInstance, twin},
+    decide::{
+        Observation, diagnose::View, managed, observation::managed::ManagedInstance, role, twin,
+    },
     model::{
         DatabaseName, ReplicaName,
         managed::{ManagedSecrets, ObjectChange, ObjectKind},
@@ -198,8 +200,8 @@ fn circumstances(view: &View<'_>, name: &ReplicaName) -> String {
     let twin = twin::record(observation).map(|it| it.serial);
     let clients = (managed::may_run_jobs(observation), &observation.routed.readable);
     let members = observation.members().count();
-    let is_stage = observation.upgrade.as_ref().map(|it| it.switched);
-    hash(&format!("{:?}", (process, facts, twin, clients, members, is_stage)))
+    let role = role::of(observation);
+    hash(&format!("{:?}", (process, facts, twin, clients, members, role)))
 }
 
 fn start(

@@ -30,5 +30,8 @@ pub async fn kind(
         };
         *stored = Some(tables::read_snapshot(&ask(tables::snapshot(kind)).await?)?);
     }
+    if let Some(snapshot) = found.job_snapshot.as_mut().filter(|_| kind == ObjectKind::Jobs) {
+        snapshot.compare_msdb(found.msdb_serial);
+    }
     Ok(())
 }

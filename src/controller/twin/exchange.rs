@@ -286,5 +286,5 @@ async fn snapshot(servers: &Servers, target: &Target, kind: ObjectKind) -> Resul
 
 /// The password with which this operator logs in at the twin.
 pub fn password(instances: &Instances) -> Option<Secret> {
-    Some(password_on(LOGIN, &instances.access.as_ref().ok()?.look))
+    Some(password_on(LOGIN, &instances.access.as_ref().ok()?.own.look))
 }

@@ -24,7 +24,6 @@ use crate::{
     decide::{
         Observation, clone,
         observation::twin::{Given, LeaderRequest, OwnInstance},
-        report::served,
         twin,
     },
     k8s::{self, Kube},
@@ -156,7 +155,7 @@ impl TwinObserver {
         let key = (group.namespace.clone(), group.name.to_string());
         observation.twin.upgrades = shared.outbox.get(&key);
         // A leader has to hear of a higher era even while none of its instances answers.
-        if self.is_ours.unwrap_or(served(observation) && self.has_copied_card == Some(false)) {
+        if self.is_ours.unwrap_or(observation.has_served() && self.has_copied_card == Some(false)) {
             self.exchange.run(shared, instances, observation, steady).await;
         }
         self.commits_to_check = twin::commits_to_check(observation);

@@ -226,6 +226,7 @@ impl UpgradeActor<'_> {
         let attempt = self.attempt();
         match step {
             Action::Record(record) => {
+                super::finalizer::before(self.shared, self.object, record).await?;
                 kube.upgrade_record(self.object, record).await.map(|new| *self.object = new)
             }
             Action::Claim(slot, upgrade) => self.claim(*slot, upgrade.as_deref()).await,

@@ -1,6 +1,7 @@
 //! The loop of one staged upgrade. Start reading at [`pass`].
 
 mod act;
+mod finalizer;
 mod logins;
 mod observe;
 mod publish;
@@ -89,10 +90,8 @@ async fn object(
 ) -> Result<RollingUpgrade, Undecided> {
     let watched = shared.stores.upgrade(key).ok_or(Undecided::Gone)?;
     shared.permits.permit().ok_or(Undecided::Retry(AGAIN))?;
-    let object = match shared.kube.get::<RollingUpgrade>(&key.0, &key.1).await {
-        Ok(object) => object
-            .filter(|it| it.metadata.deletion_timestamp.is_none())
-            .ok_or(Undecided::Retry(AGAIN))?,
+    let mut object = match shared.kube.get::<RollingUpgrade>(&key.0, &key.1).await {
+        Ok(object) => object.ok_or(Undecided::Retry(AGAIN))?,
         Err(error) => {
             if let k8s::Error::Unreadable(why) = &error {
                 state.errors.unreadable(shared, &*watched, why).await;
@@ -104,6 +103,12 @@ async fn object(
     let record = object.status.as_ref().and_then(|status| status.record.as_ref());
     if let Err(too_new) = format::check(&serde_json::json!(record)) {
         state.errors.too_new(shared, &object, too_new).await;
+        return Err(Undecided::Retry(AGAIN));
+    }
+    if let Err(error) = finalizer::release(shared, &mut object).await {
+        state.errors.failed(shared, &object, "removing its finalizer", &error);
+    }
+    if object.metadata.deletion_timestamp.is_some() && !finalizer::is_set(&object) {
         return Err(Undecided::Retry(AGAIN));
     }
     state.errors.readable();

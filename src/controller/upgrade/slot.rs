@@ -102,6 +102,7 @@ impl SlotObserver {
             databases: desired.databases.len(),
             secondary_connections: desired.secondary_connections,
             upgrade: upgrade_of(object),
+            role: object.status.as_ref().and_then(|it| Some(it.election.as_ref()?.role?.name)),
             replicas: desired.replicas.clone(),
             facts,
             silence: self.silent.clone(),

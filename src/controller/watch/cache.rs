@@ -91,6 +91,11 @@ impl<V> Cache<V> {
         self.objects.read().values().any(|(_, object)| wanted(object))
     }
 
+    /// Whether the first list has ended.
+    pub fn was_listed(&self) -> bool {
+        *self.listed.borrow()
+    }
+
     /// Waits for the end of the first list. False: the watch has ended before that.
     pub async fn is_listed(&self) -> bool {
         self.listed.clone().wait_for(|listed| *listed).await.is_ok()

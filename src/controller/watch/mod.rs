@@ -2,6 +2,7 @@
 //! needs.
 
 pub mod cache;
+pub mod claim;
 pub mod errors;
 pub mod nodes;
 pub mod objects;
@@ -18,11 +19,13 @@ use crate::{
     resources,
 };
 use cache::{Cache, WatchedChange, Writer};
+use claim::WatchedClaim;
 use errors::{Unwatched, api};
 use futures::{StreamExt, future::BoxFuture, stream::BoxStream};
+
 use k8s_openapi::api::{
     apps::v1::{Deployment, StatefulSet},
-    core::v1::Node,
+    core::v1::{Node, PersistentVolumeClaim},
     networking::v1::NetworkPolicy,
     policy::v1::PodDisruptionBudget,
 };
@@ -64,7 +67,7 @@ const LIST_SOONEST: Duration = Duration::from_secs(5);
 /// It doubles up to this time.
 const LIST_LATEST: Duration = Duration::from_secs(40);
 
-/// How long the start waits for the list of nodes.
+/// How long the start waits for the lists of nodes and claims.
 const NODES: Duration = Duration::from_secs(2);
 
 /// The objects that the watches have observed.
@@ -77,6 +80,8 @@ pub struct Stores {
     pub pods: Cache<WatchedPod>,
     /// Services of groups.
     pub services: Cache<WatchedService>,
+    /// Volume claims of groups.
+    pub claims: Cache<WatchedClaim>,
     pub failovers: Cache<DeserializeGuard<Failover>>,
     pub backups: Cache<DeserializeGuard<Backup>>,
     pub nodes: Cache<Node>,
@@ -108,6 +113,11 @@ pub fn start(
         &ours,
         WatchedService::new,
         on_owned(wakeups, |it: &WatchedService| &it.owned),
+    );
+    let claims = watches.namespaced::<Meta<PersistentVolumeClaim>, _>(
+        &ours,
+        WatchedClaim::new,
+        on_claim(wakeups),
     );
     watches.namespaced::<Meta<StatefulSet>, _>(&ours, Owned::new, on_owned(wakeups, |it| it));
     watches.namespaced::<Meta<PodDisruptionBudget>, _>(
@@ -141,8 +151,18 @@ pub fn start(
         Some(_) => Writer::new(nodes::stripped).store(),
     };
     let Watches { again, unwatched, work, .. } = watches;
-    let stores =
-        Stores { again, unwatched, groups, pods, services, failovers, backups, nodes, upgrades };
+    let stores = Stores {
+        again,
+        unwatched,
+        groups,
+        pods,
+        services,
+        claims,
+        failovers,
+        backups,
+        nodes,
+        upgrades,
+    };
     (stores, Box::pin(async move { drop(futures::future::join_all(work).await) }))
 }
 
@@ -153,7 +173,9 @@ impl Stores {
             && self.pods.is_listed().await
             && self.services.is_listed().await
             && self.failovers.is_listed().await;
-        let _ = timeout(NODES, self.nodes.is_listed()).await;
+        let _ =
+            timeout(NODES, async { tokio::join!(self.nodes.is_listed(), self.claims.is_listed()) })
+                .await;
         all
     }
 
@@ -363,6 +385,15 @@ fn on_pod(wakeups: &Wakeups) -> impl FnMut(WatchedChange<'_, WatchedPod>) + use<
     let wakeups = wakeups.clone();
     move |change| {
         change.last().iter().flat_map(|pod| &pod.group).for_each(|group| wakeups.notify(group))
+    }
+}
+
+fn on_claim(wakeups: &Wakeups) -> impl FnMut(WatchedChange<'_, WatchedClaim>) + use<> {
+    let wakeups = wakeups.clone();
+    move |change| {
+        if change.affects(|claim| &claim.facts) {
+            change.last().iter().flat_map(|it| &it.group).for_each(|group| wakeups.notify(group));
+        }
     }
 }
 

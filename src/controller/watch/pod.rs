@@ -23,6 +23,8 @@ pub struct WatchedPod {
     pub ready: bool,
     /// The Secret with the certificate of SQL Server.
     pub tls_secret: Option<String>,
+    /// The image of Quorate that its init container was given.
+    pub prepare_image: Option<String>,
     /// Its label for the role.
     pub role: Option<String>,
     /// Whether it has the label that Service `-ro` selects.
@@ -84,6 +86,7 @@ impl WatchedPod {
                 .filter(|address| !address.is_empty()),
             ready: !facts.deleting && holds("Ready") == Some(true),
             tls_secret: tls_secret(&pod),
+            prepare_image: pod.annotations().get(resources::OWN_IMAGE).cloned(),
             role: pod.labels().get(resources::ROLE).cloned(),
             readable: pod.labels().get(resources::READABLE).is_some_and(|value| value == "true"),
             container: status.and_then(|status| status.container_id.clone()),

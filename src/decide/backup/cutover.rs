@@ -97,12 +97,18 @@ fn begin(view: &View<'_>) -> Option<CutoverRecord> {
         began: observation.at,
         recovered: None,
         opened: None,
+        given_up: None,
     })
 }
 
 /// Moves the cutover on in `record`, and returns its steps. `quorum` is the commit quorum that the
 /// group can get. No writer is let in before the group `has_logins`.
 pub fn advance(view: &View<'_>, record: &mut Election, quorum: u32, has_logins: bool) -> Vec<Step> {
+    let awaits_tail =
+        view.observation.import_from().is_some_and(|it| it.cutover == CutoverMode::TailLog);
+    if awaits_tail && view.observation.is_importing() {
+        record.awaited_tail = Some(view.observation.group.uid.clone());
+    }
     if let Some(first) = begin(view) {
         record.cutover = Some(Box::new(first));
         return vec![];
@@ -114,7 +120,10 @@ pub fn advance(view: &View<'_>, record: &mut Election, quorum: u32, has_logins: 
     let observation = view.observation;
     // A twin has taken the lead, and brings its own databases and fence.
     if twin::record(observation).is_some_and(|it| !it.state.takes_writes()) {
-        next.opened.get_or_insert(observation.at);
+        if next.opened.is_none() {
+            next.opened = Some(observation.at);
+            next.given_up = Some(true);
+        }
         next.unjoined.clear();
         next.databases.clear();
         return vec![];

@@ -9,11 +9,16 @@ use crate::{
             BackupFault, BackupReport, HEARTBEAT, ImportReport, JobOutcome, PodTask, Problem,
         },
         backup_spec::{Job, JobKind},
-        import::{ImportOrder, ImportStatus},
+        import::{CutoverMode, ImportOrder, ImportStatus},
         name::hash,
     },
 };
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use serde_json::json;
+
+const GIVEN_UP: &str = "the cutover was given up, because the twin took the lead; the group has \
+    the twin's data, which may lack commits of the source. To fix: compare them, and remove \
+    spec.importFrom";
 
 /// How many secondaries need a copy before writers are let in. Only a commit quorum of 0 in the
 /// spec does without one.
@@ -31,7 +36,13 @@ pub(super) fn job(observation: &Observation) -> Option<Job> {
     let from = observation.import_from()?;
     let group = &observation.group;
     let synchronous = group.replicas.iter().filter(|(_, mode)| **mode == Mode::Synchronous);
+    // A `Now` that came with the manifest may be as old as the files.
+    let has_waited =
+        observation.record.as_ref().is_some_and(|it| it.awaited_tail.as_ref() == Some(&group.uid));
+    let is_ordered = from.cutover == CutoverMode::Now && has_waited;
     let order = ImportOrder {
+        not_before: observation.created.filter(|_| from.cutover == CutoverMode::TailLog).map(Time),
+        own_store: observation.backup_spec().filter(|_| !is_ordered).map(|it| it.store.clone()),
         databases: databases(observation).cloned().collect(),
         cutover: from.cutover,
         synchronous: synchronous.map(|(name, _)| name.clone()).collect(),
@@ -116,13 +127,16 @@ pub fn why_nothing(observation: &Observation) -> Option<String> {
     let why = "nothing was imported, because the group already had databases from its volumes or \
                its twin. To fix: remove spec.importFrom; or, if those are from a rehearsal, delete \
                the group and its volumes, and apply it again";
-    (!observation.is_importing() && observation.cutover().is_none()).then(|| why.into())
+    match observation.cutover() {
+        Some(cutover) => cutover.given_up.map(|_| GIVEN_UP.into()),
+        None => (!observation.is_importing()).then(|| why.into()),
+    }
 }
 
 /// What an import has brought, and how long each part of its cutover took.
 pub(super) fn result(observation: &Observation) -> Option<String> {
     let cutover = observation.cutover()?;
-    let opened = cutover.opened?;
+    let opened = cutover.opened.filter(|_| cutover.given_up.is_none())?;
     let recovered = cutover.recovered.unwrap_or(opened);
     let seconds = |from: i64, to: i64| to.saturating_sub(from) as f64 / 1_000.0;
     let extent = match cutover.tail_log {
@@ -139,4 +153,11 @@ pub(super) fn result(observation: &Observation) -> Option<String> {
         seconds(cutover.began, recovered),
         seconds(recovered, opened)
     ))
+}
+
+/// The warning about a finished import that is still in the spec.
+pub fn left_in_spec(observation: &Observation) -> Option<String> {
+    let message = "the import is over, and this manifest would begin it again after a disaster. To \
+                   fix: remove spec.importFrom";
+    (observation.import_from().is_some() && !observation.is_importing()).then(|| message.into())
 }

@@ -2,9 +2,9 @@
 
 use super::{Reason, lines::written_beside, restore};
 use crate::{
-    decide::{Observation, diagnose::list, observation::Reported, twin},
+    decide::{Observation, diagnose::list, observation::Reported, role, twin},
     model::{
-        DatabaseName, Slot,
+        DatabaseName,
         backup::{BackupReport, Coverage, HEARTBEAT, LOGIN},
         line::Inventory,
         version::major,
@@ -46,17 +46,18 @@ pub fn paused(observation: &Observation) -> Option<String> {
     if let Some(why) = twin::pauses_backups(observation) {
         return Some(why);
     }
-    let upgrade = observation.upgrade.as_ref().filter(|_| !observation.upgrade_gone)?;
+    let takes_backups = role::permissions(observation).takes_backups;
+    let Some(upgrade) = observation.upgrade.as_ref().filter(|_| !observation.upgrade_gone) else {
+        return (!takes_backups)
+            .then(|| format!("a group of role {} takes none", role::of(observation)));
+    };
     // A backup writes log, and the log of production has to stand still. On a stage it would refuse
     // ADD FILE to the script (error 3023).
-    let waits = match &upgrade.fence {
-        Some(fence) => {
-            fence.is_closed(observation.at / 1_000)
-                && !fence.allowed.iter().any(|login| login.as_str() == LOGIN)
-        }
-        None => upgrade.slot == Slot::Stage && !upgrade.switched,
-    };
-    waits.then(|| {
+    let is_fenced = upgrade.fence.as_ref().is_some_and(|fence| {
+        fence.is_closed(observation.at / 1_000)
+            && !fence.allowed.iter().any(|login| login.as_str() == LOGIN)
+    });
+    (is_fenced || !takes_backups).then(|| {
         format!(
             "backups wait until RollingUpgrade {} has switched users or rolled back",
             upgrade.name

@@ -31,12 +31,6 @@ const AGAIN: Duration = Duration::from_secs(60);
 /// The same for an import, which goes on where it was.
 const IMPORT_AGAIN: Duration = Duration::from_secs(10);
 
-/// Whether a database is in the group, or ever was. Such a one is never restored.
-fn has_arrived(observation: &Observation, name: &DatabaseName) -> bool {
-    observation.known_databases.contains(name)
-        || observation.members().any(|(_, _, group)| group.databases.contains_key(name))
-}
-
 /// Whether the group still has to get its databases by `spec.restoreFrom` or `spec.importFrom`.
 pub fn is_new(observation: &Observation) -> bool {
     if let Some(cutover) = observation.cutover() {
@@ -57,7 +51,7 @@ pub fn is_new(observation: &Observation) -> bool {
     // In a group that begins empty, a database with a source of its own needs the first backups of
     // that group.
     let comes_later = |name| from.or_create && observation.source_of(name).is_some();
-    desired::managed(observation).any(|name| !(has_arrived(observation, name) || comes_later(name)))
+    desired::managed(observation).any(|name| !(observation.has_arrived(name) || comes_later(name)))
 }
 
 /// The Job that should run now.
@@ -114,7 +108,7 @@ fn all_together(observation: &Observation, from: &RestoreFrom) -> Restore {
 /// The restore of the next database that has a source of its own.
 fn next_alone(observation: &Observation) -> Option<(&Store, Restore)> {
     let name = desired::managed(observation)
-        .find(|name| observation.source_of(name).is_some() && !has_arrived(observation, name))?;
+        .find(|name| observation.source_of(name).is_some() && !observation.has_arrived(name))?;
     let (source, store) = observation.source_of(name)?;
     let is_twins =
         |record: &&TwinRecord| source.era.is_some_and(|era| (era % 2 == 1) != record.odd);
@@ -161,7 +155,7 @@ pub fn for_cutover(observation: &Observation) -> Option<(Vec<DatabaseName>, &Job
 pub fn awaits(observation: &Observation, name: &DatabaseName) -> bool {
     let has_source = observation.source_of(name).is_some();
     let is_refused = import::why_nothing(observation).is_some();
-    if !has_source && !is_new(observation) && !is_refused || has_arrived(observation, name) {
+    if !has_source && !is_new(observation) && !is_refused || observation.has_arrived(name) {
         return false;
     }
     let job = job(observation).filter(|job| databases(job).contains(&name));

@@ -15,6 +15,7 @@ use crate::model::{
     clone::Cloned,
     cutover::CutoverRecord,
     election::{Forced, Process, Times, WrittenElection},
+    group_role::RoleRecord,
     twin::TwinRecord,
 };
 use serde::{Deserialize, Serialize};
@@ -52,6 +53,10 @@ pub struct Election {
     pub twin: Option<Box<TwinRecord>>,
     pub cloned: Option<Box<Cloned>>,
     pub cutover: Option<Box<CutoverRecord>>,
+    /// UID of the object whose import has waited for a tail-log backup.
+    pub awaited_tail: Option<String>,
+    /// `None`: the group is new, or an earlier format has written the record.
+    pub role: Option<RoleRecord>,
 }
 
 /// How far an election has got.
@@ -154,6 +159,8 @@ impl Election {
             twin: None,
             cloned: None,
             cutover: None,
+            awaited_tail: None,
+            role: None,
         }
     }
 

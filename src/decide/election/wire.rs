@@ -53,6 +53,8 @@ impl From<Election> for WrittenElection {
             twin: election.twin,
             cloned: election.cloned,
             cutover: election.cutover,
+            role: election.role,
+            awaited_tail: election.awaited_tail,
             ..Self::default()
         }
     }
@@ -148,6 +150,8 @@ impl TryFrom<WrittenElection> for Election {
             twin: wire.twin,
             cloned: wire.cloned,
             cutover: wire.cutover,
+            role: wire.role,
+            awaited_tail: wire.awaited_tail,
         })
     }
 }

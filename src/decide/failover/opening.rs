@@ -4,7 +4,9 @@ use crate::decide::{
     Election, Plan, Reason,
     diagnose::View,
     election::{Cause, OldPrimary},
-    maintain::{connection, housekeeping},
+    maintain::{connection, housekeeping, setup},
+    observation::Replica,
+    rollout::outdated::STARTS,
     timing::WATCH,
 };
 
@@ -16,14 +18,49 @@ pub fn waiting_for_answers(view: &View<'_>) -> Option<Plan> {
 /// The plan for a group in which no replica may be promoted. Its message says what is missing and
 /// what a user can do.
 pub fn blocked(view: &View<'_>, reason: Reason, numbers: String) -> Plan {
-    if let Some(message) = connection::of_voters(view).filter(|_| reason == Reason::TooFewAnswers) {
-        return housekeeping::add_steps(view, Plan::new(Reason::CannotConnect, message));
+    let has_too_few = reason == Reason::TooFewAnswers;
+    if let Some(message) = connection::of_voters(view).filter(|_| has_too_few) {
+        let refused = setup::refused(view.observation);
+        let (reason, message) = refused.unwrap_or((Reason::CannotConnect, message));
+        return housekeeping::add_steps(view, Plan::new(reason, message));
     }
-    let mut remedy = reason.remedy().unwrap_or_default().trim_end_matches('.').replace('`', "");
-    remedy.get_mut(..1).into_iter().for_each(str::make_ascii_lowercase);
+    let usual = || {
+        let mut remedy = reason.remedy().unwrap_or_default().trim_end_matches('.').replace('`', "");
+        remedy.get_mut(..1).into_iter().for_each(str::make_ascii_lowercase);
+        remedy
+    };
+    let remedy = common_remedy(view).filter(|_| has_too_few).map_or_else(usual, String::from);
     housekeeping::add_steps(
         view,
         Plan::new(reason, format!("{numbers}. To fix: {remedy}")).recheck(WATCH),
+    )
+}
+
+/// The remedy for voters that are all missing for one cause, which starting them would not cure.
+fn common_remedy(view: &View<'_>) -> Option<&'static str> {
+    let voters = view.voter_names();
+    let missing = voters.iter().filter(|name| view.member(name).is_none());
+    let missing: Vec<_> = missing.map(|name| view.replica(name)).collect::<Option<_>>()?;
+    let all = |is_so: fn(&Replica) -> bool| missing.len() > 1 && missing.iter().all(|it| is_so(it));
+    if all(|it| it.facts().is_some_and(|facts| facts.databases.is_empty())) {
+        let has_copy = view.observation.answers().any(|facts| !facts.databases.is_empty());
+        return Some(match has_copy {
+            true => {
+                "these replicas have empty volumes; bring their old ones back, or accept data \
+                     loss with a Forced Failover to a replica that has the databases"
+            }
+            false => {
+                "no replica that answers has a database; bring the old volumes back, or delete \
+                      the group and its new PVCs, and apply it again with spec.restoreFrom"
+            }
+        });
+    }
+    let cannot_start = |it: &Replica| {
+        !it.pod.trouble.is_empty() && it.pod.node_silent_since.is_none() && it.silent_for >= STARTS
+    };
+    all(cannot_start).then_some(
+        "none of these pods starts; correct what Kubernetes reports of them. A Forced Failover \
+         would not help",
     )
 }
 

@@ -47,11 +47,7 @@ pub fn is_closed(observation: &Observation) -> bool {
 /// although the object does not know about it: it was applied again, or it was the stage of a
 /// deleted upgrade. Only a user may let writers back into its databases.
 fn outlived(observation: &Observation) -> bool {
-    let trigger = observation
-        .primary()
-        .filter(|facts| !facts.databases.is_empty())
-        .and_then(|facts| facts.fence.as_ref());
-    observation.upgrade.is_none() && trigger.is_some_and(|trigger| trigger.lasts && trigger.enabled)
+    observation.upgrade.is_none() && observation.has_lasting_fence()
 }
 
 /// Ends the client sessions on a former primary, which would only get read-only errors. While the

@@ -210,9 +210,11 @@ pub fn refused(observation: &Observation) -> Option<(Reason, String)> {
     let (secret, key) = &observation.group.pods.admin_secret;
     let message = format!(
         "login failed on {refusing} for the operator, and for sa (Secret {secret}, key {key}), \
-         which is needed to repair its logins. To fix: put the current sa password in the Secret, \
-         or run ALTER LOGIN [sa] WITH PASSWORD = N'<password from the Secret>' and ALTER LOGIN \
-         [sa] ENABLE there as another administrator; you can disable sa afterwards"
+         which is needed to repair its logins. To fix: put the former values back into Secret \
+         {}-operator, or the current sa password into its Secret, or run ALTER LOGIN [sa] WITH \
+         PASSWORD = N'<password from the Secret>' and ALTER LOGIN [sa] ENABLE there as another \
+         administrator; you can disable sa afterwards",
+        observation.group.name
     );
     Some((Reason::CredentialsRefused, message))
 }

@@ -2,7 +2,7 @@
 
 use super::{
     difference::{Difference, read},
-    serving::may_run_jobs,
+    serving::{held_jobs, may_run_jobs},
     snapshot::{self, ReplicaItems},
 };
 use crate::{
@@ -25,7 +25,7 @@ pub(super) fn compare(view: &View<'_>) -> Vec<Difference> {
         Some(ReplicaItems { name, stored, live: items(spec, jobs, stored) })
     });
     let all: Vec<_> = with_snapshot.collect();
-    let mut differences = Vec::new();
+    let mut differences = Vec::from_iter(held_jobs(observation));
     let goals = snapshot::synchronize(view, ObjectKind::Jobs, &all, &mut differences);
     for (replica, jobs) in found {
         let goal = goals.iter().find(|goal| goal.replica.name == replica);
@@ -52,10 +52,7 @@ pub(super) fn compare(view: &View<'_>) -> Vec<Difference> {
         let copies =
             goal.into_iter().flat_map(|goal| changes(&goal.items, &goal.replica.live, jobs));
         differences.extend(
-            switches
-                .into_iter()
-                .chain(copies)
-                .map(|change| Difference::change(view, replica, change)),
+            switches.into_iter().chain(copies).map(|change| announced(view, replica, jobs, change)),
         );
         differences.extend(stopped_agent(view, replica));
         let own =
@@ -63,6 +60,28 @@ pub(super) fn compare(view: &View<'_>) -> Vec<Difference> {
         differences.extend(own.filter_map(|(name, job)| not_copied(name, job)));
     }
     differences
+}
+
+/// Disabling a job that a person has enabled gets an event.
+fn announced(
+    view: &View<'_>,
+    replica: &ReplicaName,
+    jobs: &AgentJobs,
+    change: ObjectChange,
+) -> Difference {
+    let undone = match &change {
+        ObjectChange::SetAgentJob { name, was_enabled: true, to: JobSwitch::Held, .. } => {
+            jobs.get_key_value(name).filter(|(_, job)| job.is_held)
+        }
+        _ => None,
+    };
+    let difference = Difference::change(view, replica, change);
+    let Some((name, _)) = undone else { return difference };
+    let message = format!(
+        "job {name} was enabled on {replica}, and is disabled again: jobs run only on production's \
+         primary. To keep it enabled, list it in spec.serverObjects.exclude"
+    );
+    difference.announced(Reason::ObjectOverwritten, message)
 }
 
 /// Agent refuses a step whose database an import has not begun to restore.

@@ -1,25 +1,32 @@
-//! Whether a group is the one that applications use.
+//! Whether Agent jobs may run in a group.
 
+use super::difference::Difference;
 use crate::{
-    decide::{Observation, backup::restore, maintain::fence},
-    model::{Slot, Writers},
+    decide::{Observation, Reason, backup::restore, maintain::fence, role},
+    model::Writers,
 };
 
-/// Whether jobs may run on the primary. A stage whose upgrade was given up has production's jobs,
-/// and no database.
+/// Whether jobs may run on the primary: the role allows it, and clients can write there.
 pub fn may_run_jobs(observation: &Observation) -> bool {
     let own = observation.primary().and_then(|facts| facts.group.as_ref());
-    fence::writers(observation) == Writers::Primary
+    role::permissions(observation).runs_jobs
+        && fence::writers(observation) == Writers::Primary
         && own.is_some_and(|own| !own.databases.is_empty())
         && !restore::is_new(observation)
-        && !observation.is_importing()
-        && !is_stage(observation)
+        && observation.forwards() != Some(true)
 }
 
-/// Whether an upgrade gives this group the logins and jobs of its production.
-pub(super) fn is_stage(observation: &Observation) -> bool {
-    observation
-        .upgrade
-        .as_ref()
-        .is_some_and(|it| it.slot != Slot::Production && !(it.slot == Slot::Stage && it.switched))
+/// Says how to start the jobs of a group that nothing else will make production.
+pub(super) fn held_jobs(observation: &Observation) -> Option<Difference> {
+    let role = observation.recorded_role().filter(|it| it.name.awaits_order())?;
+    let jobs = observation.managed.found(observation.primary_name()?)?.jobs.as_ref()?;
+    let is_due = observation.upgrade.is_none() && jobs.values().any(|job| job.is_held);
+    is_due.then(|| {
+        let message = format!(
+            "Agent jobs stay disabled, because the group's role is {} and they may run elsewhere. \
+             To fix: if they are to run here, set spec.serverObjects.reinstate to {}",
+            role.name, role.since
+        );
+        Difference::new(Reason::JobsHeld, message)
+    })
 }

@@ -63,7 +63,16 @@ fn option(
     let is_in_use = option.in_use == value || ADJUSTED.contains(&key.as_str());
     if option.value != value || option.is_dynamic && !is_in_use {
         let change = ObjectChange::Configure { name: option.name.clone(), value };
-        return Some(Difference::change(view, replica, change));
+        let difference = Difference::change(view, replica, change);
+        if option.value == value {
+            return Some(difference);
+        }
+        let message = format!(
+            "'{name}' is {} on {replica}, and is set to {value}. To keep another value, change \
+     spec.serverObjects.settings",
+            option.value
+        );
+        return Some(difference.announced(Reason::SettingChanged, message));
     }
     let message =
         format!("'{name}' takes effect at the next start. To fix: kubectl quorate restart");

@@ -3,27 +3,28 @@
 //! For each object the newest entry of any replica counts. A primary changes an entry only after it
 //! has applied it. Only an entry that says so drops an object.
 
-use super::{
-    difference::Difference,
-    imported,
-    principal::has_database,
-    serving::{is_stage, may_run_jobs},
-};
+use super::{difference::Difference, imported, principal::has_database, serving::may_run_jobs};
 use crate::{
-    decide::{Observation, Reason, diagnose::View, twin},
+    decide::{
+        Observation, Reason,
+        diagnose::{View, list},
+        role, twin,
+    },
     model::{
         ReplicaName,
         managed::{
-            Entries, Entry, EntryVersion, Item, Items, ObjectChange, ObjectKind, PART,
-            ServerObject, StoredSnapshot, has_name,
+            Entries, Entry, EntryVersion, Hidden, Item, Items, Msdb, ObjectChange, ObjectKind,
+            PART, ServerObject, StoredSnapshot, has_name,
         },
         name::is_same,
     },
 };
-use std::collections::BTreeSet;
+use std::{cmp::Reverse, collections::BTreeSet};
 
 /// So many entries of dropped objects stay although every replica has applied them.
 const MOST_DROPPED: usize = 1_000;
+/// Bytes for the definitions of dropped jobs.
+const DROPPED_DEFINITIONS: usize = 100_000;
 
 /// The logins or jobs of one replica.
 pub(super) struct ReplicaItems<'a> {
@@ -47,10 +48,16 @@ pub(super) fn synchronize<'a>(
 ) -> Vec<Goal<'a>> {
     let observation = view.observation;
     let primary = view.record.primary();
+    if !role::permissions(observation).records_objects {
+        let message = "the upgrade gives this stage production's logins and jobs; its replicas are \
+                   compared with each other after the switch";
+        differences.push(Difference::new(Reason::NotCompared, message));
+        return vec![];
+    }
     let mut members = observation.members().filter(|(name, ..)| view.mode_of(name).holds_data());
     let are_all_read = members.all(|(name, ..)| observation.managed.instances.contains_key(name));
     let on_primary = all.iter().find(|it| it.name == primary);
-    let Some(on_primary) = on_primary.filter(|_| are_all_read && !is_stage(observation)) else {
+    let Some(on_primary) = on_primary.filter(|_| are_all_read) else {
         return vec![];
     };
     let is_complete =
@@ -76,21 +83,22 @@ pub(super) fn synchronize<'a>(
             entries: next.clone(),
             pending,
             was_primary,
+            msdb: if kind == ObjectKind::Jobs { Msdb::Stamped } else { Msdb::Unstamped },
         };
         if snapshot == *replica.stored {
             differences.extend(only_here(observation, replica, &on_primary.live));
             goals.push(Goal { replica, items: applied(&replica.live, replica.stored) });
             continue;
         }
-        let lost = overwritten(replica, &snapshot).filter(|_| !was_primary);
+        let event = event(replica, &snapshot);
         let mut store =
             Difference::change(view, replica.name, ObjectChange::StoreSnapshot { kind, snapshot });
         // A version stands for one content only, because the primary stores it first.
         if !was_primary && next != known {
             store.steps.clear();
         }
-        differences.push(match lost {
-            Some(message) => store.announced(Reason::ObjectOverwritten, message),
+        differences.push(match event {
+            Some((reason, message)) => store.announced(reason, message),
             None => store,
         });
     }
@@ -203,7 +211,21 @@ fn changed(
     }
     let orphans: Vec<_> = next.keys().filter(|key| is_orphan(&next, key)).cloned().collect();
     orphans.iter().for_each(|key| set(&mut next, key, None, version));
+    forget_definitions(&mut next);
     next
+}
+
+/// Only the jobs that were dropped last keep their definitions.
+fn forget_definitions(entries: &mut Entries) {
+    let mut dropped: Vec<_> = entries.values_mut().filter(|it| it.is_dropped).collect();
+    dropped.sort_by_key(|it| Reverse(it.version));
+    let mut room = DROPPED_DEFINITIONS;
+    for entry in dropped {
+        match room.checked_sub(entry.item.secret.reveal().len()) {
+            Some(left) => room = left,
+            None => entry.item.secret = Hidden::default(),
+        }
+    }
 }
 
 /// Drops come first, because a new login may take the name of an old one.
@@ -294,13 +316,44 @@ fn is_impossible(observation: &Observation, entry: &Entry) -> bool {
         && observation.primary().is_some_and(|it| !has_database(it.databases.keys(), name))
 }
 
+/// What storing these entries on a replica undoes or drops.
+fn event(replica: &ReplicaItems<'_>, next: &StoredSnapshot) -> Option<(Reason, String)> {
+    if replica.stored.msdb == Msdb::Replaced {
+        let message = format!(
+            "msdb on {} was rebuilt or restored, so its jobs are set back to the group's. To keep \
+             a job as msdb has it, list it in spec.serverObjects.exclude",
+            replica.name
+        );
+        return Some((Reason::ObjectOverwritten, message));
+    }
+    match next.was_primary {
+        true => dropped(replica.stored, next).map(|it| (Reason::ObjectDropped, it)),
+        false => overwritten(replica, next).map(|it| (Reason::ObjectOverwritten, it)),
+    }
+}
+
+/// A sentence about the logins, roles and jobs whose drop the primary records.
+fn dropped(before: &StoredSnapshot, next: &StoredSnapshot) -> Option<String> {
+    let gone = next.entries.iter().filter(|(key, it)| {
+        it.is_dropped && !key.contains(PART) && wanted(&before.entries, key).is_some()
+    });
+    Some(format!(
+        "dropping {:.700} on every replica, as on the primary or the leader. To keep one, create \
+         it again there; master.dbo.quorate_objects has the last definitions of jobs",
+        list(gone.map(|(_, it)| &it.item.object))?
+    ))
+}
+
 /// A sentence about an object that somebody has changed on a replica, and that is set back.
 fn overwritten(replica: &ReplicaItems<'_>, next: &StoredSnapshot) -> Option<String> {
     let ReplicaItems { name, stored, live } = replica;
     let mut new = next.pending.difference(&stored.pending).filter(|_| stored.pending.is_empty());
     let key = new.find(|key| !is_alike(live.get(*key), wanted(&stored.entries, key)))?;
     let object = &next.entries.get(key)?.item.object;
-    Some(format!("{object} differs on {name}, and is replaced by the group's version"))
+    Some(format!(
+        "{object} differs on {name}, and is replaced by the group's version. To keep a change, \
+         make it on the primary"
+    ))
 }
 
 /// A login of the spec can reach a secondary first.

@@ -133,7 +133,8 @@ fn taken_roles<'a>(on_primary: &'a Facts, login: &'a Login) -> impl Iterator<Ite
             .filter(move |role| user.is_some_and(|user| user.roles.contains(*role)));
         taken.map(move |role| {
             format!(
-                "{} loses {role} in {database}: spec.logins does not list that role",
+                "{} loses {role} in {database}: spec.logins does not list that role. To keep it, \
+                 list it there",
                 login.name
             )
         })

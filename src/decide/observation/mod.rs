@@ -3,6 +3,7 @@
 //! An observation can be saved. `quorate explain` then repeats the decision that was made from it.
 
 pub(super) mod backup;
+mod claim;
 mod facts;
 pub mod managed;
 mod pod;
@@ -14,6 +15,7 @@ pub use backup::{
     BackupFacts, BackupRequest, JobFacts, JobState, LastDrill, Reported, RestoreFailure,
     TakenBackup,
 };
+pub use claim::{ClaimFacts, Claims};
 pub use facts::{
     Behind, DatabaseFacts, DatabaseUser, Facts, GroupDatabase, GroupFacts, Member, Partner, Server,
     Setup, Stored,
@@ -23,10 +25,11 @@ pub use replica::{Diagnosis, InstanceHealth, LoginRefusal, Probe, Replica, Unask
 
 use super::Election;
 use crate::model::{
-    ActiveUpgrade, DatabaseName, Group, LoginName, ReplicaName, SequenceNumber, Writers,
+    ActiveUpgrade, DatabaseName, Group, GroupRole, LoginName, ReplicaName, SequenceNumber, Writers,
     backup::{Source, Store},
     backup_spec::{Backup, ImportFrom, RestoreFrom},
     cutover::CutoverRecord,
+    group_role::RoleRecord,
     hibernation::{Hibernation, HibernationPhase},
     name::is_same,
     twin::Twin,
@@ -46,6 +49,8 @@ pub struct Observation {
     pub at: i64,
     /// The spec as the user wrote it. [`super::desired`] says which parts apply now.
     pub group: Group,
+    /// When the object was created.
+    pub created: Option<jiff::Timestamp>,
     /// The record of role changes (`status.election`). Before a pass changes anything, it reads the
     /// record from the API server and not from a cache. `None`: the record was never written, or it
     /// was lost.
@@ -119,6 +124,8 @@ pub struct Observation {
     /// The logins whose Secrets have a line end or a byte order mark in the password.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub odd_passwords: Vec<String>,
+    /// `None`: they could not be read.
+    pub claims: Option<Claims>,
     /// The fullest volume of the group, as of the last minutes.
     pub fullest_volume: Option<(ReplicaName, Volume)>,
     /// A sentence about a claim that does not have the size of the spec yet.
@@ -334,6 +341,8 @@ impl Observation {
             passwords: String::new(),
             password_versions: BTreeMap::new(),
             odd_passwords: Vec::new(),
+            claims: None,
+            created: None,
             fullest_volume: None,
             pending_volume: None,
             failing: Vec::new(),
@@ -351,6 +360,11 @@ impl Observation {
     /// and may be changed.
     pub fn since(&self, second: i64) -> Duration {
         Duration::from_secs(u64::try_from(self.at / 1_000 - second).unwrap_or_default())
+    }
+
+    /// Whether the group has ever had a primary that served, according to the record.
+    pub fn has_served(&self) -> bool {
+        self.record.as_ref().is_some_and(|record| record.is_settled() || !record.bootstrapping)
     }
 
     pub fn hibernation_phase(&self) -> Option<HibernationPhase> {
@@ -470,7 +484,48 @@ impl Observation {
     pub fn is_importing(&self) -> bool {
         self.import_from().is_some()
             && self.record.as_ref().is_none_or(|record| record.twin.is_none())
-            && self.cutover().map_or_else(|| !self.has_had_databases(), |it| it.opened.is_none())
+            && self.cutover().map_or_else(|| self.awaits_import(), |it| it.opened.is_none())
+    }
+
+    /// An import begins only in an empty group. Once it has begun, only a database that it was to
+    /// bring makes it void.
+    fn awaits_import(&self) -> bool {
+        let all = self.group.managed().map(|name| self.spelled(name));
+        let mut databases = all.filter(|name| self.source_of(name).is_none());
+        let is_restoring = |name: &DatabaseName| {
+            self.answers()
+                .filter_map(|facts| facts.databases.get(name))
+                .any(|it| it.state == "RESTORING")
+        };
+        let has_begun = match self.recorded_role() {
+            Some(role) => role.name == GroupRole::Importing,
+            None => self.group.managed().any(is_restoring),
+        };
+        !self.has_had_databases() || has_begun && !databases.any(|name| self.has_arrived(name))
+    }
+
+    /// Whether a database is in the group, or ever was.
+    pub fn has_arrived(&self, name: &DatabaseName) -> bool {
+        self.known_databases.contains(name)
+            || self.members().any(|(_, _, group)| group.databases.contains_key(name))
+    }
+
+    /// Rules ask [`super::role::of`], which adds the changes that are due.
+    pub fn recorded_role(&self) -> Option<RoleRecord> {
+        self.record.as_ref()?.role
+    }
+
+    /// Whether the primary has the trigger of an upgrade that never opens by itself.
+    pub fn has_lasting_fence(&self) -> bool {
+        let primary = self.primary().filter(|facts| !facts.databases.is_empty());
+        primary.and_then(|facts| facts.fence.as_ref()).is_some_and(|it| it.lasts && it.enabled)
+    }
+
+    /// Whether the primary gets its log from another group, so that nobody can write there. It is
+    /// read with the jobs. `None`: not read.
+    pub fn forwards(&self) -> Option<bool> {
+        let found = self.managed.found(self.primary_name()?)?;
+        found.jobs.as_ref().map(|_| found.is_forwarder)
     }
 
     pub fn restore_from(&self) -> Option<&RestoreFrom> {

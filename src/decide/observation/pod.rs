@@ -61,6 +61,9 @@ pub struct Pod {
     /// cannot be pulled.
     #[serde(default)]
     pub unstarted: bool,
+    /// Whether its init container has another image of Quorate than a new pod would get.
+    #[serde(default)]
+    pub has_other_init_image: bool,
     /// How often SQL Server's container was started again in this pod.
     #[serde(default)]
     pub restarts: u32,

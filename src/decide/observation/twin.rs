@@ -4,7 +4,7 @@ use super::upgrade::ProgressByName;
 use crate::{
     decide::distributed::LinkProbe,
     model::{
-        DatabaseName, GroupName, LoginName, ReplicaName,
+        DatabaseName, GroupName, GroupRole, LoginName, ReplicaName,
         managed::{Entries, Hidden, LoginFacts, ObjectKind},
         position::Position,
         twin::{Card, Commits, TwinRecord},
@@ -157,6 +157,7 @@ pub struct Heartbeat {
     /// The thumbprints of the certificates that protect its databases.
     pub encryptors: BTreeSet<String>,
     pub time_zone: Option<String>,
+    pub role: Option<GroupRole>,
     pub upgrades: ProgressByName,
 }
 

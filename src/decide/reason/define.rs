@@ -40,7 +40,8 @@ pub enum Effect {
     Announced,
     /// The upgrade has condition `Stalled`.
     StallsUpgrade,
-    /// A warning about server objects that leaves their condition True.
+    /// A warning about server objects that leaves their condition True, or about volumes that
+    /// leaves `Ready` True.
     Advisory,
     /// It makes that condition Unknown.
     Unknown,

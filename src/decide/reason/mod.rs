@@ -16,7 +16,7 @@ reasons! {
         "Nothing.";
     Paused: Note [YieldsUpdate, NoAlert],
         "`spec.paused` is true.",
-        "Nothing, not even failover.",
+        "Applies `storage.deletionPolicy`, and nothing else, not even failover.",
         "Set `spec.paused` to false to resume.";
     Hibernating: Note [YieldsUpdate, NoAlert, Announced, UpgradeContinues],
         "`spec.hibernate` is true, and pods are still running.",
@@ -26,7 +26,8 @@ reasons! {
         "Keeps the volumes, Secrets and Services.",
         "Set `spec.hibernate` to false to start them.";
     HibernationBlocked: Stalled [Announced],
-        "Backups fail, the group has a twin, or a step of hibernation has taken ten minutes.",
+        "Backups fail, a PVC is being deleted, the group has a twin, or a step of hibernation has \
+         taken ten minutes.",
         "Waits. It stops no pod before the log is backed up.",
         "Fix the reported cause, or set `spec.hibernate` to false.";
     Waking: Note [YieldsUpdate, NoAlert, Announced],
@@ -301,6 +302,39 @@ reasons! {
     VolumesDeleted: Note [],
         "The group was deleted with `storage.deletionPolicy: Delete`.",
         "Lists the PVCs and Secrets deleted with it. Backups are kept.";
+    VolumeTerminating: Stalled [],
+        "A PVC was deleted. Kubernetes keeps it only until its pod ends.",
+        "Stops no pod that may hold the only copy of some data, and does not hibernate.",
+        "Run `kubectl quorate restart`, which reseeds one replica at a time on a new volume.";
+    VolumeMissing: Stalled [],
+        "The PVC of a replica does not exist.",
+        "Nothing. The replica starts empty, and is reseeded if another has the data.",
+        "If its volume is left, create the PVC again. If all are lost, restore from backups.";
+    VolumeNotRetained: Warning [],
+        "`storage.deletionPolicy` is Retain, but a PVC still belongs to a StatefulSet.",
+        "Removes that owner, also while the group is paused, hibernated or invalid.",
+        "Do not delete the group before `status.effective.deletionPolicy` is Retain.";
+    VolumeOwnerDiffers: Warning [Advisory],
+        "A PVC belongs to an unrelated object, or to none although `storage.deletionPolicy` is \
+         Delete.",
+        "Gives it to its StatefulSet under Delete. Leaves unrelated owners as they are.",
+        "Remove the unrelated entry of `metadata.ownerReferences`.";
+    VolumeLeftOver: Warning [Advisory],
+        "No replica uses a PVC of the group, usually after scaling down.",
+        "Keeps it. A replica of that name would use it again.",
+        "Delete it if its data is not needed.";
+    StorageChanged: Stalled [Announced],
+        "The group was applied again with or without `storage.log`, unlike its volumes.",
+        "Starts no pod: SQL Server would lack its log files.",
+        "Delete the group, and apply it with the former `storage.log`.";
+    EditUndone: Warning [],
+        "A StatefulSet, Service or other object of the group was edited.",
+        "Sets it back.",
+        "Make the change in the spec of the group, or set `spec.paused` first.";
+    ImportFinished: Warning [],
+        "`spec.importFrom` is still set after its cutover.",
+        "Nothing. After a disaster, this manifest would restore the old files, and wait.",
+        "Remove `spec.importFrom`.";
     Restoring: Note [Announced],
         "Databases are being restored from backups.",
         "Runs Job `<name>-restore` or `<name>-import`, then adds the databases to the group.",
@@ -357,6 +391,9 @@ reasons! {
     NotRead: Note [Unknown],
         "The server objects of a replica or twin have not been read since it last changed.",
         "Reads them when it is reachable and the group has a primary.";
+    NotCompared: Note [Unknown],
+        "The group is the stage of an upgrade that has not switched.",
+        "The upgrade copies production's logins and jobs. Changes on the stage are not passed on.";
     ReadFails: Warning [Unknown],
         "An instance refuses a query for its server objects.",
         "Changes nothing of that kind there, and retries every 30 s.",
@@ -369,6 +406,15 @@ reasons! {
         "A login or job was changed on a secondary, or on two primaries in turn.",
         "Replaces it with the group's version.",
         "Make changes through the `-rw` Service.";
+    ObjectDropped: Note [],
+        "A login, server role or job was dropped on the primary, on the leader, or from the Secret \
+         of an import.",
+        "Drops it on every replica, and keeps the last definition of a job.",
+        "If that was a mistake, create it again on the primary.";
+    JobsHeld: Warning [Advisory],
+        "A retired group or a clone has Agent jobs, which may run in another group, too.",
+        "Keeps them disabled.",
+        "If they are to run here, set `spec.serverObjects.reinstate` as the message says.";
     OnlyOnSecondary: Warning [Advisory],
         "A secondary has a login, permission or job that the primary never had.",
         "Keeps it, with jobs disabled. After a failover to that replica, all replicas get it.",
@@ -377,6 +423,10 @@ reasons! {
         "A job, notification, login or permission is of a kind that cannot be copied.",
         "Leaves it out.",
         "Maintain it on every replica, and list it in `spec.serverObjects.exclude`.";
+    SettingChanged: Note [],
+        "An `sp_configure` option has another value than the spec.",
+        "Sets the value of the spec.",
+        "To keep the other value, put it into `spec.serverObjects.settings`.";
     SettingsDiffer: Warning [Advisory],
         "A replica has other `sp_configure` values or linked servers than the primary.",
         "Nothing.",
@@ -572,9 +622,13 @@ reasons! {
     SwitchoverCompleted: Note [],
         "A planned switchover is done.",
         "Nothing more.";
+    RoleChanged: Note [],
+        "The group has another role (`status.role`). The message says why.",
+        "Starts or stops Agent jobs and backups, as that role allows.";
     CommitQuorumChanged: Note [],
         "The commit quorum changed.",
-        "Nothing more.";
+        "Nothing more.",
+        "To keep another one, set `spec.requiredSynchronizedSecondariesToCommit`.";
     ReplicaAdded: Note [],
         "A replica joined the group.",
         "Nothing more.";

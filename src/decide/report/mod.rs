@@ -15,7 +15,7 @@ use super::{
     managed::{self, spec_login},
     reason::{Effect, Severity},
     rollout::update::{self, UpdateProgress},
-    twin,
+    twin, volumes,
 };
 use crate::model::{
     Mode, ReplicaName,
@@ -87,6 +87,8 @@ pub fn report(observation: &Observation, plan: &Plan) -> Report {
     let update = update::progress(&view, plan);
     let mut conditions = conditions(&view, plan, routed, synchronized, wanted);
     conditions.push(updated(update.as_ref(), plan));
+    let of_volumes = volumes::problems(observation);
+    conditions.push(volumes_intact(observation, of_volumes.first()));
     let mut differences = Vec::new();
     for (kind, own) in managed::by_condition(&view) {
         let (status, reason, message) = objects::condition(kind, &own);
@@ -112,6 +114,7 @@ pub fn report(observation: &Observation, plan: &Plan) -> Report {
             .chain(lasting(observation, plan))
             .chain(objects::warnings(&differences))
             .filter(|_| plan.reason != Reason::Hibernated)
+            .chain(of_volumes)
             .collect(),
         update,
     }
@@ -143,6 +146,20 @@ fn updated(update: Option<&UpdateProgress>, plan: &Plan) -> Condition {
     Condition { kind: ConditionType::Updated, status: update.is_none().into(), reason, message }
 }
 
+fn volumes_intact(observation: &Observation, problem: Option<&(Reason, String)>) -> Condition {
+    let kind = ConditionType::VolumesIntact;
+    if observation.claims.is_none() {
+        return Condition {
+            kind,
+            status: None,
+            reason: Reason::NotWatched,
+            message: volumes::UNREAD.into(),
+        };
+    }
+    let well = || (Reason::Healthy, "no PVC is being deleted, missing or left over".into());
+    Condition::new(kind, Reason::Healthy, problem.cloned().unwrap_or_else(well))
+}
+
 fn unnamed() -> ReplicaName {
     // The parser refuses a group without synchronous replicas. Users therefore never see this name.
     ReplicaName::new("none").unwrap_or_else(|_| unreachable!("a constant name"))
@@ -161,14 +178,18 @@ fn conditions(
         healthy_if(ConditionType::Synchronized, synchronization(view, plan, synchronized, wanted));
     let ready_to_fail_over = healthy_if(ConditionType::FailoverReady, failover_ready(view));
     let quorum = healthy_if(ConditionType::CommitQuorumMet, commit_quorum_met(view, synchronized));
-    let stalled = plan.reason.severity() == Severity::Stalled;
+
     // Something that the spec asks for is not in force if its step fails again and again.
     let failing =
         warnings::failing(&view.observation.failing).filter(|_| view.observation.record.is_some());
     let is_well = matches!(plan.reason, Reason::Healthy | Reason::Following);
     let fails = failing.clone().filter(|_| is_well).map(|fails| (Reason::StepFails, fails));
+    let rests = plan.reason.is_idle() || matches!(plan.reason, Reason::Paused | Reason::Hibernated);
+    let risk = volumes::risk(view.observation).filter(|_| rests);
     let not_routed = routing::not_routed(view).map(|why| (Reason::NotRouted, why));
-    let (reason, why) = not_routed.or(fails).unwrap_or_else(|| (plan.reason, plan.message.clone()));
+    let (reason, why) =
+        not_routed.or(risk).or(fails).unwrap_or_else(|| (plan.reason, plan.message.clone()));
+    let stalled = [plan.reason, reason].iter().any(|it| it.severity() == Severity::Stalled);
     let complete = reason.is_idle()
         || reason == Reason::Hibernated
         || reason == Reason::Paused && !view.observation.postponed;
@@ -383,9 +404,4 @@ fn commit_quorum_met(view: &View<'_>, synchronized: u32) -> (Reason, String) {
     }
     let reason = if synchronized >= in_force { Reason::Healthy } else { Reason::Lost };
     (reason, format!("{synchronized} synchronized secondaries, commit quorum {in_force}"))
-}
-
-/// Whether the group has ever had a primary that served, according to the record.
-pub fn served(observation: &Observation) -> bool {
-    observation.record.as_ref().is_some_and(|record| record.is_settled() || !record.bootstrapping)
 }

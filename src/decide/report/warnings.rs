@@ -2,7 +2,9 @@
 
 use crate::{
     decide::{
-        Reason, desired,
+        Reason,
+        backup::import,
+        desired,
         diagnose::{View, list, utc},
         distributed::RUNNER,
         maintain::{migration, removed, routing},
@@ -37,6 +39,7 @@ pub fn warnings(view: &View<'_>) -> Vec<(Reason, String)> {
         warn(Reason::Deprecated, Some(message.into()));
     }
     warn(Reason::TwinIgnored, crate::decide::clone::ignored_twin(view));
+    warn(Reason::ImportFinished, import::left_in_spec(view.observation));
     let image = &group.pods.image;
     if image.ends_with("latest") {
         let message = format!(

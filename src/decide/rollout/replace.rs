@@ -44,7 +44,9 @@ pub fn replace_broken(observation: &Observation) -> Vec<Step> {
 }
 
 fn is_replaced(observation: &Observation, name: &ReplicaName, replica: &Replica) -> bool {
-    if observation.group.update.is_manual() {
+    if awaits_old_init_image(replica) {
+        true
+    } else if observation.group.update.is_manual() {
         false
     } else if lacks_admin_secret(observation, replica) {
         true
@@ -88,6 +90,15 @@ fn never_came_up(replica: &Replica) -> bool {
     !replica.pod.was_in_order()
         && replica.pod.node_silent_since.is_none()
         && (does_not_start(replica) || hangs)
+}
+
+/// Quorate's own image makes no pod outdated, but may be why one has never started.
+fn awaits_old_init_image(replica: &Replica) -> bool {
+    let pod = &replica.pod;
+    pod.has_other_init_image
+        && pod.unstarted
+        && pod.node_silent_since.is_none()
+        && does_not_start(replica)
 }
 
 /// Whether a pod does not start, and names another admin Secret than a new one would. That makes no

@@ -43,6 +43,8 @@ pub enum Step {
     Migrate { replica: ReplicaName, from: i32 },
     /// Give a pod of format 1 the label with the hash of its settings.
     MigratePod(ReplicaName),
+    /// Give the claims and the generated Secrets the owners that the deletion policy asks for.
+    SetOwners,
     /// Make the instance create a new certificate for its mirroring endpoint.
     RotateCertificate(ReplicaName),
     /// Set the current passwords of all logins, and store the versions of their Secrets.
@@ -371,6 +373,7 @@ impl Step {
             Self::Record(_)
             | Self::DeletePod(_)
             | Self::MigratePod(_)
+            | Self::SetOwners
             | Self::CheckImage(_)
             | Self::CheckPlacement(_)
             | Self::KeepCertificate { .. }

@@ -75,6 +75,7 @@ impl Step {
             Self::KeepCertificate { replica, .. } => {
                 &format!("saving the certificate of {replica}")
             }
+            Self::SetOwners => "applying storage.deletionPolicy to its PVCs",
             Self::DeletePod(replica) => &format!("deleting pod {replica}"),
             Self::CheckPlacement(_) => "testing the new placement",
             Self::CheckImage(replica) => &format!("testing the new image on the node of {replica}"),

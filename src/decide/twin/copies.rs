@@ -12,6 +12,7 @@ use crate::{
             JobState,
             twin::{Heartbeat, OwnInstance},
         },
+        role,
     },
     model::{
         DatabaseName,
@@ -84,7 +85,7 @@ pub fn in_the_way<'a>(
     let is_kept = |name| {
         is_primary && from_backups(observation) && (may_run || goes_on || is_restored(pair, name))
     };
-    let is_given_up = pair.record.discards() || pair.is_stage();
+    let is_given_up = pair.record.discards() || role::permissions(observation).is_disposable;
     let is_copy = |name: &DatabaseName| {
         leader.commits.contains_key(name)
             || is_given_up && observation.known_databases.contains(name)

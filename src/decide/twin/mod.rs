@@ -29,7 +29,7 @@ pub use report::{TwinReport, available, report};
 pub use steps::{heartbeat, holds_rotation, reopened, steps};
 
 use super::{
-    Election, Observation, Plan, Step, diagnose::View, observation::upgrade::ProgressByName,
+    Election, Observation, Plan, Step, diagnose::View, observation::upgrade::ProgressByName, role,
     timing::POLL,
 };
 use crate::{
@@ -177,10 +177,12 @@ pub fn advance(view: &View<'_>, mut plan: Plan) -> Plan {
     if let Some(next) = next(view, request.as_ref().map(|(_, verdict)| verdict)) {
         let announcement = event(view, &next)
             .map(|message| Step::EmitEvent { reason: decide::Reason::LeaderChanged, message });
-        let election = Election { twin: Some(Box::new(next)), ..view.record.clone() };
+        // The present state may be the only cause of a new role.
+        let role = view.record.role.and(role::to_record(view.observation));
+        let election = Election { twin: Some(Box::new(next)), role, ..view.record.clone() };
         return Plan::new(plan.reason, plan.message)
             .record(election)
-            .wave(announcement)
+            .wave(announcement.into_iter().chain(role::event(view.observation)))
             .recheck_now();
     }
     let answer = request.and_then(|(request, verdict)| {

@@ -5,6 +5,7 @@ use crate::{
     decide::{
         Observation,
         observation::twin::{Heartbeat, Reading},
+        role,
     },
     model::{
         managed::{Entries, Entry, ObjectKind},
@@ -34,7 +35,8 @@ pub(super) fn snapshots(pair: &Pair<'_>) -> BTreeMap<String, Option<String>> {
             entries(pair, kind)?.iter().map(|(key, it)| (key, it.version)).collect();
         Some(hash(&format!("{versions:?}")))
     };
-    let kinds = pair.observation.group.managed.copied.keys().filter(|_| !pair.is_stage());
+    let offers = role::permissions(pair.observation).records_objects;
+    let kinds = pair.observation.group.managed.copied.keys().filter(|_| offers);
     kinds.map(|kind| (kind.to_string(), version(*kind))).collect()
 }
 

@@ -29,12 +29,6 @@ pub fn is_involved(observation: &Observation) -> bool {
         || record(observation).is_some_and(|record| record.state != TwinState::Alone)
 }
 
-/// Whether the group has a database, or ever had one.
-pub fn has_databases(observation: &Observation) -> bool {
-    !observation.known_databases.is_empty()
-        || observation.members().any(|(_, _, group)| !group.databases.is_empty())
-}
-
 /// Whether clients may write, as far as the twin is concerned. A new group may be the successor of
 /// a lost one. If it has a card, it therefore asks the twin before it makes its first database.
 pub fn takes_writes(observation: &Observation) -> bool {
@@ -43,7 +37,7 @@ pub fn takes_writes(observation: &Observation) -> bool {
         (None, Some(twin)) => {
             let is_first = twin.first_leader == observation.group.name
                 && (observation.twin.given == Given::Missing || observation.is_importing());
-            (has_databases(observation) || is_first) && !is_successor(observation)
+            (observation.has_had_databases() || is_first) && !is_successor(observation)
         }
         (None, None) => true,
     }
@@ -125,7 +119,7 @@ pub fn refused(observation: &Observation) -> Option<String> {
         ));
     }
     let follows = row.is_some_and(|row| row.record.is_some()) || !first;
-    (record(observation).is_none() && follows && has_databases(observation)).then(|| {
+    (record(observation).is_none() && follows && observation.has_had_databases()).then(|| {
         let (why, other) = match is_successor(observation) {
             true => (
                 format!("{name} leads, so Service {own}-rw is closed"),
@@ -320,14 +314,6 @@ impl<'a> Pair<'a> {
     /// Whether an upgrade drops the databases of this stage for another attempt.
     pub fn is_emptied(&self) -> bool {
         self.observation.upgrade.as_ref().is_some_and(|upgrade| upgrade.emptying)
-    }
-
-    /// Whether this group is a stage on which no user has written.
-    pub fn is_stage(&self) -> bool {
-        self.observation
-            .upgrade
-            .as_ref()
-            .is_some_and(|upgrade| upgrade.slot == Slot::Stage && !upgrade.switched)
     }
 
     /// Whether the present state has lasted this long.

@@ -12,6 +12,7 @@ use crate::{
         diagnose::View,
         distributed::{DropAs, LinkStep, Mark, Members, Peer, TWIN_SITE},
         observation::twin::{Heartbeat, OwnInstance, Row},
+        role,
         step::twin::TwinStep,
         twin,
     },
@@ -111,6 +112,7 @@ pub fn heartbeat(observation: &Observation) -> Option<Heartbeat> {
         stored_snapshots: objects::stored_snapshots(&pair),
         encryptors: objects::encryptors(&pair),
         time_zone: Some(observation.group.time_zone()),
+        role: Some(role::of(observation)),
         upgrades: observation.twin.upgrades.clone(),
     })
 }

@@ -6,6 +6,7 @@ use crate::{
     decide::{
         observation::twin::{Heartbeat, OwnInstance},
         proof::{Proof, Successor, superseded},
+        role,
     },
     model::{
         DatabaseName,
@@ -40,7 +41,7 @@ fn successor(
             "its unreplicated commits are SQL Server's own, or were discarded by a Failover",
         );
     }
-    if pair.is_stage() {
+    if role::permissions(pair.observation).is_disposable {
         return Successor::Vouched(
             "no user has written to this stage, and its leader requested reseeding",
         );

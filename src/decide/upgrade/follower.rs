@@ -13,7 +13,7 @@ use crate::{
         distributed::Writes,
         observation::upgrade::{Following, Leading, Progress},
     },
-    model::{ActiveUpgrade, DatabaseName, Slot, stage_fence::StageState},
+    model::{ActiveUpgrade, DatabaseName, GroupRole, Slot, stage_fence::StageState},
 };
 use std::{collections::BTreeSet, time::Duration};
 
@@ -229,7 +229,13 @@ fn claims(observation: &UpgradeObservation, next: &Record) -> Vec<Action> {
                 ![UpgradeStep::Preflight, UpgradeStep::Succeeded].contains(&next.step)
             }
         };
-        let wanted = (is_wanted && has_met)
+        // The stage keeps the claim until it has recorded the switch.
+        let is_new = observation.record.as_ref().is_none_or(|it| it.step != UpgradeStep::Succeeded);
+        let is_unrecorded = slot == Slot::Stage
+            && next.cutover.has_switched()
+            && matches!(group.role, Some(GroupRole::Stage | GroupRole::Retired))
+            && (ours.is_some() || is_new);
+        let wanted = (is_wanted && has_met || is_unrecorded)
             .then(|| ActiveUpgrade { switched, ..observation.desired.claim(slot, None) });
         // The stage of this object's own attempt takes no writes now that production leads
         // elsewhere.

@@ -19,7 +19,10 @@ use crate::{
         distributed::{CopyFacts, LinkFacts, LinkedDatabase, RESTORING, link_name},
         observation::upgrade::{Following, Progress},
     },
-    model::{FenceState, GroupName, Role, SecondaryConnections, Slot, upgrade::Place},
+    model::{
+        ActiveUpgrade, FenceState, GroupName, GroupRole, Role, SecondaryConnections, Slot,
+        upgrade::Place,
+    },
 };
 use std::collections::BTreeSet;
 
@@ -207,7 +210,10 @@ impl<'a> GeoPair<'a> {
         let is_free = copy.upgrade.is_none()
             && copy.twin.is_none()
             && (is_empty || self.role() == Some(Role::Secondary));
-        let wanted = is_needed.then(|| self.observation.desired.claim(self.slot, None));
+        // A copy that is released without that word would count as given up.
+        let switched = !is_needed && copy.role == Some(GroupRole::Stage);
+        let claim = ActiveUpgrade { switched, ..self.observation.desired.claim(self.slot, None) };
+        let wanted = (is_needed || switched).then_some(claim);
         let is_due = (is_free || self.claimed().is_some()) && copy.upgrade != wanted;
         let target = if self.slot == Slot::Production { Slot::ProductionDr } else { Slot::StageDr };
         is_due.then(|| Action::Claim(target, wanted.map(Box::new)))

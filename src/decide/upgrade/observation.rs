@@ -7,7 +7,7 @@ use crate::{
         observation::upgrade::Progress,
     },
     model::{
-        ActiveUpgrade, GroupName, Mode, ReplicaName, SecondaryConnections, Slot,
+        ActiveUpgrade, GroupName, GroupRole, Mode, ReplicaName, SecondaryConnections, Slot,
         managed::ManagedSpec,
         upgrade::{DesiredUpgrade, ScriptStatus},
     },
@@ -103,6 +103,8 @@ pub struct Participant {
     pub secondary_connections: SecondaryConnections,
     /// The upgrade that it takes part in.
     pub upgrade: Option<ActiveUpgrade>,
+    /// The role that it has recorded.
+    pub role: Option<GroupRole>,
     /// Replicas that its spec asks for, with the mode of each.
     pub replicas: BTreeMap<ReplicaName, Mode>,
     /// The facts of the replicas that answered.
@@ -303,6 +305,7 @@ impl Participant {
             databases: 0,
             secondary_connections: SecondaryConnections::All,
             upgrade: None,
+            role: None,
             replicas: BTreeMap::new(),
             facts: BTreeMap::new(),
             silence: BTreeMap::new(),

@@ -1,7 +1,7 @@
 //! Verifying to Succeeded: the stage becomes the new version, and one write routes users to it.
 
 use super::{
-    Action, Cutover, LinkProbe, Mark, Plan, Reason, Record, UpgradeStep, discard,
+    Cutover, LinkProbe, Mark, Plan, Reason, Record, UpgradeStep, discard,
     give_up::give_up,
     logins,
     observation::{QueryResult, REPORTED},
@@ -15,8 +15,8 @@ use crate::{
         distributed::{CopyFacts, LinkedReplica, Writes},
     },
     model::{
-        ActiveUpgrade, FenceState, ReplicaName, Slot, replica::SYNCHRONIZED,
-        stage_fence::StageState, upgrade::Approval,
+        FenceState, GroupRole, ReplicaName, Slot, replica::SYNCHRONIZED, stage_fence::StageState,
+        upgrade::Approval,
     },
 };
 use std::time::Duration;
@@ -139,10 +139,11 @@ pub fn switch(
     }
     let record =
         Record { cutover: Cutover::Switched(window, barrier.clone()), ..view.record.clone() };
+    let opens = stage_fence::claim(&UpgradeView { record: &record, ..*view }, None);
     view.wait(Reason::Switching, "routing users to the stage")
         .record(record)
         .wave([view.claim(FenceState::Kept)])
-        .wave(stage_fence::claim(view, None))
+        .wave(opens)
 }
 
 /// Checks that no client has committed on production since the barrier. If it has a twin, it is
@@ -247,14 +248,6 @@ pub fn lead(view: &UpgradeView<'_>) -> Plan {
 /// A production that was deleted needs no approval.
 pub fn soak(view: &UpgradeView<'_>) -> Plan {
     let online = &view.observation.stage.endpoint.name;
-    let claim = view.stage_claim().filter(|_| view.stage.recoverable.is_some());
-    if let Some(claim) = claim.filter(|claim| !claim.switched) {
-        let switched =
-            Action::claim(Slot::Stage, ActiveUpgrade { switched: true, ..claim.clone() });
-        return view
-            .wait(Reason::Switched, format!("users are on {online}; starting its backups"))
-            .wave([switched]);
-    }
     // The mark is missing if a person has gone on with the new version in the other region.
     let marks = twins::marks(view, view.production, Mark::Superseded);
     if !marks.is_empty() {
@@ -308,6 +301,11 @@ fn unresumed<'a>(view: &UpgradeView<'a>) -> Option<&'a ReplicaName> {
 
 /// Releases the stage from the upgrade. Nothing that a user applied is deleted.
 pub fn retire(view: &UpgradeView<'_>) -> Plan {
+    if view.stage.role == Some(GroupRole::Stage) && view.stage_claim().is_some() {
+        let message =
+            format!("waiting for {} to record the switch; it must not be paused", view.stage.name);
+        return view.wait(Reason::Retired, message);
+    }
     if let Some(release) = view.release(Slot::Stage) {
         // An operator that died at the switch may have left the script's login.
         let plan = view.wait(Reason::Retired, "releasing the stage from the upgrade");

@@ -24,11 +24,15 @@ fn asked<'a>(view: &UpgradeView<'a>) -> Option<&'a StageFence> {
     view.stage_claim()?.stage_fence.as_ref()
 }
 
-/// Asks for a fence. `None`: that is done, or the group is not this upgrade's stage.
+/// Asks for a fence. The write that ends it at the switch also tells the stage that users come.
+/// `None`: that is done, or the group is not this upgrade's stage.
 pub fn claim(view: &UpgradeView<'_>, state: Option<StageState>) -> Option<Action> {
     let claim = view.stage_claim()?;
-    let wanted =
-        ActiveUpgrade { stage_fence: state.map(|state| view.stage_fence(state)), ..claim.clone() };
+    let wanted = ActiveUpgrade {
+        stage_fence: state.map(|state| view.stage_fence(state)),
+        switched: claim.switched || view.record.is_switched(),
+        ..claim.clone()
+    };
     (wanted != *claim).then(|| Action::claim(Slot::Stage, wanted))
 }
 

@@ -16,6 +16,11 @@ pub struct FoundObjects {
     pub login_snapshot: Option<StoredSnapshot>,
     pub jobs: Option<AgentJobs>,
     pub is_agent_stopped: bool,
+    /// Whether it is the secondary side of a distributed availability group. Read with the jobs.
+    #[serde(default)]
+    pub is_forwarder: bool,
+    /// The serial of the snapshot that `msdb` was stamped with.
+    pub msdb_serial: Option<i64>,
     pub job_snapshot: Option<StoredSnapshot>,
     /// The version of each script that has run to its end.
     pub scripts: Option<BTreeMap<String, Hidden>>,

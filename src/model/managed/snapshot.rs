@@ -70,6 +70,31 @@ pub struct StoredSnapshot {
     pub pending: BTreeSet<String>,
     /// Whether it was the primary then, so that what else differs there is a DBA's change.
     pub was_primary: bool,
+    #[serde(default)]
+    pub msdb: Msdb,
+}
+
+/// Jobs are in `msdb`, and their snapshot is in `master`. Each write of the snapshot puts its
+/// serial into `msdb`, too, which shows whether the two still belong together.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Msdb {
+    /// The snapshot is of logins, or of an earlier format.
+    #[default]
+    Unstamped,
+    Stamped,
+    Replaced,
+}
+
+impl StoredSnapshot {
+    /// Takes the serial that `msdb` has. What an older `msdb` has or lacks is no DBA's change, so
+    /// every entry is applied again.
+    pub fn compare_msdb(&mut self, serial: Option<i64>) {
+        if self.msdb == Msdb::Stamped && serial != Some(self.serial) {
+            self.msdb = Msdb::Replaced;
+            self.pending = self.entries.keys().cloned().collect();
+            self.was_primary = false;
+        }
+    }
 }
 
 impl Entry {
@@ -82,14 +107,16 @@ impl Entry {
     }
 
     pub fn drop_at(&mut self, version: EntryVersion) {
-        if !self.is_dropped {
-            *self = Self {
-                version,
-                item: self.item.object.clone().into(),
-                is_dropped: true,
-                is_imported: false,
-            };
+        if self.is_dropped {
+            return;
         }
+        // No backup has the definition of a job.
+        if !matches!(self.item.object, ServerObject::Job { .. }) {
+            self.item.secret = Hidden::default();
+        }
+        self.version = version;
+        self.is_dropped = true;
+        self.is_imported = false;
     }
 }
 

@@ -34,6 +34,8 @@ pub enum ObjectKind {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ManagedSpec {
+    /// The start of a role that a person ends.
+    pub reinstate: Option<i64>,
     /// Options of `sp_configure`, in lower case. `None`: the spec has no `serverObjects`.
     pub settings: Option<BTreeMap<String, i64>>,
     /// The kinds that are copied from the primary, each with the names that are not.

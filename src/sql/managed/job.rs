@@ -35,12 +35,19 @@ IF OBJECT_ID(N'master.dbo.quorate_held_jobs') IS NULL
     SELECT N'' AS id;
 ELSE
     SELECT h.job_id AS id FROM master.dbo.quorate_held_jobs AS h;
-SELECT s.session_id FROM sys.dm_exec_sessions AS s WHERE s.program_name LIKE N'SQLAgent - %';"
+SELECT s.session_id FROM sys.dm_exec_sessions AS s WHERE s.program_name LIKE N'SQLAgent - %';
+SELECT g.name FROM sys.availability_groups AS g
+JOIN sys.dm_hadr_availability_replica_states AS rs ON rs.group_id = g.group_id AND rs.is_local = 1
+WHERE g.is_distributed = 1 AND rs.role = 2;
+IF OBJECT_ID(N'msdb.dbo.quorate_stamp') IS NULL
+    SELECT CAST(NULL AS bigint) AS serial;
+ELSE
+    SELECT t.serial FROM msdb.dbo.quorate_stamp AS t;"
     )
 }
 
 pub fn read(answer: &Answer) -> Result<AgentJobs, String> {
-    if answer.len() != 5 {
+    if answer.len() != 7 {
         return Err("unexpected response".into());
     }
     let mut steps = by_job(answer, 1)?;
@@ -99,6 +106,14 @@ fn leave_out_largest(jobs: &mut AgentJobs) {
 
 pub(super) fn is_agent_stopped(answer: &Answer) -> bool {
     rows(answer, 4).next().is_none()
+}
+
+pub(super) fn is_forwarder(answer: &Answer) -> bool {
+    rows(answer, 5).next().is_some()
+}
+
+pub(super) fn msdb_serial(answer: &Answer) -> Result<Option<i64>, String> {
+    rows(answer, 6).next().map_or(Ok(None), |row| row.number("serial"))
 }
 
 fn by_job(answer: &Answer, set: usize) -> Result<BTreeMap<String, Vec<Cells<'_>>>, String> {

@@ -47,6 +47,8 @@ pub fn read(kind: ObjectKind, answer: &Answer, found: &mut FoundObjects) -> Resu
         ObjectKind::Jobs => {
             found.jobs = Some(job::read(answer)?);
             found.is_agent_stopped = job::is_agent_stopped(answer);
+            found.is_forwarder = job::is_forwarder(answer);
+            found.msdb_serial = job::msdb_serial(answer)?;
         }
         ObjectKind::Scripts => found.scripts = Some(tables::read_marks(answer)?),
         ObjectKind::Routing => found.routing = Some(routing::read(answer)?),

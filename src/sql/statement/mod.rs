@@ -170,6 +170,7 @@ pub fn batches(step: &Step, context: &Context<'_>) -> Result<Vec<Batch>, Unbuild
         Step::Record(_)
         | Step::DeletePod(_)
         | Step::MigratePod(_)
+        | Step::SetOwners
         | Step::CheckImage(_)
         | Step::CheckPlacement(_)
         | Step::SetUpgrade(_)

@@ -84,6 +84,7 @@ impl World {
             nodes.clone().map(|(ordinal, _)| (replica(side, ordinal), Mode::Synchronous)).collect();
         let up = nodes.filter(|(_, node)| node.up);
         Participant {
+            role: None,
             name: GroupName::new(SIDES[side]).unwrap(),
             namespace: "shop".into(),
             uid: format!("uid of {}", SIDES[side]),

@@ -57,6 +57,8 @@ impl World {
             (n.clone(), replica)
         });
         let mut observation = Observation {
+            claims: None,
+            created: None,
             hibernation: None,
             managed: Default::default(),
             odd_passwords: vec![],

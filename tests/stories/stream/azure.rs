@@ -144,6 +144,8 @@ async fn an_import_follows_a_container_of_several_pages_and_warns_before_its_tok
         cutover: CutoverMode::TailLog,
         synchronous: MEMBERS.map(replica).into(),
         needed: 3,
+        not_before: None,
+        own_store: None,
     }));
     pass(2).await;
     let report =

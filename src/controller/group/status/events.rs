@@ -8,6 +8,8 @@ use crate::{
     model::status::ReplicaStatus,
 };
 
+const OTHER_QUORUM: &str = "spec.requiredSynchronizedSecondariesToCommit sets another";
+
 /// What happened between two statuses of a group, in the order in which people read it. `new` names
 /// replicas that have just joined, and therefore do not count as returning.
 pub fn between(
@@ -58,7 +60,7 @@ pub fn between(
     {
         events.push((
             Reason::CommitQuorumChanged,
-            format!("commit quorum changed from {old} to {new}"),
+            format!("commit quorum changed from {old} to {new}; {OTHER_QUORUM}"),
         ));
     }
     events
@@ -298,7 +300,10 @@ mod tests {
             between(&status("0 -> 1", false), &status("1", true)),
             [
                 (Reason::DatabaseAdded, "orders was added to the group".to_owned()),
-                (Reason::CommitQuorumChanged, "commit quorum changed from 0 to 1".to_owned())
+                (
+                    Reason::CommitQuorumChanged,
+                    format!("commit quorum changed from 0 to 1; {OTHER_QUORUM}")
+                )
             ]
         );
         assert!(between(&status("1", true), &status("1 -> 0", true)).is_empty());

@@ -25,7 +25,7 @@ use crate::{
         maintain::{removed::id_of_copies, session_timeout},
         managed::spec_login,
         observation::Probe,
-        report::{Report, served},
+        report::Report,
     },
     model::{
         DatabaseName,
@@ -78,7 +78,7 @@ pub fn status(
 ) -> AvailabilityGroupStatus {
     // If the objects of a new spec are not applied yet, a group that serves still runs with
     // those of the previous generation.
-    let unapplied = !observation.is_applied() && served(observation) && spec.error().is_none();
+    let unapplied = !observation.is_applied() && observation.has_served() && spec.error().is_none();
     let generation = match before.and_then(|status| status.observed_generation) {
         Some(applied) if unapplied || observation.postponed => applied,
         _ => object.metadata.generation.unwrap_or_default(),
@@ -103,6 +103,7 @@ pub fn status(
         format: before.and_then(|status| status.format).max(Some(Format::CURRENT)),
         failover: Some(failover_word(report)),
         conditions: renew(old, conditions, generation, wall),
+        role: observation.record.is_some().then(|| decide::role::of(observation)),
         primary: report.primary.as_ref().map(ToString::to_string),
         synced: Some(report.synced.clone()),
         quorum: observation.record.is_some().then_some(quorum),
@@ -123,6 +124,7 @@ pub fn status(
                 .as_secs()
                 .try_into()
                 .ok(),
+            deletion_policy: decide::volumes::policy_in_force(observation).into(),
             ..api::effective(&observation.group)
         }),
         session_timeout_set: session_timeout::remembered(observation)

@@ -4,7 +4,9 @@
 use crate::{
     model::{
         format,
-        managed::{Entry, EntryVersion, Hidden, Item, ObjectKind, ServerObject, StoredSnapshot},
+        managed::{
+            Entry, EntryVersion, Hidden, Item, Msdb, ObjectKind, ServerObject, StoredSnapshot,
+        },
         name::literal,
     },
     sql::{
@@ -33,28 +35,39 @@ pub struct SnapshotDocument {
     was_primary: bool,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     imported: BTreeSet<String>,
+    /// Whether `msdb` got the serial of this document.
+    #[serde(default)]
+    is_stamped: bool,
+    /// The last definitions of dropped jobs.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    dropped: BTreeMap<String, String>,
 }
 
 /// No error quotes the document.
 pub(in crate::sql) fn decode(serial: i64, text: &str) -> Result<StoredSnapshot, String> {
     let json = serde_json::from_str(text).unwrap_or_default();
     format::check(&json).map_err(|too_new| format!("their record {too_new}"))?;
-    let SnapshotDocument { entries, pending, was_primary, imported } = serde_json::from_value(json)
-        .map_err(|_| {
+    let SnapshotDocument { entries, pending, was_primary, imported, is_stamped, mut dropped } =
+        serde_json::from_value(json).map_err(|_| {
             "their row in master.dbo.quorate_objects is damaged. To fix: delete it; if this is the \
              primary, first delete that row on the secondaries"
         })?;
     let entries = entries.into_iter().map(|(key, (version, object, secret))| {
         let is_dropped = secret.is_none();
-        let item = Item { object, secret: Hidden::new(secret.unwrap_or_default()) };
+        let secret = secret.or_else(|| dropped.remove(&key)).unwrap_or_default();
+        let item = Item { object, secret: Hidden::new(secret) };
         let is_imported = imported.contains(&key);
         (key, Entry { version, item, is_dropped, is_imported })
     });
-    Ok(StoredSnapshot { serial, entries: entries.collect(), pending, was_primary })
+    let msdb = if is_stamped { Msdb::Stamped } else { Msdb::Unstamped };
+    Ok(StoredSnapshot { serial, entries: entries.collect(), pending, was_primary, msdb })
 }
 
 pub(in crate::sql) fn encode(snapshot: StoredSnapshot) -> String {
-    let StoredSnapshot { entries, pending, was_primary, .. } = snapshot;
+    let StoredSnapshot { entries, pending, was_primary, msdb, .. } = snapshot;
+    let dropped =
+        entries.iter().filter(|(_, it)| it.is_dropped && !it.item.secret.reveal().is_empty());
+    let dropped = dropped.map(|(key, it)| (key.clone(), it.item.secret.reveal().into())).collect();
     let imported =
         entries.iter().filter(|(_, it)| it.is_imported).map(|(key, _)| key.clone()).collect();
     let entries = entries.into_iter().map(|(key, entry)| {
@@ -66,6 +79,8 @@ pub(in crate::sql) fn encode(snapshot: StoredSnapshot) -> String {
         pending,
         was_primary,
         imported,
+        is_stamped: msdb == Msdb::Stamped,
+        dropped,
     })
     .to_string()
 }
@@ -87,13 +102,29 @@ pub(super) fn store(kind: ObjectKind, snapshot: &StoredSnapshot) -> Result<Strin
              WHERE kind = N'{kind}' AND serial = {serial};"
         ),
     };
+    let changed =
+        refuse_if("@@ROWCOUNT = 0", guard::CHANGED, "the record has changed since it was read");
+    let stamp = if snapshot.msdb == Msdb::Stamped { stamp(serial + 1) } else { String::new() };
     Ok(format!(
         "\
 IF OBJECT_ID(N'master.dbo.quorate_objects') IS NULL
     CREATE TABLE master.dbo.quorate_objects (kind nvarchar(20) NOT NULL PRIMARY KEY, serial bigint NOT NULL, document nvarchar(max) NOT NULL);
 {GRANT_TWIN}
 {write}
-{}", refuse_if("@@ROWCOUNT = 0", guard::CHANGED, "the record has changed since it was read")))
+{changed}{stamp}"))
+}
+
+/// Writes the serial of a snapshot into `msdb`. It comes last: without it, the instance only
+/// applies every entry again.
+fn stamp(serial: i64) -> String {
+    format!(
+        "
+IF OBJECT_ID(N'msdb.dbo.quorate_stamp') IS NULL
+    CREATE TABLE msdb.dbo.quorate_stamp (serial bigint NOT NULL);
+UPDATE msdb.dbo.quorate_stamp SET serial = {serial};
+IF @@ROWCOUNT = 0
+    INSERT INTO msdb.dbo.quorate_stamp (serial) VALUES ({serial});"
+    )
 }
 
 /// Notes that the instance has this version of a script or password.

@@ -29,6 +29,10 @@ fn texts(word: &str) -> Vec<String> {
         is_dropped: false,
         is_imported: false,
     };
+    let stamped = StoreSnapshot {
+        kind: ObjectKind::Jobs,
+        snapshot: StoredSnapshot { serial: 3, msdb: Msdb::Stamped, ..StoredSnapshot::default() },
+    };
     let store = |serial| StoreSnapshot {
         kind: ObjectKind::Logins,
         snapshot: StoredSnapshot {
@@ -36,6 +40,7 @@ fn texts(word: &str) -> Vec<String> {
             entries: [(name(), entry.clone())].into(),
             pending: [].into(),
             was_primary: serial == 0,
+            msdb: Msdb::Unstamped,
         },
     };
     let version = || Hidden::new(word);
@@ -58,6 +63,7 @@ fn texts(word: &str) -> Vec<String> {
         DropAgentJob { name: name(), id: name() },
         store(0),
         store(1),
+        stamped,
         RunServerScript {
             name: name(),
             script: Versioned { version: version(), content: vec![Hidden::new("USE msdb;")] },

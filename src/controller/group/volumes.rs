@@ -1,0 +1,116 @@
+//! Reads the volume claims of a group, and gives them their owners.
+
+use crate::{
+    controller::{shared::Shared, watch::claim::WatchedClaim},
+    decide::{
+        Observation,
+        observation::Claims,
+        volumes::{is_expendable, names, with_wrong_owner},
+    },
+    k8s::{Error, Kube},
+    model::{Group, Mode, ReplicaName, hibernation::HibernationPhase},
+    resources,
+};
+
+/// The claims as the watch has delivered them. While pods are being stopped, a lost event could
+/// lose data, so the API server is asked.
+pub async fn observe(shared: &Shared, observation: &Observation) -> Option<Claims> {
+    let group = &observation.group;
+    let entry = |claim: &WatchedClaim| (claim.name.clone(), claim.facts.clone());
+    if group.hibernate && observation.hibernation_phase() != Some(HibernationPhase::AllStopped) {
+        let selector = format!("{}={}", resources::GROUP, group.name);
+        let listed = shared.kube.claims(&group.namespace, &selector).await.ok()?;
+        return Some(listed.into_iter().map(|it| entry(&WatchedClaim::new(it))).collect());
+    }
+    let store = &shared.stores.claims;
+    let is_ours =
+        |it: &WatchedClaim| it.group.as_ref().is_some_and(|(_, own)| own == group.name.as_str());
+    let is_watched =
+        store.was_listed() && !observation.unwatched.contains_key("PersistentVolumeClaim");
+    is_watched.then(|| store.within(&group.namespace, is_ours).iter().map(|it| entry(it)).collect())
+}
+
+/// Refuses to end a pod whose claim has just been deleted, unless another replica has its data.
+pub async fn check_stop(
+    kube: &Kube,
+    observation: &Observation,
+    replica: &ReplicaName,
+) -> Result<(), Error> {
+    if is_expendable(observation, replica) {
+        return Ok(());
+    }
+    for name in names(observation, replica) {
+        let claim = kube.claim(&observation.group.namespace, &name).await?;
+        if claim.is_some_and(|it| it.metadata.deletion_timestamp.is_some()) {
+            return Err(Error::Refused(format!(
+                "PVC {name} is being deleted, and would go with the pod"
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// The claims come last, because the next pass asks only them whether this is done. Before them
+/// come the StatefulSets, whose controller would set the owners back.
+pub async fn set_owners(kube: &Kube, observation: &Observation) -> Result<(), Error> {
+    let group = &observation.group;
+    for name in resources::generated_secrets(group) {
+        match kube.own_secret(&resources::own_secret(group, &name)).await {
+            Ok(_) | Err(Error::NameTaken(_)) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    for mode in [Mode::Synchronous, Mode::Asynchronous, Mode::ConfigurationOnly] {
+        let set = group.name.stateful_set(mode);
+        let owner = kube
+            .set_deletion_policy(&group.namespace, &set, &group.uid, group.pods.delete_volumes)
+            .await?;
+        if owner.is_none() && group.pods.delete_volumes {
+            continue;
+        }
+        for (claim, _) in with_wrong_owner(observation).filter(|(_, own)| *own == mode) {
+            kube.set_claim_owner(&group.namespace, claim, owner.clone()).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Refuses the claims of another group, and those with which pods of this spec would lack their log
+/// files. The schema cannot, because the object may be new.
+pub async fn check_claims(kube: &Kube, group: &Group) -> Result<(), Error> {
+    let label = (resources::GROUP, group.name.as_str());
+    for (mode, settings) in &group.pods.by_mode {
+        let wants_log = settings.log_size.is_some();
+        let templates =
+            kube.claim_templates(&group.namespace, &group.name.stateful_set(*mode)).await?;
+        let is_unchanged =
+            templates.is_some_and(|all| all.iter().any(|it| it == "log") == wants_log);
+        for (replica, _) in group.replicas.iter().filter(|(_, own)| *own == mode) {
+            let [data, log] = ["data", "log"].map(|volume| format!("{volume}-{replica}"));
+            let has_data = kube.has_claim(&group.namespace, &data, label).await?;
+            let has_log = match is_unchanged && !wants_log {
+                true => false,
+                false => kube.has_claim(&group.namespace, &log, label).await?,
+            };
+            if has_data && has_log != wants_log && !is_unchanged {
+                return Err(Error::StorageChanged(storage_changed(&data, &log, has_log)));
+            }
+        }
+    }
+    Ok(())
+}
+
+fn storage_changed(data: &str, log: &str, has_log: bool) -> String {
+    let (fact, with) = match has_log {
+        true => {
+            (format!("PVC {log} holds transaction logs, but the spec has no storage.log"), "with")
+        }
+        false => {
+            (format!("the spec has storage.log, but PVC {data} has no {log} beside it"), "without")
+        }
+    };
+    format!(
+        "{fact}. To fix: delete the group, and apply it {with} storage.log; or, if another replica \
+         has its data, delete {data}"
+    )
+}

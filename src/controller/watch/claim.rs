@@ -1,0 +1,26 @@
+//! A volume claim of a group, as the watches observed it.
+
+use super::objects::group_of;
+use crate::{controller::runtime::wakeups::Key, decide::observation::ClaimFacts, k8s::is_workload};
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use kube::{ResourceExt as _, core::PartialObjectMeta};
+
+#[derive(Clone)]
+pub struct WatchedClaim {
+    pub name: String,
+    pub group: Option<Key>,
+    pub facts: ClaimFacts,
+}
+
+impl WatchedClaim {
+    pub fn new(claim: PartialObjectMeta<PersistentVolumeClaim>) -> Self {
+        let owners = claim.owner_references();
+        let other = owners.iter().find(|owner| !is_workload(owner));
+        let facts = ClaimFacts {
+            is_terminating: claim.metadata.deletion_timestamp.is_some(),
+            is_owned: owners.iter().any(is_workload),
+            other_owner: other.map(|owner| format!("{:.63} {:.253}", owner.kind, owner.name)),
+        };
+        Self { name: claim.name_any(), group: group_of(&claim.metadata), facts }
+    }
+}

@@ -1,0 +1,235 @@
+//! The volume claims of a group, in every state of it (docs/design/proofs.md, "Volumes").
+
+use super::{
+    Observation, Plan, Reason, Step,
+    diagnose::{View, list},
+    maintain::databases,
+    observation::{ClaimFacts, Replica},
+    reason::Effect,
+    rollout::outdated::STARTS,
+};
+use crate::model::{Mode, ReplicaName};
+
+pub const UNREAD: &str = "the group's PVCs cannot be listed. To fix: apply the ClusterRole for \
+    this operator version, or check the API server";
+
+/// A claim whose name is that of a volume of this group.
+struct ReplicaClaim<'a> {
+    name: &'a str,
+    facts: &'a ClaimFacts,
+    mode: Mode,
+    /// `None`: the group has no such replica, or its pods have no such volume.
+    replica: Option<&'a Replica>,
+}
+
+fn claims(observation: &Observation) -> impl Iterator<Item = ReplicaClaim<'_>> {
+    let group = &observation.group;
+    observation.claims.iter().flatten().filter_map(|(name, facts)| {
+        let pod = name.strip_prefix("data-").or_else(|| name.strip_prefix("log-"))?;
+        let (set, _) = pod.rsplit_once('-')?;
+        let modes = [Mode::Synchronous, Mode::Asynchronous, Mode::ConfigurationOnly];
+        let mode = modes.into_iter().find(|mode| group.name.stateful_set(*mode) == set)?;
+        let replica =
+            observation.replicas.iter().find(|(own, _)| names(observation, own).contains(name));
+        Some(ReplicaClaim { name, facts, mode, replica: replica.map(|(_, it)| it) })
+    })
+}
+
+/// The claims that the pod of a replica mounts.
+pub fn names(observation: &Observation, replica: &ReplicaName) -> Vec<String> {
+    let mode = observation.replicas.get(replica).map(|it| it.mode);
+    let settings = mode.and_then(|mode| observation.group.pods.by_mode.get(&mode));
+    let log = settings.is_none_or(|it| it.log_size.is_some()).then(|| format!("log-{replica}"));
+    [format!("data-{replica}")].into_iter().chain(log).collect()
+}
+
+/// What is wrong with the claims, the most severe first.
+pub fn problems(observation: &Observation) -> Vec<(Reason, String)> {
+    let all = [
+        (Reason::VolumeTerminating, terminating(observation, |_| true)),
+        (Reason::VolumeMissing, missing(observation)),
+        (Reason::VolumeNotRetained, not_retained(observation)),
+        (Reason::VolumeOwnerDiffers, other_owners(observation)),
+        (Reason::VolumeLeftOver, left_over(observation)),
+    ];
+    all.into_iter().filter_map(|(reason, message)| Some((reason, message?))).collect()
+}
+
+/// The problem that puts data at risk, or has lost some.
+pub fn risk(observation: &Observation) -> Option<(Reason, String)> {
+    problems(observation).into_iter().find(|(reason, _)| !reason.has(Effect::Advisory))
+}
+
+/// Names the claims of these replicas that are being deleted.
+pub fn terminating(observation: &Observation, counts: impl Fn(&Replica) -> bool) -> Option<String> {
+    let all =
+        claims(observation).filter(|it| it.facts.is_terminating && it.replica.is_some_and(&counts));
+    let names = list(all.map(|it| it.name))?;
+    let group = &observation.group;
+    let restart = format!(
+        "run kubectl quorate restart {}, which reseeds one replica at a time on a new volume",
+        group.name
+    );
+    let remedy = if group.synchronous() < 2 {
+        format!("add a synchronous replica, and then {restart}")
+    } else if group.paused {
+        format!("resume the group, and then {restart}")
+    } else {
+        restart
+    };
+    Some(format!(
+        "PVCs are being deleted, and each is lost when its pod ends: {names}. To fix: delete no \
+         pod; {remedy}"
+    ))
+}
+
+/// Why the pods that run must not be stopped together.
+pub fn holds_pods(observation: &Observation) -> Option<String> {
+    terminating(observation, |replica| replica.pod.is_present())
+}
+
+/// A replica that has never started has no claims yet. The record does not list asynchronous ones.
+fn missing(observation: &Observation) -> Option<String> {
+    let claims = observation.claims.as_ref()?;
+    let record = observation.record.as_ref().filter(|_| observation.has_served())?;
+    let has_started = |name: &ReplicaName, replica: &Replica| {
+        let is_down =
+            observation.is_stopped() || replica.pod.exists && replica.silent_for >= STARTS;
+        record.voters.contains(name) || replica.mode == Mode::Asynchronous && is_down
+    };
+    // The StatefulSet creates them again within moments, unless it is to have no pods.
+    let is_awaited =
+        |replica: &Replica| observation.hibernation.is_none() && replica.silent_for < STARTS;
+    let replicas =
+        observation.wanted().filter(|(name, it)| has_started(name, it) && !is_awaited(it));
+    let all = replicas.flat_map(|(name, _)| names(observation, name));
+    let missing = list(all.filter(|name| !claims.contains_key(name)))?;
+    let is_whole =
+        |name: &ReplicaName| names(observation, name).iter().all(|it| claims.contains_key(it));
+    let remedy =
+        match observation.wanted().any(|(name, it)| it.mode == Mode::Synchronous && is_whole(name))
+        {
+            true => "let the group run, which reseeds that replica from the others",
+            false => "delete the group, and apply it again with spec.restoreFrom",
+        };
+    Some(format!(
+        "PVCs do not exist: {missing}. To fix: if their volumes are left, create the PVCs again \
+         with spec.volumeName; otherwise {remedy}"
+    ))
+}
+
+/// The claims that Quorate has to give another owner. Those of a mode that has no StatefulSet any
+/// more stay without one.
+pub fn with_wrong_owner(observation: &Observation) -> impl Iterator<Item = (&str, Mode)> {
+    let pods = &observation.group.pods;
+    let is_wrong = move |claim: &ReplicaClaim<'_>| match pods.delete_volumes {
+        true => {
+            !claim.facts.is_owned
+                && pods.by_mode.contains_key(&claim.mode)
+                && observation.has_served()
+        }
+        false => claim.facts.is_owned,
+    };
+    claims(observation)
+        .filter(move |it| !it.facts.is_terminating && is_wrong(it))
+        .map(|it| (it.name, it.mode))
+}
+
+fn not_retained(observation: &Observation) -> Option<String> {
+    let names = list(with_wrong_owner(observation).map(|(name, _)| name))?;
+    (!observation.group.pods.delete_volumes).then(|| {
+        format!(
+            "deletionPolicy is Retain, but these PVCs would still be deleted with the group: \
+             {names}. To fix: wait; if this persists, remove their metadata.ownerReferences"
+        )
+    })
+}
+
+fn other_owners(observation: &Observation) -> Option<String> {
+    let foreign = claims(observation)
+        .filter_map(|it| Some(format!("{} (with {})", it.name, it.facts.other_owner.as_ref()?)));
+    if let Some(foreign) = list(foreign) {
+        return Some(format!(
+            "PVCs are deleted with another object than the group: {foreign}. To fix: remove that \
+             entry of their metadata.ownerReferences"
+        ));
+    }
+    let names = list(with_wrong_owner(observation).map(|(name, _)| name))?;
+    (observation.group.pods.delete_volumes)
+        .then(|| format!("deletionPolicy is Delete, and is being applied to {names}"))
+}
+
+fn left_over(observation: &Observation) -> Option<String> {
+    let unused = claims(observation).filter(|it| it.replica.is_none() && !it.facts.is_terminating);
+    let names = list(unused.map(|it| it.name)).filter(|_| !observation.group.failover_only)?;
+    Some(format!(
+        "no replica of the spec uses these PVCs: {names}. To fix: delete them if their data is not \
+         needed"
+    ))
+}
+
+/// What a deletion of the group would do to its volumes now.
+pub fn policy_in_force(observation: &Observation) -> &'static str {
+    let is_in_doubt = |it: ReplicaClaim<'_>| {
+        it.facts.other_owner.is_some() || it.facts.is_terminating && it.replica.is_some()
+    };
+    if observation.group.pods.delete_volumes || claims(observation).any(|it| it.facts.is_owned) {
+        "Delete"
+    } else if observation.claims.is_none() || claims(observation).any(is_in_doubt) {
+        "Unknown"
+    } else {
+        "Retain"
+    }
+}
+
+/// Whether the primary is seen to have everything that is on the volumes of a replica.
+pub fn is_expendable(observation: &Observation, name: &ReplicaName) -> bool {
+    let Some(view) = View::of(observation).filter(|it| it.record.is_settled()) else {
+        return false;
+    };
+    let has_nothing_else =
+        view.facts(name).is_some_and(|it| it.databases.values().all(|it| it.in_group));
+    let is_suspended =
+        view.member(name).is_some_and(|it| it.databases.values().any(|it| it.left_behind));
+    name != view.record.primary()
+        && view.primary_serves()
+        && view.is_following(name)
+        && has_nothing_else
+        && !is_suspended
+        && databases::not_online(&view).is_none()
+}
+
+/// Takes out of any plan the restarts that would lose data, and adds the change of owners.
+pub fn guard(observation: &Observation, mut plan: Plan) -> Plan {
+    let is_terminating = |claim: &String| {
+        observation
+            .claims
+            .as_ref()
+            .and_then(|all| all.get(claim))
+            .is_some_and(|it| it.is_terminating)
+    };
+    let loses = |step: &Step| match step {
+        Step::DeletePod(name) => {
+            names(observation, name).iter().any(is_terminating) && !is_expendable(observation, name)
+        }
+        _ => false,
+    };
+    let held = plan.steps().filter(|step| loses(step)).map(Step::title);
+    if let Some(held) = list(held) {
+        let announces = |step: &Step| {
+            matches!(
+                step,
+                Step::EmitEvent { reason: Reason::Updating | Reason::InstanceRestarted, .. }
+            )
+        };
+        plan.waves.iter_mut().for_each(|wave| wave.retain(|step| !loses(step) && !announces(step)));
+        plan.waves.retain(|wave| !wave.is_empty());
+        plan.message = format!(
+            "{held} waits: its PVC is being deleted, and may hold data that no other replica has; \
+             save that data, then delete the pod; also: {}",
+            plan.message
+        );
+    }
+    let step = with_wrong_owner(observation).next().map(|_| Step::SetOwners);
+    plan.join_last_wave(step.into_iter().collect())
+}
