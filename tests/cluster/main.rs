@@ -30,4 +30,5 @@ mod updates;
 mod upgrade;
 mod verbs;
 mod versions;
+mod volumes;
 mod window;

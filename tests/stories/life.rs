@@ -335,6 +335,13 @@ async fn who_may_connect_is_written_put_back_and_taken_away_with_the_field() {
     );
     stage.plane.api.remove("user", "networkpolicies", "shop", "orders-clients", None);
     stage.until("it is there again", seconds(10), |stage| policy(stage).is_some()).await;
+    assert!(stage.events("EditUndone").is_empty());
+    stage.plane.api.change("user", "networkpolicies", "shop", "orders-clients", |policy| {
+        policy["spec"]["ingress"] = json!([{}]);
+    });
+    let is_named = |stage: &Stage| stage.events("EditUndone").concat().contains("orders-clients");
+    stage.until("the edit is set back", seconds(10), is_named).await;
+    assert_eq!(policy(&stage).unwrap()["spec"]["ingress"][0]["from"], clients);
     stage.change(|spec| drop(spec.as_object_mut().unwrap().remove("services")));
     stage.until("nobody is kept out", seconds(10), |stage| policy(stage).is_none()).await;
 }

@@ -1,7 +1,7 @@
 //! What an operator process goes through: bring-up and rest, hand-over, requests.
 
 use crate::{
-    stage::{Setup, Stage},
+    stage::{Setup, Stage, seconds},
     world::apiserver::{
         link::Act,
         request::{Request, Verb},
@@ -134,4 +134,16 @@ async fn a_story_that_goes_beyond_its_budget_breaks_a_rule() {
     tokio::time::sleep(Duration::from_secs(5)).await;
     let told = stage.plane.history.broken().concat().contains("its budget of 100 statements");
     assert_eq!(told, crate::world::budget::applies());
+}
+
+#[tokio::test(start_paused = true)]
+async fn correcting_the_image_of_quorate_itself_starts_the_pods_that_wait_for_it() {
+    let stage = Stage::empty(Setup::new(8_651));
+    *stage.image.lock().unwrap() = "quorate:mistyped".into();
+    stage.start("operator");
+    stage.apply();
+    stage.pass(seconds(60)).await;
+    assert!(stage.message("Ready").contains("ImagePullBackOff"));
+    stage.update_to(None).await;
+    stage.becomes_ready_within(seconds(90)).await;
 }

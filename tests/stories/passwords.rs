@@ -406,3 +406,28 @@ async fn rights_that_an_election_needs_are_given_back_while_it_waits_for_them() 
     stage.heal_all();
     stage.ends_well(seconds(90), vec![client]).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_secret_that_changes_while_no_operator_runs_locks_nobody_out() {
+    let stage = Stage::ready(Setup::new(8_641).spec(|spec| spec["disableSa"] = true.into())).await;
+    stage.pass(seconds(10)).await;
+    let words = json!({ "look": "New-word-1", "act": "New-word-2", "admin": "New-word-3" });
+    for is_deleted in [false, true] {
+        stage.stop("operator").await;
+        if is_deleted {
+            stage.plane.api.remove("person", "secrets", "shop", "orders-operator", None);
+        } else {
+            stage.with(
+                ("v1", "Secret"),
+                ("shop", "orders-operator"),
+                ("stringData", words.clone()),
+            );
+        }
+        stage.start("operator");
+        stage.pass(seconds(40)).await;
+        stage.becomes_ready().await;
+        for pod in stage.replicas() {
+            assert_eq!(stage.as_administrator(&pod, "SELECT N'in'").await, Ok(vec!["in".into()]));
+        }
+    }
+}

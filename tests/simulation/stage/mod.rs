@@ -9,6 +9,7 @@
 //! | [`worker`] | has a background worker that writes to the stage of an upgrade |
 //! | [`health`] | reads the status as Flux and Argo CD do |
 //! | [`ledger`] | records who acknowledged what, and checks the rules for it |
+//! | [`oracle`] | checks where jobs run, which logins exist, and that no status hides a risk |
 //! | [`ends`] | checks the end of a story: Ready, at rest, tables that match the ledger |
 //! | [`snapshots`] | takes snapshots, and brings volumes and namespaces back |
 //! | [`upgrade`] | adds a staged upgrade: a second group, two versions of an application, a script |
@@ -23,6 +24,7 @@ pub mod health;
 pub mod ledger;
 pub mod log;
 pub mod operator;
+pub mod oracle;
 mod shared;
 pub mod snapshots;
 pub mod upgrade;

@@ -233,6 +233,30 @@ async fn a_twin_is_linked_after_the_import() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_cutover_that_a_leading_twin_ends_is_not_called_a_success() {
+    let regions = Regions::empty(setup(8_634), "Asynchronous");
+    let Regions { east, west, .. } = &regions;
+    let source = Source::start(east, &open_bucket(east), "sql1", "15.0.4420.2").await;
+    let full = source.backup("FULL").await;
+    west.change(|spec| drop(spec.as_object_mut().unwrap().remove("importFrom")));
+    regions.start();
+    has_restored(east, &full, 180).await;
+    east.host.door().refuse("WITH RECOVERY");
+    source.backup("TAIL").await;
+    says(east, "Imported", "CuttingOver", 60).await;
+    // As after a forced change of leader in the west.
+    let record = json!({
+        "serial": 1, "era": 2, "state": "Following", "since": 0, "twin": west.name(), "odd": true,
+        "led": 0, "link": 2,
+    });
+    east.plane.api.change("person", "availabilitygroups", "shop", &east.name(), |group| {
+        group["status"]["election"]["twin"] = record;
+    });
+    names(east, "NothingImported", "the cutover was given up").await;
+    assert!(east.events("Imported").is_empty());
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_status_from_the_middle_of_a_cutover_loses_no_later_write() {
     let (stage, source) = following(setup(5751)).await;
     stage.host.door().refuse("ADD DATABASE");

@@ -170,3 +170,21 @@ async fn copies_outlive_their_files_and_a_namesake_does_not_replace_them() {
     arrives(&stage).await;
     assert!(stage.events("CopyDropped").is_empty());
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_replica_without_a_copy_does_not_begin_with_a_namesake() {
+    let (stage, source) = prepare(setup(8_633)).await;
+    let full = source.backup("FULL").await;
+    stage.apply();
+    has_restored(&stage, &full, 180).await;
+    let other = Source::start(&stage, &source.bucket, "test", "15.0.4420.2").await;
+    other.run("BACKUP DATABASE orders TO DISK = N'FULL_other'").await;
+    source.bucket.remove(&key(&full));
+    other.upload("FULL_other");
+    stage.loses_its_volume("orders-2");
+    stage.pass(seconds(120)).await;
+    assert_eq!(count(&stage, "orders-2", "sys.databases WHERE name = N'orders'").await, 0);
+    source.upload(&full);
+    source.backup("TAIL").await;
+    arrives(&stage).await;
+}

@@ -138,3 +138,23 @@ async fn a_huge_job_holds_up_no_other() {
     assert!(warning(&stage, "NotCopied").await.contains("job huge"));
     assert_eq!(jobs_on(&stage, "orders-1").await, ["small 0"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_primary_whose_msdb_was_replaced_gets_its_jobs_back() {
+    let stage = ready(setup(8_621)).await;
+    run(&stage, "orders-0", &["kept", "dropped"].map(add_job).concat()).await;
+    settles(&stage).await;
+    run(&stage, "orders-0", &delete_job("dropped")).await;
+    settles(&stage).await;
+    assert!(stage.events("ObjectDropped").concat().contains("job dropped"));
+    let record = run(&stage, "orders-1", "SELECT document FROM dbo.quorate_objects").await.concat();
+    assert!(record.contains("N'dropped', @@SERVERNAME"), "its last definition is kept");
+    // What a backup from before "kept" has.
+    let older =
+        delete_job("kept") + &add_job("dropped") + "UPDATE msdb.dbo.quorate_stamp SET serial = 1";
+    run(&stage, "orders-0", &older).await;
+    settles(&stage).await;
+    assert_eq!(jobs_on(&stage, "orders-0").await, ["kept 1"]);
+    assert_eq!(jobs_on(&stage, "orders-1").await, ["kept 0"]);
+    assert!(stage.events("ObjectOverwritten").concat().contains("msdb on orders-0"));
+}

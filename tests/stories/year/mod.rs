@@ -8,7 +8,8 @@
 //! prints what it counted.
 
 mod failovers;
-mod people;
+mod features;
+pub mod people;
 mod restores;
 mod twins;
 
@@ -66,6 +67,8 @@ enum Event {
     RegionLost,
     LeaderGoesBack,
     FollowerGoesBack,
+    /// One of the acts of `states`.
+    Act,
 }
 
 /// How often each thing has happened.
@@ -119,6 +122,9 @@ async fn audit(stage: &Stage, client: i64) {
     stage.pass(seconds(1)).await;
     wait(stage, "it is well", is_well).await;
     stage.accounts().await;
+    if let Some(why) = stage.hides_a_risk(&stage.name()) {
+        stage.fail(&why);
+    }
     let own = &stage.ledger.rows(Told::Acknowledged) | &stage.ledger.rows(Told::Unknown);
     let foreign = &stage.rows_of(&stage.replicas()[0]).await - &own;
     stage.check(
@@ -184,6 +190,9 @@ impl<'a> Year<'a> {
             SecretVanishes,
             OperatorUpdate,
             CreateDatabase,
+            Act,
+            Act,
+            Act,
         ]);
         match self.twins {
             Some(_) => events.extend([
@@ -244,12 +253,14 @@ impl<'a> Year<'a> {
             Event::RegionLost => self.region_lost().await,
             Event::LeaderGoesBack => self.leader_goes_back().await,
             Event::FollowerGoesBack => self.follower_goes_back().await,
+            Event::Act => self.act().await,
         }
     }
 
     async fn audit(&mut self) {
         self.finish_requests().await;
         audit(self.stage, self.next()).await;
+        self.audit_objects().await;
         if let Some(twins) = self.twins {
             let follower = twins.other(self.stage);
             twins.follows(follower).await;
@@ -290,15 +301,17 @@ fn setup(seed: u64, random: &mut Random) -> Setup {
         connects_after: Switches::default().connects_after,
         ..histories::engine(random)
     };
+    let features = features::draw(random);
     recovery::setup(seed).switch(|switches| *switches = engine).spec(|spec| {
+        features.iter().for_each(|feature| feature(spec));
         spec["failover"] = json!({ "minimumIntervalSeconds": 0 });
         // Clones write to the same folder.
         spec["backup"]["store"]["path"] = "prod".into();
     })
 }
 
-/// Of five years, one begins with what a release has stored, one has a twin, and one ends with an
-/// upgrade.
+/// Of five years, one begins with what a release has stored, and one has a twin. One that has none
+/// may end with an upgrade.
 async fn year(seed: u64) -> Counts {
     let mut random = Random::new(seed).fork("year");
     let setup = setup(seed, &mut random);
@@ -315,7 +328,7 @@ async fn year(seed: u64) -> Counts {
     stage.change(|spec| *spec = wanted);
     let mut year = Year::new(&stage, None, bucket, random, seed);
     Box::pin(year.live()).await;
-    if seed % 5 == 4 {
+    if seed % 5 == 4 || year.random.chance(20) {
         Box::pin(year.upgrade()).await;
     }
     year.counts

@@ -1,0 +1,118 @@
+//! What a person does to a group. The random years have these acts, too.
+
+use crate::{
+    stage::{Stage, seconds},
+    twins::regions,
+};
+use serde_json::{Value, json};
+use std::sync::LazyLock;
+use strum::IntoEnumIterator as _;
+
+const CLAIMS: &str = "persistentvolumeclaims";
+
+/// The fields of a spec that the schema requires.
+static REQUIRED: LazyLock<Value> = LazyLock::new(|| {
+    let crd: Value =
+        serde_saphyr::from_str(include_str!("../../../crds/availabilitygroups.yaml")).unwrap();
+    crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"]["required"]
+        .clone()
+});
+
+#[derive(Clone, Debug, PartialEq, strum::EnumIter)]
+pub enum Act {
+    Delete,
+    DeleteAndApply,
+    DeleteOneClaim,
+    DeleteAllClaims,
+    ChangeDeletionPolicy,
+    ScaleUp,
+    ScaleDown,
+    Hibernate,
+    RestartOperator,
+    DeleteUpgrade,
+    Remove(String),
+}
+
+pub fn apply(stage: &Stage, group: &str, spec: Value) {
+    stage.with(
+        ("quorate.dev/v1alpha1", "AvailabilityGroup"),
+        (&stage.namespace, group),
+        ("spec", spec),
+    );
+}
+
+pub fn edit(stage: &Stage, group: &str, change: impl FnOnce(&mut Value)) {
+    let mut spec = stage.object_of(group)["spec"].clone();
+    change(&mut spec);
+    apply(stage, group, spec);
+}
+
+/// Does what condition `VolumesIntact` asks of a person.
+pub fn tend_volumes(stage: &Stage, group: &str) {
+    let claims = stage.of_group(CLAIMS, group);
+    let deleted = claims.iter().filter_map(|it| it["metadata"]["deletionTimestamp"].as_str()).max();
+    if let Some(deleted) = deleted.filter(|_| !stage.object_of(group).is_null()) {
+        edit(stage, group, |spec| spec["update"]["restart"] = deleted.into());
+    }
+}
+
+impl Act {
+    /// With the removal of each optional field that this spec has.
+    pub fn all(spec: &Value) -> Vec<Self> {
+        let is_optional = |field: &&String| !REQUIRED.as_array().unwrap().contains(&json!(field));
+        let fields = spec.as_object().unwrap().keys().filter(is_optional);
+        let plain = Self::iter().filter(|act| !matches!(act, Self::Remove(_)));
+        plain.chain(fields.cloned().map(Self::Remove)).collect()
+    }
+
+    /// Returns whether the act itself has destroyed every copy.
+    pub async fn on(&self, stage: &Stage, group: &str) -> bool {
+        stage.plane.history.note("person", format!("{self:?} {group}"));
+        let remove = |plural, name: &str| {
+            stage.plane.api.remove("person", plural, &stage.namespace, name, None);
+        };
+        let object = stage.object_of(group);
+        let edit = |change: &dyn Fn(&mut Value)| edit(stage, group, change);
+        match self {
+            Self::Delete => remove("availabilitygroups", group),
+            Self::DeleteAndApply => {
+                remove("availabilitygroups", group);
+                apply(stage, group, object["spec"].clone());
+            }
+            Self::DeleteOneClaim => {
+                let primary = object["status"]["election"]["primary"].as_str();
+                remove(CLAIMS, &format!("data-{}", primary.unwrap_or(&format!("{group}-0"))));
+            }
+            Self::DeleteAllClaims => {
+                stage.names_of(CLAIMS, group).iter().for_each(|claim| remove(CLAIMS, claim));
+                return stage.of_group("pods", group).is_empty();
+            }
+            Self::ChangeDeletionPolicy => {
+                for policy in ["Delete", "Retain"] {
+                    edit(&|spec| spec["storage"]["deletionPolicy"] = policy.into());
+                    let is_shown = |it: &Stage| {
+                        it.object_of(group)["status"]["effective"]["deletionPolicy"] == policy
+                    };
+                    stage.until(policy, seconds(60), is_shown).await;
+                    stage.check(stage.hides_a_risk(group).is_none(), "Retain is not true");
+                    stage.pass(seconds(2)).await;
+                }
+            }
+            Self::ScaleUp => edit(&|spec| spec["synchronous"]["replicas"] = 4.into()),
+            Self::ScaleDown => edit(&|spec| spec["synchronous"]["replicas"] = 2.into()),
+            Self::Hibernate => edit(&|spec| spec["hibernate"] = true.into()),
+            Self::RestartOperator => {
+                let has_twin = stage.spec()["twin"].is_object();
+                let operator = if has_twin { regions::operator(stage) } else { "operator".into() };
+                stage.crash(&operator).await;
+                stage.start(&operator);
+            }
+            Self::DeleteUpgrade => remove("rollingupgrades", "shop-v2"),
+            // The schema refuses this, and the simulated API server knows no such rules.
+            Self::Remove(field)
+                if field.ends_with("From") && object["status"]["restored"].is_null() => {}
+            Self::Remove(field) => edit(&|spec| drop(spec.as_object_mut().unwrap().remove(field))),
+        }
+        false
+    }
+}

@@ -1,0 +1,79 @@
+//! Every act of a person in every state of a group. After the act, the person does what the status
+//! says, and the oracle judges.
+//!
+//! `QUORATE_CASE='Hibernated Delete' cargo lab test states::a_sample` plays one case. With only the
+//! state or the act, it plays all of their cases.
+
+pub mod acts;
+mod scene;
+
+use crate::stage::{budget, in_a_world_of_its_own};
+use acts::Act;
+use scene::{Scene, State};
+use std::{
+    panic::{AssertUnwindSafe, catch_unwind},
+    time::Instant,
+};
+
+/// So many cases are played before a merge.
+const SAMPLE: usize = 6;
+
+fn cases() -> Vec<(State, Act)> {
+    let acts =
+        |state: State| Act::all(&state.spec()).into_iter().filter(move |act| state.allows(act));
+    State::all().into_iter().flat_map(|state| acts(state).map(move |act| (state, act))).collect()
+}
+
+async fn play(state: State, act: &Act) {
+    let scene = Box::pin(Scene::enter(state)).await;
+    let is_lost = Box::pin(act.on(scene.stage(), &scene.group)).await;
+    Box::pin(scene.watch()).await;
+    if is_lost {
+        return scene.admits_the_loss();
+    }
+    Box::pin(scene.recover()).await;
+    Box::pin(scene.audit(act)).await;
+}
+
+fn play_all(cases: impl Iterator<Item = (State, Act)>) {
+    let mut failed = Vec::new();
+    for (state, act) in cases {
+        let story = || in_a_world_of_its_own(play(state, &act));
+        let began = Instant::now();
+        let ended = catch_unwind(AssertUnwindSafe(story));
+        println!("case {state:?} {act:?}: {}, {:.1?}", ended.is_ok(), began.elapsed());
+        if let Err(panic) = ended {
+            let why = panic.downcast_ref::<String>().and_then(|text| text.lines().last());
+            failed.push(format!("{state:?} {act:?}: {}", why.unwrap_or_default()));
+        }
+    }
+    assert!(failed.is_empty(), "{failed:#?}");
+}
+
+#[test]
+fn a_sample_of_acts_in_states_loses_nothing() {
+    let all = cases();
+    if let Ok(words) = std::env::var("QUORATE_CASE") {
+        budget(u64::MAX);
+        let is_chosen = |(state, act): &(State, Act)| {
+            let names = [format!("{state:?}"), format!("{act:?}")];
+            words.split(' ').all(|word| names.iter().any(|name| name == word))
+        };
+        return play_all(all.into_iter().filter(is_chosen));
+    }
+    budget(150_000);
+    let step = all.len() / SAMPLE + 1;
+    play_all(all.into_iter().skip(2).step_by(step));
+}
+
+#[test]
+#[ignore = "long"]
+fn one_half_of_all_acts_in_all_states_loses_nothing() {
+    play_all(cases().into_iter().step_by(2));
+}
+
+#[test]
+#[ignore = "long"]
+fn the_other_half_of_all_acts_in_all_states_loses_nothing() {
+    play_all(cases().into_iter().skip(1).step_by(2));
+}

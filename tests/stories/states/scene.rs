@@ -1,0 +1,400 @@
+//! Brings a group into a state, and out of it again.
+
+use super::acts::{self, Act, tend_volumes};
+use crate::{
+    imports::{self, source::Source},
+    objects, recovery,
+    stage::{
+        Setup, Stage,
+        clients::Writer,
+        condition_of, dba,
+        oracle::{ADD_JOB, where_jobs_run},
+        seconds,
+        upgrade::{SCRIPT, SLOTS},
+    },
+    twins::regions::Regions,
+    world::bucket::Bucket,
+};
+use quorate::decide::observation::upgrade::UpgradeStep;
+use serde_json::{Value, json};
+use std::{cell::Cell, time::Duration};
+use strum::{IntoEnumIterator as _, VariantArray};
+
+/// The longest time until a group is well again.
+const BOUND: Duration = Duration::from_secs(1_200);
+
+#[derive(Clone, Copy, Debug, PartialEq, strum::EnumIter)]
+pub enum State {
+    Running,
+    Paused,
+    Hibernated,
+    Invalid,
+    Updating,
+    Restoring,
+    Leader,
+    Follower,
+    Import(ImportPhase),
+    ProductionIn(UpgradeStep),
+    StageIn(UpgradeStep),
+}
+
+/// The reasons of condition `Imported`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, VariantArray)]
+pub enum ImportPhase {
+    #[default]
+    Restoring,
+    Following,
+    CuttingOver,
+    Imported,
+}
+
+impl State {
+    pub fn all() -> Vec<Self> {
+        let steps = || UpgradeStep::VARIANTS.iter().copied();
+        let variants = |state| match state {
+            Self::Import(_) => ImportPhase::VARIANTS.iter().copied().map(Self::Import).collect(),
+            Self::ProductionIn(_) => steps().map(Self::ProductionIn).collect(),
+            Self::StageIn(_) => steps().map(Self::StageIn).collect(),
+            other => vec![other],
+        };
+        Self::iter().flat_map(variants).collect()
+    }
+
+    pub fn allows(self, act: &Act) -> bool {
+        *act != Act::DeleteUpgrade || matches!(self, Self::ProductionIn(_))
+    }
+
+    fn setup(self) -> Setup {
+        let setup = objects::setup(8_660).idle_log().spec(|spec| {
+            spec["failover"] = json!({ "minimumIntervalSeconds": 0 });
+            spec["storage"]["log"] = json!({ "size": "1Gi" });
+        });
+        let backup = recovery::setup(0).desired["spec"]["backup"].clone();
+        match self {
+            Self::ProductionIn(_) | Self::StageIn(_) => setup,
+            Self::Import(_) => imports::joining(imports::importing(setup)),
+            _ => imports::joining(setup).spec(|spec| spec["backup"] = backup),
+        }
+    }
+
+    /// What puts a running group into this state.
+    fn change(self, spec: &mut Value) {
+        match self {
+            Self::Paused => spec["paused"] = true.into(),
+            Self::Hibernated => spec["hibernate"] = true.into(),
+            Self::Invalid => spec["configuration"]["hadr.hadrenabled"] = "0".into(),
+            Self::Updating => spec["update"] = json!({ "restart": "once" }),
+            Self::Restoring => spec["restoreFrom"] = json!({}),
+            _ => {}
+        }
+    }
+
+    /// The fields that the group has in this state.
+    pub fn spec(self) -> Value {
+        let mut spec = self.setup().desired["spec"].clone();
+        self.change(&mut spec);
+        match self {
+            Self::Leader | Self::Follower => spec["twin"] = json!({}),
+            Self::StageIn(_) => drop(spec.as_object_mut().unwrap().remove("failover")),
+            _ => {}
+        }
+        spec
+    }
+}
+
+enum World {
+    One(Box<Stage>),
+    Two(Box<Regions>),
+}
+
+pub struct Scene {
+    state: State,
+    world: World,
+    /// The group on which the person acts, and its spec when all is well.
+    pub group: String,
+    spec: Value,
+    writer: Option<Writer>,
+    source: Option<Source>,
+    has_tail: Cell<bool>,
+    _bucket: Option<Bucket>,
+}
+
+async fn comes_to(stage: &Stage, kind: &str, reason: &str) {
+    let from = stage.plane.clock.elapsed();
+    while stage.condition(kind).is_none_or(|(_, now)| now != reason) {
+        stage.check(
+            stage.plane.clock.elapsed() - from < seconds(300),
+            &format!("no {kind}: {reason}"),
+        );
+        stage.pass(Duration::from_millis(20)).await;
+    }
+}
+
+/// Gives a group a job, and a login that was dropped.
+async fn has_a_past(stage: &Stage) {
+    stage.as_administrator(&stage.primary(), ADD_JOB).await.unwrap();
+    stage.drops_a_login(&stage.primary(), "leaver").await;
+}
+
+fn is_true(object: &Value, kind: &str) -> bool {
+    condition_of(object, kind).is_some_and(|(status, _)| status == "True")
+}
+
+impl Scene {
+    pub async fn enter(state: State) -> Self {
+        match state {
+            State::Leader | State::Follower => Box::pin(Self::twins(state)).await,
+            State::Import(phase) => Box::pin(Self::import(state, phase)).await,
+            State::ProductionIn(step) => Box::pin(Self::upgrade(state, step, SLOTS[0].0)).await,
+            State::StageIn(step) => Box::pin(Self::upgrade(state, step, SLOTS[1].0)).await,
+            _ => Box::pin(Self::alone(state)).await,
+        }
+    }
+
+    fn new(state: State, world: World, group: &str) -> Self {
+        let mut scene = Self {
+            state,
+            world,
+            group: group.into(),
+            spec: Value::Null,
+            writer: None,
+            source: None,
+            has_tail: Cell::new(false),
+            _bucket: None,
+        };
+        scene.spec = scene.stage().object_of(group)["spec"].clone();
+        scene
+    }
+
+    async fn alone(state: State) -> Self {
+        let (stage, bucket) = recovery::protected(state.setup()).await;
+        stage.writes_rows(1).await;
+        has_a_past(&stage).await;
+        let is_restored = state == State::Restoring;
+        let writer = (!is_restored).then(|| stage.client(2, seconds(5)));
+        if is_restored {
+            recovery::burn(&stage).await;
+            stage.ledger.begins_again();
+            stage.change(|spec| state.change(spec));
+        }
+        let mut scene = Self {
+            writer,
+            _bucket: Some(bucket),
+            ..Self::new(state, World::One(stage.into()), "orders")
+        };
+        scene.stage().change(|spec| state.change(spec));
+        let reason = match state {
+            State::Running => "Healthy".into(),
+            State::Invalid => "InvalidSpec".into(),
+            other => format!("{other:?}"),
+        };
+        comes_to(scene.stage(), "Ready", &reason).await;
+        if state == State::Updating {
+            state.change(&mut scene.spec);
+        }
+        scene
+    }
+
+    async fn twins(state: State) -> Self {
+        let mut twins = Regions::empty(state.setup(), "Asynchronous");
+        twins.west.ledger = twins.east.ledger.clone();
+        let bucket = recovery::open_bucket(&twins.east);
+        recovery::give_secret(&twins.west, Bucket::KEY, bucket.ca_pem());
+        twins.start();
+        twins.introduce().await;
+        twins.follows(&twins.west).await;
+        let writer = Some(twins.east.client(1, seconds(5)));
+        has_a_past(&twins.east).await;
+        let group = if state == State::Leader { twins.east.name() } else { twins.west.name() };
+        Self { writer, _bucket: Some(bucket), ..Self::new(state, World::Two(twins.into()), &group) }
+    }
+
+    async fn import(state: State, phase: ImportPhase) -> Self {
+        let (stage, source) = imports::prepare(state.setup()).await;
+        source.backup("FULL").await;
+        source.backup("LOG").await;
+        stage.apply();
+        if phase != ImportPhase::Restoring {
+            comes_to(&stage, "Imported", "Following").await;
+            has_a_past(&stage).await;
+        }
+        let has_tail = matches!(phase, ImportPhase::CuttingOver | ImportPhase::Imported);
+        if has_tail {
+            source.backup("TAIL").await;
+        }
+        comes_to(&stage, "Imported", &format!("{phase:?}")).await;
+        Self {
+            source: Some(source),
+            has_tail: has_tail.into(),
+            ..Self::new(state, World::One(stage.into()), "orders")
+        }
+    }
+
+    async fn upgrade(state: State, step: UpgradeStep, group: &str) -> Self {
+        let fails = matches!(step, UpgradeStep::RollingBack | UpgradeStep::RolledBack);
+        let (stage, user) =
+            Stage::staged(state.setup(), if fails { "SELECT 1;" } else { SCRIPT }).await;
+        user.stop().await;
+        has_a_past(&stage).await;
+        let writer = Some(stage.user(2, seconds(2)));
+        stage.upgrade(|spec| {
+            let retire = if step == UpgradeStep::Soaking { "Manual" } else { "Automatic" };
+            spec["approvals"] = json!({ "retire": retire });
+            if step == UpgradeStep::Rehearsing {
+                spec["rehearsal"] = "First".into();
+            }
+        });
+        // There is no record before Preflight has passed.
+        if step != UpgradeStep::Preflight {
+            stage.check(stage.comes_to(&step.to_string()).await, "the step was skipped");
+        }
+        Self { writer, ..Self::new(state, World::One(stage.into()), group) }
+    }
+
+    pub fn stage(&self) -> &Stage {
+        match &self.world {
+            World::One(stage) => stage,
+            World::Two(twins) if self.state == State::Leader => &twins.east,
+            World::Two(twins) => &twins.west,
+        }
+    }
+
+    fn stages(&self) -> Vec<&Stage> {
+        match &self.world {
+            World::One(stage) => vec![stage],
+            World::Two(twins) => vec![&twins.east, &twins.west],
+        }
+    }
+
+    /// The cluster and the group that users reach now.
+    fn serving(&self) -> (&Stage, String) {
+        let stage = self.stages()[0];
+        let traffic = stage.plane.api.find("services", "shop", "shop").unwrap_or_default();
+        let is_switched = traffic["spec"]["selector"]["app"] == SLOTS[1].1;
+        (stage, if is_switched { SLOTS[1].0.into() } else { stage.name() })
+    }
+
+    /// The minute after the act.
+    pub async fn watch(&self) {
+        let stage = self.stage();
+        stage.pass(seconds(35)).await;
+        let places = where_jobs_run(&self.stages()).await;
+        // The primary or the version may have changed meanwhile, but only once.
+        if places.len() > 1 {
+            let places = where_jobs_run(&self.stages()).await;
+            stage.check(places.len() <= 1, &format!("jobs run on {places:?}"));
+        }
+        if let Some(why) = stage.hides_a_risk(&self.group) {
+            stage.fail(&why);
+        }
+    }
+
+    pub fn admits_the_loss(&self) {
+        let object = self.stage().object_of(&self.group);
+        let is_said =
+            condition_of(&object, "Ready").is_some_and(|(_, reason)| reason == "VolumeMissing");
+        self.stage().check(is_said, "the status hides that the volumes are gone");
+    }
+
+    /// The person takes the act back, and then does what the statuses say.
+    pub async fn recover(&self) {
+        let stage = self.stage();
+        let mut spec = self.spec.clone();
+        // It cannot be added again.
+        let present = stage.object_of(&self.group);
+        spec.as_object_mut().unwrap().retain(|field, _| {
+            !field.ends_with("From") || present.is_null() || !present["spec"][field].is_null()
+        });
+        acts::apply(stage, &self.group, spec);
+        let from = stage.plane.clock.elapsed();
+        loop {
+            stage.pass(seconds(5)).await;
+            let took = stage.plane.clock.elapsed() - from;
+            if self.is_well() {
+                return;
+            }
+            let told = self.stage().object_of(&self.group)["status"]["conditions"][0].clone();
+            let upgrade = &stage.rolling_upgrade()["status"]["conditions"][0];
+            stage.check(
+                took < BOUND,
+                &format!("it is not well: {}; upgrade: {}", told["message"], upgrade["message"]),
+            );
+            tend_volumes(stage, &self.group);
+            self.tend_import().await;
+            self.tend_upgrade();
+            Box::pin(dba::drop_blocking_copy(stage)).await;
+        }
+    }
+
+    async fn tend_import(&self) {
+        let stage = self.stage();
+        let Some(source) = &self.source else { return };
+        if stage.message("Imported").contains("spec.importFrom.cutover to Now") {
+            acts::edit(stage, "orders", |spec| spec["importFrom"]["cutover"] = "Now".into());
+        } else if stage.message("Imported").contains("waiting for a tail-log")
+            && !self.has_tail.replace(true)
+        {
+            source.backup("TAIL").await;
+        }
+    }
+
+    /// Approves the last step, or gives up an upgrade that needs a person.
+    fn tend_upgrade(&self) {
+        let stage = self.stage();
+        let upgrade = stage.rolling_upgrade();
+        if stage.step() == "Soaking" {
+            let mut spec = upgrade["spec"].clone();
+            spec["approved"] = json!(["Retire"]);
+            stage.upgrade(|own| *own = spec);
+        } else if is_true(&upgrade, "Stalled") && upgrade["status"]["record"]["switching"] != true {
+            stage.plane.api.remove("person", "rollingupgrades", "shop", "shop-v2", None);
+        }
+    }
+
+    fn is_well(&self) -> bool {
+        let (stage, group) = self.serving();
+        let object = stage.object_of(&group);
+        let is_over = stage.rolling_upgrade().is_null()
+            || ["Succeeded", "RolledBack"].contains(&&*stage.step());
+        let follows = match &self.world {
+            World::One(_) => true,
+            World::Two(twins) => twins.is_following(&twins.west),
+        };
+        is_over
+            && follows
+            && object["status"]["observedGeneration"] == object["metadata"]["generation"]
+            && ["Ready", "Updated", objects::OBJECTS].iter().all(|kind| is_true(&object, kind))
+    }
+
+    /// Users write, no row is lost, the job runs where they write, and no dropped login is back.
+    pub async fn audit(mut self, act: &Act) {
+        let writer = self.writer.take();
+        let (stage, group) = self.serving();
+        let writer = writer.unwrap_or_else(|| stage.client(3, seconds(2)));
+        let before = stage.ledger.acknowledged();
+        stage.until("users write", seconds(60), |it| it.ledger.acknowledged() > before).await;
+        writer.stop().await;
+        let primary = stage.primary_of(&group);
+        // No backup has jobs, and that import had no instance yet. An upgrade copies them only if
+        // both specs ask for it.
+        let is_new = matches!(self.state, State::Restoring | State::Import(ImportPhase::Restoring));
+        if is_new || group != stage.name() && *act == Act::Remove("serverObjects".into()) {
+            stage.as_administrator(&primary, ADD_JOB).await.unwrap();
+        }
+        if group != stage.name() {
+            stage.drops_a_login(&primary, "leaver_of_the_stage").await;
+        }
+        stage.pass(seconds(5)).await;
+        let places = where_jobs_run(&self.stages()).await;
+        stage.check(
+            places == [primary.clone()],
+            &format!("jobs run on {places:?}, users write on {primary}"),
+        );
+        stage.accounts_of(&stage.names_of("pods", &group)).await;
+        stage.has_no_leaver(&group).await;
+        if let World::Two(twins) = &self.world {
+            twins.west.accounts().await;
+            twins.west.has_no_leaver(&twins.west.name()).await;
+        }
+    }
+}
