@@ -6,13 +6,14 @@
 //! The pod of a Job ends with a [`JobOutcome`] as its termination message. All three are JSON.
 
 use super::{
-    DatabaseName, GroupName,
-    import::{ImportOrder, ImportStatus},
+    DatabaseName, GroupName, ReplicaName,
+    import::{CutoverMode, ImportStatus},
     line::{Inventory, Owner},
     schedule::Schedule,
     upgrade::Verification,
 };
 use jiff::Timestamp;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, time::Duration};
@@ -124,6 +125,22 @@ pub struct PodOrder {
     /// Whether the group's backups need the credential for `store`, so that it has to stay.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keeps_credential: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ImportOrder {
+    pub databases: Vec<DatabaseName>,
+    pub cutover: CutoverMode,
+    /// The synchronous replicas, and how many of them need every backup, including the primary.
+    #[schemars(with = "Vec<String>")]
+    pub synchronous: Vec<ReplicaName>,
+    pub needed: usize,
+    /// A tail-log backup that was stored before this time ends no import.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub not_before: Option<Time>,
+    /// The store of `spec.backup`. An earlier group of this namespace may have newer data there.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub own_store: Option<Store>,
 }
 
 /// How a pod reaches an instance.

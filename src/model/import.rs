@@ -1,6 +1,5 @@
-//! `spec.importFrom`, the order of its Job, and what that Job reports (docs/design/import.md).
+//! `spec.importFrom`, and what its Job reports (docs/design/import.md).
 
-use super::{DatabaseName, ReplicaName, backup::Store};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -12,22 +11,6 @@ pub enum CutoverMode {
     #[default]
     TailLog,
     Now,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct ImportOrder {
-    pub databases: Vec<DatabaseName>,
-    pub cutover: CutoverMode,
-    /// The synchronous replicas, and how many of them need every backup, including the primary.
-    #[schemars(with = "Vec<String>")]
-    pub synchronous: Vec<ReplicaName>,
-    pub needed: usize,
-    /// A tail-log backup that was stored before this time ends no import.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub not_before: Option<Time>,
-    /// The store of `spec.backup`. An earlier group of this namespace may have newer data there.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub own_store: Option<Store>,
 }
 
 /// How far the import of a database is.

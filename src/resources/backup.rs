@@ -17,12 +17,11 @@ use super::{
 use crate::model::{
     Group, Mode, ReplicaName,
     backup::{
-        KEY_FOLDER, LOGIN, METRICS_PORT, ORDER, OWN_STORE_FOLDER, PodOrder, PodTask, STORE_FOLDER,
-        SqlAddress, Store,
+        ImportOrder, KEY_FOLDER, LOGIN, METRICS_PORT, ORDER, OWN_STORE_FOLDER, PodOrder, PodTask,
+        STORE_FOLDER, SqlAddress, Store,
     },
     backup_spec::{Backup, Job, JobKind, login_secret},
     group::PodSettings,
-    import::ImportOrder,
     line::Owner,
     managed::CERTIFICATE_KEYS,
 };

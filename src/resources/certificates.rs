@@ -6,7 +6,7 @@
 //! key.
 
 use super::{
-    authority_name, authority_secret_name, certificates_name, object, own_secret,
+    HISTORY, authority_name, authority_secret_name, certificates_name, object, own_secret,
     read_only_service, read_write_service, replicas_service, server_secret_name, tls_history_name,
     with,
 };
@@ -155,9 +155,6 @@ pub fn kept_certificates(group: &Group, kept: &BTreeMap<ReplicaName, String>) ->
         kept.iter().map(|(name, hex)| (name, ByteString(hex.clone().into_bytes()))).collect();
     with(own_secret(group, &certificates_name(group)), "data", json!(data))
 }
-
-/// Key in the Secret of [`tls_history`].
-pub const HISTORY: &str = "history.json";
 
 /// The Secret with the certificates that the servers had before, and with the CAs that signed them.
 /// It is deleted with the group, because the group's pods may still serve one of them. A user who

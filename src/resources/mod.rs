@@ -18,8 +18,8 @@ pub mod upgrade;
 mod workload;
 
 pub use certificates::{
-    Authority, HISTORY, NAMES, authority, hosts, is_copied_authority, is_outdated,
-    kept_certificates, more_hosts, new_key, published_authority, server_certificate, tls_history,
+    Authority, NAMES, authority, hosts, is_copied_authority, is_outdated, kept_certificates,
+    more_hosts, new_key, published_authority, server_certificate, tls_history,
 };
 pub use image::{
     image_check, image_check_name, old_image_check, placement_check, placement_check_name,

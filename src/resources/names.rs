@@ -22,6 +22,8 @@ pub const FORMER: &str = "quorate.dev/old-settings";
 /// Annotation of pods and Jobs with Quorate's image as it was asked for. A webhook may rewrite the
 /// image itself.
 pub const OWN_IMAGE: &str = "quorate.dev/image";
+/// Key in the Secrets with earlier certificates and passwords.
+pub const HISTORY: &str = "history.json";
 /// Condition type of the operator's readiness gate.
 pub const GATE: &str = "quorate.dev/ready";
 /// Label of StatefulSet pods with their own name.

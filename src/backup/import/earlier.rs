@@ -6,9 +6,9 @@ use crate::{
     backup::{error::BackupError, line::read_records},
     decide::backup::lines::Lines,
     model::{
-        backup::{BackupFault, Problem},
+        backup::{BackupFault, ImportOrder, Problem},
         backup_set::BackupSet,
-        import::{CutoverMode, ImportOrder},
+        import::CutoverMode,
         line::Line,
     },
 };

@@ -13,8 +13,8 @@ use super::{apply, error::BackupError, pod::BackupPod};
 use crate::{
     decide::backup::chain::second,
     model::{
-        backup::{JobOutcome, JobResult},
-        import::{CutoverMode, ImportOrder},
+        backup::{ImportOrder, JobOutcome, JobResult},
+        import::CutoverMode,
     },
     sql::backup::url,
 };

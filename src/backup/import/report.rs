@@ -9,9 +9,11 @@ use crate::{
     decide::backup::sets::defect,
     model::{
         DatabaseName,
-        backup::{BackupFault, BackupKind, BackupReport, HEARTBEAT, ImportReport, Problem},
+        backup::{
+            BackupFault, BackupKind, BackupReport, HEARTBEAT, ImportOrder, ImportReport, Problem,
+        },
         backup_set::BackupSet,
-        import::{CutoverMode, ImportOrder, ImportStatus},
+        import::{CutoverMode, ImportStatus},
     },
     sql::backup::{reports, url::url},
 };

@@ -6,8 +6,7 @@ use crate::{
     decide::backup::sets::{RedoPoint, SourceBackups},
     model::{
         DatabaseName,
-        backup::{BackupKind, Problem},
-        import::ImportOrder,
+        backup::{BackupKind, ImportOrder, Problem},
     },
     sql::backup::url::Media,
 };

@@ -6,10 +6,11 @@ use crate::{
     model::{
         DatabaseName, Group, Mode,
         backup::{
-            BackupFault, BackupReport, HEARTBEAT, ImportReport, JobOutcome, PodTask, Problem,
+            BackupFault, BackupReport, HEARTBEAT, ImportOrder, ImportReport, JobOutcome, PodTask,
+            Problem,
         },
         backup_spec::{Job, JobKind},
-        import::{CutoverMode, ImportOrder, ImportStatus},
+        import::{CutoverMode, ImportStatus},
         name::hash,
     },
 };

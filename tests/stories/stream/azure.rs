@@ -9,8 +9,8 @@ use super::{
 use crate::world::bucket::Azurite;
 use jiff::SignedDuration;
 use quorate::model::{
-    backup::{BackupFault, BackupReport, PodTask},
-    import::{CutoverMode, ImportOrder},
+    backup::{BackupFault, BackupReport, ImportOrder, PodTask},
+    import::CutoverMode,
 };
 
 fn files(azurite: &Azurite, kind: &str) -> Vec<String> {
