@@ -32,7 +32,7 @@ fn thumbprint(name: &str) -> String {
 fn give_files(stage: &Stage, name: &str, files: [Vec<u8>; 3]) {
     let [certificate, key, password] = files.map(|it| BASE64_STANDARD.encode(it));
     let data = json!({ "certificate.cer": certificate, "private.pvk": key, "password": password });
-    stage.with(("v1", "Secret"), ("shop", name), ("data", data));
+    stage.with(("v1", "Secret"), (&stage.namespace, name), ("data", data));
 }
 
 fn listed(names: &[&str]) -> Value {
@@ -40,15 +40,17 @@ fn listed(names: &[&str]) -> Value {
     json!({ "certificates": all })
 }
 
+pub fn give_secret(stage: &Stage, name: &str) {
+    give_files(
+        stage,
+        name,
+        [file(&format!("{name}.cer")), file(&format!("{name}.pvk")), KEY_PASSWORD.into()],
+    );
+}
+
 /// Creates the Secrets, and lists them.
 pub async fn give(stage: &Stage, names: &[&str]) {
-    for name in names {
-        give_files(
-            stage,
-            name,
-            [file(&format!("{name}.cer")), file(&format!("{name}.pvk")), KEY_PASSWORD.into()],
-        );
-    }
+    names.iter().for_each(|name| give_secret(stage, name));
     stage.change(|spec| spec["encryption"] = listed(names));
     stage.pass(seconds(2)).await;
     says(stage, KEYS, "Healthy", 60).await;

@@ -2,7 +2,7 @@
 
 mod histories;
 mod jobs;
-mod keys;
+pub mod keys;
 mod logins;
 mod routing;
 mod settings;

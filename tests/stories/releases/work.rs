@@ -2,8 +2,13 @@
 
 use super::{LAST, OFTEN, is_migrated, takes_writes};
 use crate::{
-    recovery,
-    stage::{Setup, Stage, in_a_world_of_its_own, plays, seconds, upgrade::SCRIPT},
+    objects, recovery,
+    stage::{
+        Setup, Stage, in_a_world_of_its_own,
+        oracle::{ADD_JOB, where_jobs_run},
+        plays, seconds,
+        upgrade::SCRIPT,
+    },
     twins::regions::{Regions, operator},
 };
 use quorate_released::Release;
@@ -154,4 +159,45 @@ async fn twins_with_one_side_updated_hand_the_lead_over_and_back() {
     regions.follows(west).await;
     regions.check(east.election()["twin"]["link"] == 1, "the databases were copied again");
     regions.nothing_is_lost(writers).await;
+}
+
+#[test]
+#[ignore = "runs released versions"]
+fn groups_of_a_release_get_their_roles_from_what_its_upgrade_has_left() {
+    let cases = [
+        ("ReadyForUpgrade", false, ["Production", "Stage"]),
+        ("ReadyForUpgrade", true, ["Production", "Retired"]),
+        ("Switching", true, ["Production", "Retired"]),
+        ("Soaking", false, ["Retired", "Production"]),
+        ("Soaking", true, ["Retired", "Production"]),
+        ("Succeeded", true, ["Retired", "Production"]),
+    ];
+    for (step, is_deleted, roles) in cases {
+        in_a_world_of_its_own(async {
+            let (stage, user) = Stage::staged(objects::setup(8_616).release(LAST), SCRIPT).await;
+            user.stop().await;
+            stage.as_administrator("orders-0", ADD_JOB).await.unwrap();
+            stage.pass(seconds(35)).await;
+            stage.upgrade(|spec| match step {
+                "ReadyForUpgrade" => spec["approvals"] = json!({ "start": "Manual" }),
+                "Switching" => spec["approvals"] = json!({ "switch": "Manual" }),
+                "Soaking" => spec["approvals"] = json!({ "retire": "Manual" }),
+                _ => {}
+            });
+            assert!(stage.comes_to(step).await);
+            stage.pass(seconds(15)).await;
+            if is_deleted {
+                stage.plane.api.remove("person", "rollingupgrades", "shop", "shop-v2", None);
+                stage.pass(seconds(40)).await;
+            }
+            stage.update_to(None).await;
+            stage.pass(seconds(60)).await;
+            let case = format!("{step}, deleted: {is_deleted}");
+            let groups = ["orders", "orders-v2"];
+            let found = groups.map(|it| stage.object_of(it)["status"]["role"].clone());
+            assert_eq!(found, roles, "{case}");
+            let serving = groups[usize::from(roles[1] == "Production")];
+            assert_eq!(where_jobs_run(&[&stage]).await, [stage.primary_of(serving)], "{case}");
+        });
+    }
 }

@@ -10,12 +10,11 @@ use strum::IntoEnumIterator as _;
 
 const CLAIMS: &str = "persistentvolumeclaims";
 
-/// The fields of a spec that the schema requires.
-static REQUIRED: LazyLock<Value> = LazyLock::new(|| {
+/// The schema of a spec.
+pub static SCHEMA: LazyLock<Value> = LazyLock::new(|| {
     let crd: Value =
         serde_saphyr::from_str(include_str!("../../../crds/availabilitygroups.yaml")).unwrap();
-    crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"]["required"]
-        .clone()
+    crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"].clone()
 });
 
 #[derive(Clone, Debug, PartialEq, strum::EnumIter)]
@@ -30,6 +29,8 @@ pub enum Act {
     Hibernate,
     RestartOperator,
     DeleteUpgrade,
+    AbortUpgrade,
+    Pause,
     Remove(String),
 }
 
@@ -59,7 +60,8 @@ pub fn tend_volumes(stage: &Stage, group: &str) {
 impl Act {
     /// With the removal of each optional field that this spec has.
     pub fn all(spec: &Value) -> Vec<Self> {
-        let is_optional = |field: &&String| !REQUIRED.as_array().unwrap().contains(&json!(field));
+        let is_optional =
+            |field: &&String| !SCHEMA["required"].as_array().unwrap().contains(&json!(field));
         let fields = spec.as_object().unwrap().keys().filter(is_optional);
         let plain = Self::iter().filter(|act| !matches!(act, Self::Remove(_)));
         plain.chain(fields.cloned().map(Self::Remove)).collect()
@@ -108,6 +110,12 @@ impl Act {
                 stage.start(&operator);
             }
             Self::DeleteUpgrade => remove("rollingupgrades", "shop-v2"),
+            Self::AbortUpgrade => {
+                stage.plane.api.change("person", "rollingupgrades", "shop", "shop-v2", |it| {
+                    it["spec"]["abort"] = true.into()
+                });
+            }
+            Self::Pause => edit(&|spec| spec["paused"] = true.into()),
             // The schema refuses this, and the simulated API server knows no such rules.
             Self::Remove(field)
                 if field.ends_with("From") && object["status"]["restored"].is_null() => {}

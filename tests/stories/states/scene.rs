@@ -61,7 +61,8 @@ impl State {
     }
 
     pub fn allows(self, act: &Act) -> bool {
-        *act != Act::DeleteUpgrade || matches!(self, Self::ProductionIn(_))
+        !matches!(act, Act::DeleteUpgrade | Act::AbortUpgrade)
+            || matches!(self, Self::ProductionIn(_))
     }
 
     fn setup(self) -> Setup {

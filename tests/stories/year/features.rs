@@ -3,20 +3,21 @@
 
 use super::{Year, wait};
 use crate::{
-    objects::OBJECTS,
+    imports::source::Source,
+    objects::{OBJECTS, keys},
     stage::{
-        Stage,
+        Setup, Stage,
         oracle::{ADD_JOB, where_jobs_run},
         seconds,
     },
     states::acts::{self, Act},
-    world::random::Random,
+    world::{bucket::Bucket, random::Random},
 };
 use serde_json::{Value, json};
 
 type Feature = fn(&mut Value);
 
-const FEATURES: [Feature; 9] = [
+const FEATURES: &[Feature] = &[
     |spec| spec["serverObjects"]["logins"] = "Synchronize".into(),
     |spec| {
         spec["configuration"]["sqlagent.enabled"] = true.into();
@@ -29,11 +30,61 @@ const FEATURES: [Feature; 9] = [
     |spec| spec["services"] = json!({ "allowFrom": [{ "podSelector": {} }] }),
     |spec| spec["metadata"] = json!({ "labels": { "team": "shop" } }),
     |spec| spec["certificateRotation"] = "first".into(),
+    |spec| spec["edition"] = "Enterprise".into(),
+    |spec| spec["pod"] = json!({ "tolerations": [{ "key": "database", "operator": "Exists" }] }),
+    |spec| spec["requiredSynchronizedSecondariesToCommit"] = 1.into(),
+    |spec| spec["upgradesFrom"] = json!(["other"]),
+    |spec| spec["encryption"] = json!({ "certificates": [{ "secretName": CERTIFICATE }] }),
+    |spec| {
+        let secret = json!({ "name": "report", "key": "password" });
+        spec["logins"] = json!([{ "name": "report", "passwordSecret": secret }]);
+    },
 ];
+
+const CERTIFICATE: &str = "one";
+
+/// Fields that events and acts set, or that the kind of the year decides.
+const SET_ELSEWHERE: &str = "backup failover hibernate importFrom paused restoreFrom twin update";
+
+/// With these, the DBA of a year could not read each replica as `sa`, or a recording would not fit.
+const NOT_DRAWN: &str =
+    "adminSecret collation configurationOnly disableSa secondaryConnections tls";
+
+#[test]
+fn the_years_have_every_field_of_a_spec_or_a_reason_not_to() {
+    let mut spec = Setup::new(0).desired["spec"].clone();
+    FEATURES.iter().for_each(|feature| feature(&mut spec));
+    let named: Vec<_> = SET_ELSEWHERE.split(' ').chain(NOT_DRAWN.split(' ')).collect();
+    for field in acts::SCHEMA["properties"].as_object().unwrap().keys() {
+        assert!(!spec[field].is_null() || named.contains(&field.as_str()), "spec.{field}");
+    }
+}
 
 pub(super) fn draw(random: &mut Random) -> Vec<Feature> {
     let mut random = random.fork("features");
-    FEATURES.into_iter().filter(|_| random.chance(50)).collect()
+    FEATURES.iter().copied().filter(|_| random.chance(50)).collect()
+}
+
+/// The Secrets that the features name.
+pub(super) fn give_secrets(stage: &Stage) {
+    keys::give_secret(stage, CERTIFICATE);
+    let password = json!({ "password": "Report-word-1" });
+    stage.with(("v1", "Secret"), (&stage.namespace, "report"), ("stringData", password));
+}
+
+/// Moves the database in. `importFrom` stays in the manifest.
+pub(super) async fn import(stage: &Stage, bucket: &Bucket) {
+    let source = Source::start(stage, bucket, "sql1", "15.0.4420.2").await;
+    source.backup("FULL").await;
+    source.backup("TAIL").await;
+}
+
+/// Applies a manifest that still has `importFrom` in an empty namespace, and takes that back.
+pub(super) async fn imports_again(stage: &Stage) {
+    stage.apply();
+    let waits = |stage: &Stage| stage.message("Imported").contains("spec.restoreFrom in place of");
+    wait(stage, "the old files open nothing", waits).await;
+    stage.delete_namespace().await;
 }
 
 impl Year<'_> {
@@ -42,8 +93,9 @@ impl Year<'_> {
         let stage = self.stage;
         let group = stage.name();
         let mut all = Act::all(&stage.spec());
-        // These would need a person's consent to a loss, or end the pair of twins.
-        let kept = ["twin", "backup", "restoreFrom"].map(|field| Act::Remove(field.into()));
+        // These would need a person's consent to a loss, end the pair of twins, or cannot be added again.
+        let kept =
+            ["twin", "backup", "restoreFrom", "importFrom"].map(|field| Act::Remove(field.into()));
         all.retain(|act| !kept.contains(act));
         let act = self.random.pick(&all).clone();
         self.count(&format!("{act:?}"), 1);

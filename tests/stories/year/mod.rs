@@ -14,7 +14,7 @@ mod restores;
 mod twins;
 
 use crate::{
-    histories, recovery,
+    histories, imports, recovery,
     releases::recording::Recording,
     stage::{
         Setup, Stage, budget, dba, in_a_world_of_its_own, ledger::Told, seconds, seeds,
@@ -311,21 +311,27 @@ fn setup(seed: u64, random: &mut Random) -> Setup {
 }
 
 /// Of five years, one begins with what a release has stored, and one has a twin. One that has none
-/// may end with an upgrade.
+/// may begin with an import, and end with an upgrade.
 async fn year(seed: u64) -> Counts {
     let mut random = Random::new(seed).fork("year");
     let setup = setup(seed, &mut random);
     if seed % 5 == 3 {
         return Box::pin(with_twin(setup, random, seed)).await;
     }
+    let imports = seed % 5 != 2 && random.fork("import").chance(40);
+    let setup = if imports { imports::importing(setup) } else { setup };
     let wanted = setup.desired["spec"].clone();
     let stage = match seed % 5 {
         2 => Recording::read(Release::Format2, "group").restore(setup, seconds(1)).await,
         _ => Stage::empty(setup),
     };
     let bucket = recovery::open_bucket(&stage);
+    features::give_secrets(&stage);
     stage.start("operator");
     stage.change(|spec| *spec = wanted);
+    if imports {
+        features::import(&stage, &bucket).await;
+    }
     let mut year = Year::new(&stage, None, bucket, random, seed);
     Box::pin(year.live()).await;
     if seed % 5 == 4 || year.random.chance(20) {
@@ -339,6 +345,8 @@ async fn with_twin(setup: Setup, random: Random, seed: u64) -> Counts {
     twins.west.ledger = twins.east.ledger.clone();
     let bucket = recovery::open_bucket(&twins.east);
     recovery::give_secret(&twins.west, Bucket::KEY, bucket.ca_pem());
+    features::give_secrets(&twins.east);
+    features::give_secrets(&twins.west);
     twins.start();
     twins.introduce().await;
     let mut year = Year::new(&twins.east, Some(&twins), bucket, random, seed);

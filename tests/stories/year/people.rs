@@ -163,6 +163,7 @@ impl Year<'_> {
         let mut spec = stage.spec();
         spec["databases"] = json!([]);
         spec.as_object_mut().unwrap().remove("restoreFrom");
+        spec.as_object_mut().unwrap().remove("importFrom");
         stage.with(
             ("quorate.dev/v1alpha1", "AvailabilityGroup"),
             ("shop", "orders-v2"),

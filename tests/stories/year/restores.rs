@@ -2,7 +2,7 @@
 //! restores.
 
 use super::{
-    Year, is_well,
+    Year, features, is_well,
     people::{drop_database, run},
     wait,
 };
@@ -140,8 +140,19 @@ impl Year<'_> {
 
     /// Applies the manifest in an empty namespace. The line is named only if Quorate asks for it.
     async fn restore_group(&mut self, stage: &Stage, line: Value) {
-        give_secret(stage, Bucket::KEY, self.bucket.ca_pem());
-        let standing = |spec: &mut Value| spec["restoreFrom"] = json!({ "orCreate": true });
+        let give_secrets = || {
+            give_secret(stage, Bucket::KEY, self.bucket.ca_pem());
+            features::give_secrets(stage);
+        };
+        if stage.spec()["importFrom"].is_object() {
+            give_secrets();
+            features::imports_again(stage).await;
+        }
+        give_secrets();
+        let standing = |spec: &mut Value| {
+            spec.as_object_mut().unwrap().remove("importFrom");
+            spec["restoreFrom"] = json!({ "orCreate": true });
+        };
         stage.change(standing);
         let asks = |stage: &Stage| {
             stage.condition("Stalled").is_some_and(|(_, reason)| reason == "SeveralLines")
