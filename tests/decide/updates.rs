@@ -40,7 +40,7 @@ fn next(observation: &Observation) -> String {
     let acts = plan.steps().find_map(|step| match step {
         Step::DeletePod(pod) => Some(format!(": restart {pod}")),
         Step::Record(record) => {
-            Some(format!(": hand over to {}", record.cause.target.as_ref().unwrap()))
+            record.cause.target.as_ref().map(|target| format!(": hand over to {target}"))
         }
         Step::CheckImage(_) => Some(": try the image".into()),
         Step::CheckPlacement(_) => Some(": try the placement".into()),

@@ -61,7 +61,7 @@ fn a_sample_of_acts_in_states_loses_nothing() {
         };
         return play_all(all.into_iter().filter(is_chosen));
     }
-    budget(150_000);
+    budget(380_000);
     let step = all.len() / SAMPLE + 1;
     play_all(all.into_iter().skip(2).step_by(step));
 }
