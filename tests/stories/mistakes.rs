@@ -83,6 +83,7 @@ const OBJECTS: [(&str, &[&str]); 5] = [
             "store",
             "orders-admin",
             "orders-operator",
+            "orders-operator-history",
             "orders-tls",
             "orders-tls-history",
             "orders-ca-key",

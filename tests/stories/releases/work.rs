@@ -174,7 +174,9 @@ fn groups_of_a_release_get_their_roles_from_what_its_upgrade_has_left() {
     ];
     for (step, is_deleted, roles) in cases {
         in_a_world_of_its_own(async {
-            let (stage, user) = Stage::staged(objects::setup(8_616).release(LAST), SCRIPT).await;
+            // A job that is due as the fence closes would otherwise end Agent.
+            let setup = objects::setup(8_616).switch(|it| it.agent_survives_refusal = true);
+            let (stage, user) = Stage::staged(setup.release(LAST), SCRIPT).await;
             user.stop().await;
             stage.as_administrator("orders-0", ADD_JOB).await.unwrap();
             stage.pass(seconds(35)).await;
@@ -197,7 +199,11 @@ fn groups_of_a_release_get_their_roles_from_what_its_upgrade_has_left() {
             let found = groups.map(|it| stage.object_of(it)["status"]["role"].clone());
             assert_eq!(found, roles, "{case}");
             let serving = groups[usize::from(roles[1] == "Production")];
-            assert_eq!(where_jobs_run(&[&stage]).await, [stage.primary_of(serving)], "{case}");
+            let places = where_jobs_run(&[&stage]).await;
+            stage.check(
+                places == [stage.primary_of(serving)],
+                &format!("{case}: jobs run on {places:?}"),
+            );
         });
     }
 }

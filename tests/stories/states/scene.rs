@@ -323,6 +323,7 @@ impl Scene {
             tend_volumes(stage, &self.group);
             self.tend_import().await;
             self.tend_upgrade();
+            self.tend_agent();
             Box::pin(dba::drop_blocking_copy(stage)).await;
         }
     }
@@ -336,6 +337,15 @@ impl Scene {
             && !self.has_tail.replace(true)
         {
             source.backup("TAIL").await;
+        }
+    }
+
+    /// Agent may end when a fence refuses the step of a job.
+    fn tend_agent(&self) {
+        let (stage, group) = self.serving();
+        let objects = condition_of(&stage.object_of(&group), objects::OBJECTS);
+        if objects.is_some_and(|(_, reason)| reason == "RestartRequired") {
+            acts::edit(stage, &group, |spec| spec["update"]["restart"] = "for Agent".into());
         }
     }
 
