@@ -9,6 +9,8 @@ pub const POLL: Duration = Duration::from_millis(100);
 pub const COUNTING: Duration = Duration::from_millis(50);
 /// How often it probes a group that is healthy, or that waits for something.
 pub const WATCH: Duration = Duration::from_secs(1);
+/// A container usually starts within this time, if its image was pulled before.
+pub const STARTS: Duration = Duration::from_secs(30);
 /// How often it probes the voters after the primary became silent. The primary is suspected once
 /// the voters report that they have lost it, too.
 pub const LISTENING: Duration = Duration::from_millis(250);

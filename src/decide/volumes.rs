@@ -6,7 +6,7 @@ use super::{
     maintain::databases,
     observation::{ClaimFacts, Replica},
     reason::Effect,
-    rollout::outdated::STARTS,
+    timing::STARTS,
 };
 use crate::model::{Mode, ReplicaName};
 

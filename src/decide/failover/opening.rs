@@ -6,8 +6,7 @@ use crate::decide::{
     election::{Cause, OldPrimary},
     maintain::{connection, housekeeping, setup},
     observation::Replica,
-    rollout::outdated::STARTS,
-    timing::WATCH,
+    timing::{STARTS, WATCH},
 };
 
 /// The plan for a group in which too few voters answer for an election. `None`: enough answer.

@@ -17,8 +17,7 @@ const RESTARTS: u32 = 2;
 /// Kubernetes starts a container again within a minute at first, also after its node was started
 /// again.
 pub const ENDED: Duration = Duration::from_secs(2 * 60);
-/// A container usually starts within this time, if its image was pulled before.
-pub const STARTS: Duration = Duration::from_secs(30);
+
 /// How long a pod may take until its container runs, for example to pull an image of 1.5 GiB.
 pub const STARTED: Duration = Duration::from_secs(5 * 60);
 /// How long an instance may take until it answers, or says that scripts upgrade its system

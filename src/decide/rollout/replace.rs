@@ -1,9 +1,7 @@
 //! Pods that are re-created because they do not work, and would get other settings.
 
 use super::{
-    outdated::{
-        ANSWERED, ENDED, STARTED, STARTS, ends_again_and_again, is_in_order, outdated, silent_for,
-    },
+    outdated::{ANSWERED, ENDED, STARTED, ends_again_and_again, is_in_order, outdated, silent_for},
     precheck,
     template::{cannot_be_used, gets_former, is_on_trial, with_admin_secret},
 };
@@ -13,6 +11,7 @@ use crate::{
         diagnose::View,
         maintain::databases,
         observation::{Probe, Replica, Unasked},
+        timing::STARTS,
     },
     model::ReplicaName,
 };

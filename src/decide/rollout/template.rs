@@ -3,11 +3,16 @@
 
 use super::{
     image,
-    outdated::{ENDED, STARTS, has_begun, has_failed, outdated, silent_for},
+    outdated::{ENDED, has_begun, has_failed, outdated, silent_for},
     precheck,
 };
 use crate::{
-    decide::{Observation, diagnose::View, observation::Replica, timing::LATE},
+    decide::{
+        Observation,
+        diagnose::View,
+        observation::Replica,
+        timing::{LATE, STARTS},
+    },
     model::{Mode, group::Pods, update::UpdateMode},
 };
 use std::collections::BTreeMap;
