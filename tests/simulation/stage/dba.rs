@@ -14,11 +14,16 @@ DROP DATABASE [orders];";
 /// Follows the advice for a replica that has joined from scratch: nothing proves to Quorate that
 /// its old copy may go.
 pub async fn drop_blocking_copy(stage: &Stage) {
+    let has_rejoined =
+        |pod: &str| stage.events("RejoiningFromScratch").iter().any(|event| event.starts_with(pod));
+    drop_named_copy(stage, has_rejoined).await;
+}
+
+/// The same for any replica on which the story expects an old copy.
+pub async fn drop_named_copy(stage: &Stage, is_expected: impl Fn(&str) -> bool) {
     let is_named = |pod: &String| {
-        stage
-            .message("Ready")
-            .contains(&format!("these copies are not in the group: orders on {pod}."))
-            && stage.events("RejoiningFromScratch").iter().any(|event| event.starts_with(pod))
+        let words = format!("these copies are not in the group: orders on {pod}.");
+        stage.message("Ready").contains(&words) && is_expected(pod)
     };
     let Some(pod) = stage.replicas().into_iter().find(is_named) else { return };
     stage.pass(seconds(120)).await;

@@ -31,7 +31,7 @@ async fn play(state: State, act: &Act) {
     if is_lost {
         return scene.admits_the_loss();
     }
-    Box::pin(scene.recover()).await;
+    Box::pin(scene.recover(act)).await;
     Box::pin(scene.audit(act)).await;
 }
 

@@ -298,7 +298,7 @@ impl Scene {
     }
 
     /// The person takes the act back, and then does what the statuses say.
-    pub async fn recover(&self) {
+    pub async fn recover(&self, act: &Act) {
         let stage = self.stage();
         let mut spec = self.spec.clone();
         // It cannot be added again.
@@ -325,6 +325,8 @@ impl Scene {
             self.tend_upgrade();
             self.tend_agent();
             Box::pin(dba::drop_blocking_copy(stage)).await;
+            let has_returned = |pod: &str| *act == Act::ScaleDown && pod.ends_with("-2");
+            Box::pin(dba::drop_named_copy(stage, has_returned)).await;
         }
     }
 
