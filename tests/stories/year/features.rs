@@ -1,7 +1,7 @@
 //! The optional features of a year, each drawn by itself, and what the oracle says of jobs and
 //! logins.
 
-use super::{Year, wait};
+use super::{Year, is_well, wait};
 use crate::{
     imports::source::Source,
     objects::{OBJECTS, keys},
@@ -97,7 +97,7 @@ impl Year<'_> {
         let kept =
             ["twin", "backup", "restoreFrom", "importFrom"].map(|field| Act::Remove(field.into()));
         all.retain(|act| !kept.contains(act));
-        let act = self.random.pick(&all).clone();
+        let act = self.random.fork("act").pick(&all).clone();
         self.count(&format!("{act:?}"), 1);
         act.on(stage, &group).await;
         stage.pass(seconds(60)).await;
@@ -118,13 +118,22 @@ impl Year<'_> {
         if !objects.is_object() {
             return;
         }
-        wait(stage, "server objects are alike", |it| {
-            it.condition(OBJECTS).is_some_and(|(is, _)| is == "True")
+        let says =
+            |stage: &Stage, reason| stage.condition(OBJECTS).is_some_and(|it| it.1 == reason);
+        let are_alike = |stage: &Stage| stage.condition(OBJECTS).is_some_and(|it| it.0 == "True");
+        wait(stage, "server objects are compared", |it| {
+            are_alike(it) || says(it, "RestartRequired")
         })
         .await;
+        // Agent may end when a fence refuses the step of a job.
+        if says(stage, "RestartRequired") {
+            let word = format!("for Agent {}", self.next());
+            stage.change(|spec| spec["update"]["restart"] = word.into());
+            wait(stage, "Agent runs again", |it| is_well(it) && are_alike(it)).await;
+        }
         if objects["logins"] == "Synchronize" {
             stage.has_no_leaver(&stage.name()).await;
-            if self.random.chance(30) {
+            if self.random.fork("login").chance(30) {
                 stage.drops_a_login(&stage.primary(), &format!("leaver_{}", self.next())).await;
             }
         }

@@ -67,7 +67,7 @@ enum Event {
     RegionLost,
     LeaderGoesBack,
     FollowerGoesBack,
-    /// One of the acts of `states`.
+    /// One of the acts of `states`. It follows every fifth event.
     Act,
 }
 
@@ -190,9 +190,6 @@ impl<'a> Year<'a> {
             SecretVanishes,
             OperatorUpdate,
             CreateDatabase,
-            Act,
-            Act,
-            Act,
         ]);
         match self.twins {
             Some(_) => events.extend([
@@ -279,13 +276,17 @@ impl<'a> Year<'a> {
     async fn live(&mut self) {
         self.audit().await;
         self.note_moment().await;
-        for _ in 0..EVENTS {
+        for number in 0..EVENTS {
             if self.snapshot.is_none() || self.random.chance(15) {
                 self.snapshot = Some(self.stage.snapshot());
             }
             let event = self.draw();
             Box::pin(self.happen(event)).await;
             self.audit().await;
+            if number % 5 == 2 {
+                Box::pin(self.happen(Event::Act)).await;
+                self.audit().await;
+            }
         }
         Box::pin(self.happen(Event::RestoreMoment)).await;
         self.audit().await;
@@ -371,7 +372,7 @@ fn years(seeds: Vec<u64>) {
     let total = Mutex::new(Counts::new());
     let failed = Mutex::new(BTreeMap::new());
     let play = || {
-        budget(230_000);
+        budget(350_000);
         while let Some(seed) = next() {
             match catch_unwind(AssertUnwindSafe(|| in_a_world_of_its_own(Box::pin(year(seed))))) {
                 Ok(counts) => {
