@@ -86,7 +86,7 @@ const FREE_REMOVALS: &str =
 /// Keys of `spec.configuration`, or their sections, that let nobody in. A setting that weakens TLS
 /// gives the editor no password, because clients choose what they accept.
 const FREE_SETTINGS: &str = "control. coredump. distributedtransaction. errorlog. extensibility. \
-    language. memory. network.forceencryption network.rpcport network.tls  sqlagent. telemetry. \
+    language. memory. network.forceencryption network.rpcport network.tls sqlagent. telemetry. \
     traceflag.";
 
 /// Parts of a spec that have the same fields as their siblings.
