@@ -59,6 +59,7 @@ fn a_sample_of_acts_in_states_loses_nothing() {
             let names = [format!("{state:?}"), format!("{act:?}")];
             words.split(' ').all(|word| names.iter().any(|name| name == word))
         };
+        assert!(all.iter().any(is_chosen), "no case has these names: {words}");
         return play_all(all.into_iter().filter(is_chosen));
     }
     budget(380_000);
