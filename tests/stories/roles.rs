@@ -166,3 +166,23 @@ fn an_upgrade_that_is_deleted_after_any_write_of_its_switch_leaves_users_a_writa
         });
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_upgrade_whose_record_cannot_be_read_in_its_switch_keeps_its_finalizer() {
+    let (stage, user) = Stage::staged(Setup::new(8_617), SCRIPT).await;
+    user.stop().await;
+    stage.upgrade(|_| {});
+    let is_set = || stage.rolling_upgrade()["metadata"]["finalizers"][0].is_string();
+    let mut revisions = stage.plane.api.watch_revision();
+    while !is_set() {
+        revisions.changed().await.unwrap();
+    }
+    stage.crash("operator").await;
+    stage.plane.api.change("person", "rollingupgrades", "shop", "shop-v2", |upgrade| {
+        upgrade["status"]["record"]["inputs"] = json!({});
+    });
+    stage.start("operator");
+    stage.pass(seconds(40)).await;
+    assert!(is_set());
+    assert!(stage.rolling_upgrade()["status"].to_string().contains("remove its finalizer"));
+}

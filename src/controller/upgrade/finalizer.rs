@@ -21,6 +21,18 @@ pub fn is_set(object: &RollingUpgrade) -> bool {
     object.finalizers().iter().any(|it| it == SWITCHING)
 }
 
+/// What a person has to add to the deletion of an upgrade that cannot go on.
+pub fn advice(object: &RollingUpgrade) -> String {
+    if !is_set(object) {
+        return String::new();
+    }
+    format!(
+        "; it was switching users, so also remove its finalizer {SWITCHING}, and check that the \
+         version behind Service {} takes writes",
+        object.spec.traffic.service
+    )
+}
+
 /// Sets the finalizer before such a record is written. Both writes are refused if the object was
 /// deleted since it was read.
 pub async fn before(
@@ -36,13 +48,14 @@ pub async fn before(
 
 /// Removes it once users have moved, or cannot be moved because a group is gone.
 pub async fn release(shared: &Shared, object: &mut RollingUpgrade) -> Result<(), k8s::Error> {
-    let record = super::spec::record_of(object).ok().flatten();
+    let record = super::spec::record_of(object);
+    let is_over = record.is_ok_and(|record| !record.as_ref().is_some_and(moves_users));
     let namespace = object.namespace().unwrap_or_default();
     let exists = |group: &String| shared.stores.has_group(&(namespace.clone(), group.clone()));
     let is_hopeless = object.metadata.deletion_timestamp.is_some()
         && !(exists(&object.spec.production.availability_group)
             && exists(&object.spec.stage.availability_group));
-    if is_set(object) && (is_hopeless || !record.as_ref().is_some_and(moves_users)) {
+    if is_set(object) && (is_hopeless || is_over) {
         *object = shared.kube.set_finalizer(object, false).await?;
     }
     Ok(())

@@ -38,6 +38,7 @@ async fn pass(shared: &Shared, key: &Key, state: &mut UpgradeState) -> Result<Du
     let (record, desired, spec_error) = match spec::read(&object) {
         Ok(read) => read,
         Err(errors) => {
+            let errors = errors + &finalizer::advice(&object);
             publish::refused(shared, &object, Reason::InvalidSpec, &errors, state).await;
             return Err(Undecided::Retry(AGAIN));
         }
