@@ -3,44 +3,46 @@
 
 use super::state::{Import, ImportState};
 use crate::{
-    backup::{error::BackupError, line::read_records},
+    backup::{backups::Backups, error::BackupError},
     decide::backup::lines::Lines,
     model::{
         backup::{BackupFault, ImportOrder, Problem},
         backup_set::BackupSet,
         import::CutoverMode,
-        line::Line,
+        line::{Line, Owner},
     },
 };
+use jiff::Timestamp;
 use std::{convert::Infallible, future::pending, time::Duration};
 use tokio::time::sleep;
 
 const AGAIN: Duration = Duration::from_secs(10);
 
-/// Reads the records of lines in the store of `spec.backup`, until that succeeds.
+/// Reads the lines in the store of `spec.backup`, until that succeeds.
 pub(super) async fn read(import: &Import<'_>) -> Infallible {
     let Some(store) = &import.order.own_store else { return pending().await };
     let pod = import.pod.for_own_store(store.clone());
     loop {
-        let mut lines = Lines::default();
-        let read = read_records(&pod, &pod.order.group, &mut lines).await;
-        let is_earlier = |line: &&Line| {
-            pod.order
-                .owner
-                .as_ref()
-                .is_some_and(|own| line.namespace() == Some(&own.namespace) && !line.is_of(own))
-        };
-        let earlier = lines.newest().into_iter().filter(is_earlier);
-        let last = earlier
-            .filter_map(|line| Some((line.name.clone(), line.began()?)))
-            .max_by_key(|it| it.1);
+        let read = Backups::list(&pod, &pod.order.group).await;
+        let read = read.map(|backups| last_earlier(&backups.lines, pod.order.owner.as_ref()));
         let is_read = read.is_ok();
-        import.state.lock().earlier_line = Some(read.map(|()| last));
+        import.state.lock().earlier_line = Some(read);
         if is_read {
             return pending().await;
         }
         sleep(AGAIN).await;
     }
+}
+
+/// The line that an earlier group of this namespace began last, and when. One without a record may
+/// be such a line.
+fn last_earlier(lines: &Lines, own: Option<&Owner>) -> Option<(String, Timestamp)> {
+    let is_earlier = |line: &&Line| match line.namespace().zip(own) {
+        Some((namespace, own)) => namespace == own.namespace && !line.is_of(own),
+        None => true,
+    };
+    let earlier = lines.newest().into_iter().filter(is_earlier);
+    earlier.filter_map(|line| Some((line.name.clone(), line.began()?))).max_by_key(|it| it.1)
 }
 
 /// Why the store of `spec.backup` cannot be read.

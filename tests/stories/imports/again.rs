@@ -4,7 +4,7 @@ use super::{arrives, following, names, setup};
 use crate::{
     objects::warning,
     recovery::{self, burn, says},
-    stage::{Stage, in_a_world_of_its_own, seconds},
+    stage::{Stage, budget, in_a_world_of_its_own, seconds},
 };
 use serde_json::json;
 
@@ -14,7 +14,8 @@ fn cutover(stage: &Stage, mode: &str) {
 
 #[test]
 fn after_a_disaster_the_old_files_open_nothing_and_spoil_no_restore() {
-    for mode in ["TailLog", "Now"] {
+    budget(100_000);
+    for (mode, has_records) in [("TailLog", true), ("Now", true), ("Now", false)] {
         in_a_world_of_its_own(async {
             let backup = recovery::setup(0).desired["spec"]["backup"].clone();
             let (stage, source) =
@@ -29,6 +30,9 @@ fn after_a_disaster_the_old_files_open_nothing_and_spoil_no_restore() {
             stage.pass(seconds(60)).await;
 
             burn(&stage).await;
+            // Format 2 wrote no records of lines, and a lifecycle rule may delete them.
+            let records = source.bucket.keys().into_iter().filter(|key| key.contains("/lines/"));
+            records.filter(|_| !has_records).for_each(|key| source.bucket.remove(&key));
             stage.apply();
             names(&stage, "ImportFailed", "of an earlier group").await;
             stage.pass(seconds(60)).await;
