@@ -1,12 +1,13 @@
 //! What an operator process goes through: bring-up and rest, hand-over, requests.
 
 use crate::{
-    stage::{Setup, Stage, seconds},
+    stage::{Setup, Stage, seconds, upgrade::SCRIPT},
     world::apiserver::{
         link::Act,
         request::{Request, Verb},
     },
 };
+use serde_json::json;
 use std::{sync::atomic::Ordering, time::Duration};
 
 #[tokio::test(start_paused = true)]
@@ -146,4 +147,34 @@ async fn correcting_the_image_of_quorate_itself_starts_the_pods_that_wait_for_it
     assert!(stage.message("Ready").contains("ImagePullBackOff"));
     stage.update_to(None).await;
     stage.becomes_ready_within(seconds(90)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn correcting_the_image_of_quorate_itself_starts_a_script_that_waits_for_it() {
+    crate::stage::budget(100_000);
+    let (stage, user) = Stage::staged(Setup::new(8_652), SCRIPT).await;
+    user.stop().await;
+    *stage.image.lock().unwrap() = "quorate:mistyped".into();
+    stage.stop("operator").await;
+    stage.start("operator");
+    stage.upgrade(|_| {});
+    let says = |it: &Stage| it.rolling_upgrade()["status"].to_string().contains("ScriptNotStarted");
+    stage.until("the script waits", seconds(200), says).await;
+    stage.update_to(None).await;
+    stage
+        .until("the upgrade goes on", seconds(200), |it| {
+            it.step() == "Soaking" || it.step() == "Succeeded"
+        })
+        .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_secret_with_the_name_of_the_earlier_passwords_holds_up_no_other() {
+    let stage = Stage::empty(Setup::new(8_653));
+    stage.with(("v1", "Secret"), ("shop", "orders-operator-history"), ("stringData", json!({})));
+    stage.start("operator");
+    stage.apply();
+    let is_named = |it: &Stage| it.message("Ready").contains("orders-operator-history");
+    stage.until("it is named", seconds(120), is_named).await;
+    assert!(stage.plane.api.find("secrets", "shop", "orders-tls-history").is_some());
 }

@@ -264,14 +264,13 @@ async fn remembered(kube: &Kube, group: &Group) -> Result<Trust, Error> {
 }
 
 /// Publishes for clients which authorities signed the certificates that the pods serve. Also stores
-/// the last passwords and certificates for other operators.
+/// the last certificates for other operators.
 pub async fn publish(
     kube: &Kube,
     group: &Group,
     access: &Access,
     pods: &WatchedPods,
 ) -> Result<(), Error> {
-    passwords::store(kube, group, access.all_own()).await?;
     let trust = &access.trust;
     let history = serde_json::to_string(trust).unwrap_or_default();
     kube.apply(&resources::tls_history(group, &history)).await?;

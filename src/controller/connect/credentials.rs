@@ -3,6 +3,7 @@
 use super::{
     access::{self, Read, SECRETS},
     instances::{Access, Instances},
+    passwords,
     trust::Trust,
 };
 use crate::{
@@ -199,6 +200,8 @@ impl Credentials {
             self.access.as_ref().filter(|_| !group.paused && self.published != authorities)
         {
             self.published = authorities;
+            let error = passwords::store(kube, group, access.all_own()).await.err();
+            failures.work("storing its passwords", error.map(|error| error.to_string()));
             let error = access::publish(kube, group, access, &snapshot.pods).await.err();
             failures.work("publishing its CA bundle", error.map(|error| error.to_string()));
         }

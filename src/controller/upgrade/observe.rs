@@ -32,7 +32,7 @@ use crate::{
         upgrade::{self as model, DesiredUpgrade, Place},
     },
     resources::{
-        PASSWORD,
+        OWN_IMAGE, PASSWORD,
         upgrade::{STANDBY, UPGRADE, job_name, script_name},
     },
     sql::{self, Secret},
@@ -142,15 +142,16 @@ impl Observer {
             .collect();
         let step = UpgradeStep::of(record.as_ref());
         let surroundings = self.surroundings(shared, &desired, &admitted, step).await?;
-        let job = match record.as_ref().filter(|record| record.cutover.leader().is_none()) {
-            Some(record) if step == UpgradeStep::RunningScript || record.is_starting() => {
-                job(shared, &desired, record.attempt, false).await
-            }
-            Some(record) if rehearsal(record).is_some() => {
-                job(shared, &desired, record.attempt, true).await
-            }
-            _ => ScriptJobState::Absent,
-        };
+        let (job, job_has_other_image) =
+            match record.as_ref().filter(|record| record.cutover.leader().is_none()) {
+                Some(record) if step == UpgradeStep::RunningScript || record.is_starting() => {
+                    job(shared, &desired, record.attempt, false).await
+                }
+                Some(record) if rehearsal(record).is_some() => {
+                    job(shared, &desired, record.attempt, true).await
+                }
+                _ => (ScriptJobState::Absent, false),
+            };
         let now = (step, discriminant(&job));
         self.unchanged.take_if(|(before, _)| *before != now);
         let lasting = self.unchanged.get_or_insert((now, Instant::now())).1.elapsed();
@@ -190,6 +191,7 @@ impl Observer {
             script: surroundings.script,
             script_files: surroundings.script_files,
             job,
+            job_has_other_image,
             lasting,
             answers: Vec::new(),
             answered_in: 0,
@@ -369,17 +371,19 @@ fn traffic(surroundings: &Surroundings, desired: &DesiredUpgrade) -> Option<Traf
     })
 }
 
+/// The state of the script's Job, and whether it has another image of Quorate than a new one.
 async fn job(
     shared: &Shared,
     desired: &DesiredUpgrade,
     attempt: u32,
     rehearses: bool,
-) -> ScriptJobState {
-    match shared
-        .kube
-        .job(&desired.namespace, &job_name(desired, attempt, rehearses), &desired.uid)
-        .await
-    {
+) -> (ScriptJobState, bool) {
+    let name = job_name(desired, attempt, rehearses);
+    let found = shared.kube.annotated_job(&desired.namespace, &name, &desired.uid).await;
+    let has_other_image = found
+        .as_ref()
+        .is_ok_and(|(_, annotations)| annotations.get(OWN_IMAGE) != Some(&shared.prepare_image));
+    let state = match found.map(|(view, _)| view) {
         Ok(JobView::Absent) => ScriptJobState::Absent,
         Ok(JobView::Running(pod)) => {
             match pod.map_or_else(|refused| refused, |pod| pod_errors::why_it_waits(&pod)) {
@@ -396,7 +400,8 @@ async fn job(
         }
         Ok(JobView::Failed(words)) => ScriptJobState::Failed(words),
         Err(error) => ScriptJobState::Unknown(error.to_string()),
-    }
+    };
+    (state, has_other_image)
 }
 
 /// Runs the queries as the login of the script, so that they have no more rights than the stage's

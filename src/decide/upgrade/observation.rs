@@ -45,6 +45,9 @@ pub struct UpgradeObservation {
     pub script_files: Option<ScriptStatus>,
     /// The Job that runs the script in this step: that of the rehearsal, or that of the real run.
     pub job: ScriptJobState,
+    /// Whether that Job has another image of Quorate than a new one would get.
+    #[serde(default)]
+    pub job_has_other_image: bool,
     /// How long this operator process has seen this step with this state of the Job.
     #[serde(default)]
     pub lasting: Duration,

@@ -89,7 +89,11 @@ pub fn prepare(view: &UpgradeView<'_>) -> Option<Plan> {
         _ if !waiting.is_empty() => return None,
         ScriptJobState::Waiting(why) => {
             let message = format!("the script pod is not running: {why}");
-            if view.observation.lasting < AGAIN / 3 { starting(&message) } else { stuck(message) }
+            if view.observation.lasting < AGAIN / 3 {
+                starting(&message)
+            } else {
+                stuck(message).wave(replace.filter(|_| view.observation.job_has_other_image))
+            }
         }
         ScriptJobState::Running if view.observation.lasting < AGAIN / 3 => {
             starting("the script pod is connecting to the stage")

@@ -5,7 +5,7 @@ pub mod own;
 pub mod watchdog;
 
 use super::{
-    INSTANCE, OWN_NAMESPACE, PASSWORD, manifest, merged, namespace_variable, owners,
+    INSTANCE, OWN_IMAGE, OWN_NAMESPACE, PASSWORD, manifest, merged, namespace_variable, owners,
     read_write_service, replicas_service,
     secrets::password,
     server_secret_name, verbatim, with,
@@ -54,7 +54,9 @@ impl ScriptRun<'_> {
         } else {
             spec
         };
-        with(bare_job(self.desired, self.attempt, self.order.lent.is_some()), "spec", spec)
+        let job = bare_job(self.desired, self.attempt, self.order.lent.is_some());
+        let annotations = json!({ OWN_IMAGE: self.stage.pods.prepare_image });
+        merged(with(job, "spec", spec), json!({ "metadata": { "annotations": annotations } }))
     }
 
     /// Host and port of the instance.

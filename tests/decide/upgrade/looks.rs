@@ -54,6 +54,7 @@ impl World {
             traffic,
             script: self.script.clone(),
             script_files: None,
+            job_has_other_image: false,
             job: match self.step() {
                 UpgradeStep::Rehearsing => self.lent.job.clone().unwrap_or(ScriptJobState::Absent),
                 _ => self.job.clone(),
