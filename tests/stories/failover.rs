@@ -256,6 +256,11 @@ async fn a_session_timeout_is_taken_back_with_its_field_and_that_of_a_dba_stays(
                    (SESSION_TIMEOUT = 30);";
     stage.connection("person", "orders-rw.shop.svc").in_master().run(by_hand).await.unwrap();
     comes_to(30).await;
+    stage.change(|spec| spec["failover"]["sessionTimeoutSeconds"] = 20.into());
+    comes_to(20).await;
+    assert!(
+        stage.events("SettingChanged").concat().contains("is 30 s on orders-1, and is set to 20")
+    );
 }
 
 #[test]

@@ -2,7 +2,7 @@
 //! it, a value that a DBA has set stays.
 
 use crate::{
-    decide::{Observation, Step, diagnose::View},
+    decide::{Observation, Reason, Step, diagnose::View},
     model::group::DEFAULT_SESSION_TIMEOUT,
 };
 use std::time::Duration;
@@ -32,14 +32,19 @@ pub fn steps(view: &View<'_>) -> Vec<Step> {
             .or(default)
             .filter(|wanted| *wanted != now)?;
         let primary = view.record.primary().clone();
-        Some(Step::SetSessionTimeout {
+        let set = Step::SetSessionTimeout {
             primary,
             replica: name.clone(),
             seconds,
             epoch: view.record.epoch,
-        })
+        };
+        let message = format!(
+            "the session timeout is {now} s on {name}, and is set to {seconds} s. To keep another \
+             value, change spec.failover.sessionTimeoutSeconds"
+        );
+        Some([set, Step::EmitEvent { reason: Reason::SettingChanged, message }])
     });
-    steps.collect()
+    steps.flatten().collect()
 }
 
 /// The value that the status has to remember as set by Quorate.

@@ -2,7 +2,11 @@
 
 use super::difference::{Difference, given};
 use crate::{
-    decide::{Observation, Reason, diagnose::View, twin},
+    decide::{
+        Observation, Reason,
+        diagnose::{View, list},
+        twin,
+    },
     model::{
         Group, Mode, ReplicaName,
         managed::{FoundRouting, LISTENER, ObjectChange, RouteTo, RoutingList},
@@ -48,7 +52,17 @@ fn difference(view: &View<'_>, found: &FoundRouting) -> Option<Difference> {
         if observation.update.in_order_for.is_zero() || is_early {
             return waits("routing changes once every replica is healthy and has its certificate");
         }
-        return Some(Difference::change(view, view.record.primary(), change));
+        let overwritten = overwritten(found, &change).filter(|_| group.managed.routing.is_some());
+        let difference = Difference::change(view, view.record.primary(), change);
+        return Some(match overwritten {
+            Some(what) => difference.announced(
+                Reason::SettingChanged,
+                format!(
+                    "{what} is replaced. To set routing by hand, remove spec.readOnlyRouting first"
+                ),
+            ),
+            None => difference,
+        });
     }
     if !twin::takes_writes(observation) {
         return Some(Difference::new(Reason::Following, "only the leader twin routes"));
@@ -71,6 +85,20 @@ fn difference(view: &View<'_>, found: &FoundRouting) -> Option<Difference> {
         group.name
     );
     Some(Difference::new(Reason::NotRouted, message))
+}
+
+/// The value that a change replaces, which a person may have set.
+fn overwritten(found: &FoundRouting, change: &ObjectChange) -> Option<String> {
+    match change {
+        ObjectChange::SetRoutingUrl { replica, .. } => {
+            Some(format!("routing URL {:.300} of {replica}", found.urls.get(replica)?))
+        }
+        ObjectChange::SetRoutingList { replica, .. } => {
+            let names = list(found.lists.get(replica)?.iter().flatten())?;
+            Some(format!("the routing list of {replica} ({names})"))
+        }
+        _ => None,
+    }
 }
 
 /// URLs come before lists. A listener that a DBA has made serves as well as Quorate's.

@@ -424,9 +424,9 @@ reasons! {
         "Leaves it out.",
         "Maintain it on every replica, and list it in `spec.serverObjects.exclude`.";
     SettingChanged: Note [],
-        "An `sp_configure` option has another value than the spec.",
+        "An `sp_configure` option, a session timeout or read-only routing differs from the spec.",
         "Sets the value of the spec.",
-        "To keep the other value, put it into `spec.serverObjects.settings`.";
+        "To keep the other value, change the spec as the event says.";
     SettingsDiffer: Warning [Advisory],
         "A replica has other `sp_configure` values or linked servers than the primary.",
         "Nothing.",

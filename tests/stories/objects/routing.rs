@@ -32,6 +32,17 @@ async fn readers_are_routed_after_a_failover_and_scaling_until_the_field_is_remo
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_routing_url_that_a_person_has_set_is_named_when_it_is_set_back() {
+    let stage = Stage::ready(routed(5_659).switch(|it| it.routes_on_any_address = true)).await;
+    says(&stage, ROUTING, "Routed", 60).await;
+    let by_hand = "ALTER AVAILABILITY GROUP [orders] MODIFY REPLICA ON N'orders-1' WITH \
+                   (SECONDARY_ROLE (READ_ONLY_ROUTING_URL = N'TCP://reports:1433'));";
+    run(&stage, "orders-0", by_hand).await;
+    let is_named = |it: &Stage| it.events("SettingChanged").concat().contains("reports:1433");
+    stage.until("an event", seconds(90), is_named).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_engine_that_does_not_route_is_found_out() {
     let stage = Stage::ready(routed(5_651)).await;
     assert!(warning(&stage, "NotRouted").await.contains("stays on the primary"));
