@@ -8,8 +8,9 @@ use super::{
     reason::Effect,
     timing::STARTS,
 };
-use crate::model::{Mode, ReplicaName};
+use crate::model::{Mode, ReplicaName, claim};
 
+pub const KIND: &str = "PersistentVolumeClaim";
 pub const UNREAD: &str = "the group's PVCs cannot be listed. To fix: apply the ClusterRole for \
     this operator version, or check the API server";
 
@@ -25,8 +26,7 @@ struct ReplicaClaim<'a> {
 fn claims(observation: &Observation) -> impl Iterator<Item = ReplicaClaim<'_>> {
     let group = &observation.group;
     observation.claims.iter().flatten().filter_map(|(name, facts)| {
-        let pod = name.strip_prefix("data-").or_else(|| name.strip_prefix("log-"))?;
-        let (set, _) = pod.rsplit_once('-')?;
+        let (_, set) = claim::pod_and_set(name)?;
         let modes = [Mode::Synchronous, Mode::Asynchronous, Mode::ConfigurationOnly];
         let mode = modes.into_iter().find(|mode| group.name.stateful_set(*mode) == set)?;
         let replica =
@@ -39,8 +39,9 @@ fn claims(observation: &Observation) -> impl Iterator<Item = ReplicaClaim<'_>> {
 pub fn names(observation: &Observation, replica: &ReplicaName) -> Vec<String> {
     let mode = observation.replicas.get(replica).map(|it| it.mode);
     let settings = mode.and_then(|mode| observation.group.pods.by_mode.get(&mode));
-    let log = settings.is_none_or(|it| it.log_size.is_some()).then(|| format!("log-{replica}"));
-    [format!("data-{replica}")].into_iter().chain(log).collect()
+    let log =
+        settings.is_none_or(|it| it.log_size.is_some()).then(|| claim::name(claim::LOG, replica));
+    [claim::name(claim::DATA, replica)].into_iter().chain(log).collect()
 }
 
 /// What is wrong with the claims, the most severe first.
@@ -55,8 +56,11 @@ pub fn problems(observation: &Observation) -> Vec<(Reason, String)> {
     all.into_iter().filter_map(|(reason, message)| Some((reason, message?))).collect()
 }
 
-/// The problem that puts data at risk, or has lost some.
+/// The problem that puts data at risk, has lost some, or would hide that.
 pub fn risk(observation: &Observation) -> Option<(Reason, String)> {
+    if observation.claims.is_none() && observation.unwatched.contains_key(KIND) {
+        return Some((Reason::NotWatched, UNREAD.into()));
+    }
     problems(observation).into_iter().find(|(reason, _)| !reason.has(Effect::Advisory))
 }
 

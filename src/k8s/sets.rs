@@ -1,7 +1,7 @@
 //! StatefulSets and their volume claims: whose they are, and growing volumes.
 
 use super::{Error, Kube, manager};
-use crate::model::{group::Claim, quantity};
+use crate::model::{claim, group::Claim, quantity};
 use k8s_openapi::{
     api::{apps::v1::StatefulSet, core::v1::PersistentVolumeClaim},
     apimachinery::pkg::{api::resource::Quantity, apis::meta::v1::OwnerReference},
@@ -13,8 +13,10 @@ use std::collections::BTreeMap;
 type ClaimMeta = PartialObjectMeta<PersistentVolumeClaim>;
 
 /// Whether an owner of a claim is one that the controller of StatefulSets sets.
-pub fn is_workload(owner: &OwnerReference) -> bool {
-    ["StatefulSet", "Pod"].contains(&owner.kind.as_str())
+pub fn is_workload(claim: &str, owner: &OwnerReference) -> bool {
+    let owner = (owner.kind.as_str(), owner.name.as_str());
+    claim::pod_and_set(claim)
+        .is_some_and(|(pod, set)| [("Pod", pod), ("StatefulSet", set)].contains(&owner))
 }
 
 impl Kube {
@@ -93,10 +95,10 @@ impl Kube {
         owner: Option<OwnerReference>,
     ) -> Result<(), Error> {
         let Some(live) = self.claim(namespace, name).await? else { return Ok(()) };
-        if live.owner_references().iter().any(is_workload) == owner.is_some() {
+        if live.owner_references().iter().any(|it| is_workload(name, it)) == owner.is_some() {
             return Ok(());
         }
-        let others = live.owner_references().iter().filter(|it| !is_workload(it));
+        let others = live.owner_references().iter().filter(|it| !is_workload(name, it));
         let owners: Vec<_> = others.chain(&owner).collect();
         let metadata =
             json!({ "resourceVersion": live.resource_version(), "ownerReferences": owners });

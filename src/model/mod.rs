@@ -4,6 +4,7 @@
 pub mod backup;
 pub mod backup_set;
 pub mod backup_spec;
+pub mod claim;
 pub mod clone;
 pub mod condition;
 pub mod cutover;

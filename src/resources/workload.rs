@@ -5,7 +5,7 @@ use super::{
     replicas_service, revision, server_secret_name, unless_empty, with,
 };
 use crate::model::{
-    Group, Mode, ReplicaName,
+    Group, Mode, ReplicaName, claim,
     group::{Claim, ENDPOINT_PORT, PodSettings},
     service::SQL_PORT,
 };
@@ -72,12 +72,12 @@ pub fn claims(group: &Group) -> Vec<Claim> {
     for (replica, mode) in &group.replicas {
         let Some(settings) = group.pods.by_mode.get(mode) else { continue };
         let claim = |volume: &str, size: &String| Claim {
-            name: format!("{volume}-{replica}"),
+            name: claim::name(volume, replica),
             size: size.clone(),
             class: settings.storage_class.clone(),
         };
-        found.push(claim("data", &settings.storage_size));
-        found.extend(settings.log_size.as_ref().map(|size| claim("log", size)));
+        found.push(claim(claim::DATA, &settings.storage_size));
+        found.extend(settings.log_size.as_ref().map(|size| claim(claim::LOG, size)));
     }
     found
 }
@@ -118,8 +118,8 @@ fn stateful_set(group: &Group, mode: Mode, settings: &PodSettings) -> Value {
     let delete = if group.pods.delete_volumes { "Delete" } else { "Retain" };
     let selector = json!({ GROUP: group.name, MODE: mode_label(mode) });
     let claim = |name, size| claim(group, name, size, settings);
-    let mut claims = vec![claim("data", &settings.storage_size)];
-    claims.extend(settings.log_size.as_ref().map(|size| claim("log", size)));
+    let mut claims = vec![claim(claim::DATA, &settings.storage_size)];
+    claims.extend(settings.log_size.as_ref().map(|size| claim(claim::LOG, size)));
     let spec = json!({
         "replicas": replicas,
         "serviceName": replicas_service(group),

@@ -3,6 +3,7 @@
 use crate::{
     recovery::says,
     stage::{Setup, Stage, in_a_world_of_its_own, seconds},
+    world::apiserver::{link::Act, request::Request},
 };
 use serde_json::{Value, json};
 
@@ -149,20 +150,30 @@ async fn claims_that_are_left_over_or_belong_to_another_object_are_named() {
     delete_claims(&stage, &["data-orders-3".into()]);
     says(&stage, "VolumesIntact", "Healthy", 60).await;
 
-    let secret = stage.plane.api.find("secrets", "shop", "orders-tls").unwrap();
-    let owner = json!({ "apiVersion": "v1", "kind": "Secret", "name": "orders-tls", "uid": secret["metadata"]["uid"] });
+    let other = stage.plane.api.find("pods", "shop", "orders-1").unwrap();
+    let owner = json!({ "apiVersion": "v1", "kind": "Pod", "name": "orders-1", "uid": other["metadata"]["uid"] });
     let own = |owners: Value| {
         stage.plane.api.change("tool", CLAIMS, "shop", "data-orders-0", |it| {
             it["metadata"]["ownerReferences"] = owners
         })
     };
     own(json!([owner]));
-    assert!(
-        says(&stage, "VolumesIntact", "VolumeOwnerDiffers", 60).await.contains("Secret orders-tls")
-    );
+    assert!(says(&stage, "VolumesIntact", "VolumeOwnerDiffers", 60).await.contains("Pod orders-1"));
     policy_is(&stage, "Unknown").await;
     own(json!([]));
     policy_is(&stage, "Retain").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_group_whose_claims_cannot_be_listed_is_not_called_healthy() {
+    let stage = Stage::ready(Setup::new(8_608)).await;
+    stage.stop("operator").await;
+    stage.start("operator");
+    let lists = |request: &Request| request.plural == CLAIMS && request.name.is_empty();
+    stage.link("operator").expect(u32::MAX, Act::Answer(403), lists);
+    assert!(says(&stage, "Ready", "NotWatched", 60).await.contains("apply the ClusterRole"));
+    stage.link("operator").forgive();
+    stage.becomes_ready_within(seconds(120)).await;
 }
 
 #[test]

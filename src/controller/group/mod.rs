@@ -19,4 +19,4 @@ pub mod status;
 pub mod timers;
 pub mod upgrade_check;
 pub mod volumes;
-mod writes;
+pub mod writes;

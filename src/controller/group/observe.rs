@@ -74,7 +74,9 @@ pub async fn observe(shared: &Shared, key: &Key, state: &mut State) -> Result<Ob
     let live = OptionFuture::from(state.rest.is_none().then(|| shared.kube.group(&key.0, &key.1)));
     let (mut observation, live) =
         tokio::join!(observation(shared, &object, &instances, &snapshot, state), live);
-    observation.claims = volumes::observe(shared, &observation).await;
+    let claims = volumes::observe(shared, &observation).await;
+    state.failures.work("listing its PVCs", claims.as_ref().err().map(ToString::to_string));
+    observation.claims = claims.ok().flatten();
     let error = state.backups.observe(&shared.kube, &instances, &mut observation).await;
     state.failures.work("reading its Jobs", error);
     observation.update.crowded =

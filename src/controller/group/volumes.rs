@@ -5,29 +5,30 @@ use crate::{
     decide::{
         Observation,
         observation::Claims,
-        volumes::{is_expendable, names, with_wrong_owner},
+        volumes::{KIND, is_expendable, names, with_wrong_owner},
     },
     k8s::{Error, Kube},
-    model::{Group, Mode, ReplicaName, hibernation::HibernationPhase},
+    model::{Group, Mode, ReplicaName, claim, hibernation::HibernationPhase},
     resources,
 };
 
 /// The claims as the watch has delivered them. While pods are being stopped, a lost event could
 /// lose data, so the API server is asked.
-pub async fn observe(shared: &Shared, observation: &Observation) -> Option<Claims> {
+pub async fn observe(shared: &Shared, observation: &Observation) -> Result<Option<Claims>, Error> {
     let group = &observation.group;
     let entry = |claim: &WatchedClaim| (claim.name.clone(), claim.facts.clone());
-    if group.hibernate && observation.hibernation_phase() != Some(HibernationPhase::AllStopped) {
+    let is_stopped = observation.hibernation_phase() == Some(HibernationPhase::AllStopped);
+    if group.hibernate && !group.paused && !is_stopped {
         let selector = format!("{}={}", resources::GROUP, group.name);
-        let listed = shared.kube.claims(&group.namespace, &selector).await.ok()?;
-        return Some(listed.into_iter().map(|it| entry(&WatchedClaim::new(it))).collect());
+        let listed = shared.kube.claims(&group.namespace, &selector).await?;
+        return Ok(Some(listed.into_iter().map(|it| entry(&WatchedClaim::new(it))).collect()));
     }
     let store = &shared.stores.claims;
     let is_ours =
         |it: &WatchedClaim| it.group.as_ref().is_some_and(|(_, own)| own == group.name.as_str());
-    let is_watched =
-        store.was_listed() && !observation.unwatched.contains_key("PersistentVolumeClaim");
-    is_watched.then(|| store.within(&group.namespace, is_ours).iter().map(|it| entry(it)).collect())
+    let is_watched = store.was_listed() && !observation.unwatched.contains_key(KIND);
+    let all = || store.within(&group.namespace, is_ours).iter().map(|it| entry(it)).collect();
+    Ok(is_watched.then(all))
 }
 
 /// Refuses to end a pod whose claim has just been deleted, unless another replica has its data.
@@ -84,9 +85,9 @@ pub async fn check_claims(kube: &Kube, group: &Group) -> Result<(), Error> {
         let templates =
             kube.claim_templates(&group.namespace, &group.name.stateful_set(*mode)).await?;
         let is_unchanged =
-            templates.is_some_and(|all| all.iter().any(|it| it == "log") == wants_log);
+            templates.is_some_and(|all| all.iter().any(|it| it == claim::LOG) == wants_log);
         for (replica, _) in group.replicas.iter().filter(|(_, own)| *own == mode) {
-            let [data, log] = ["data", "log"].map(|volume| format!("{volume}-{replica}"));
+            let [data, log] = [claim::DATA, claim::LOG].map(|volume| claim::name(volume, replica));
             let has_data = kube.has_claim(&group.namespace, &data, label).await?;
             let has_log = match is_unchanged && !wants_log {
                 true => false,

@@ -14,13 +14,14 @@ pub struct WatchedClaim {
 
 impl WatchedClaim {
     pub fn new(claim: PartialObjectMeta<PersistentVolumeClaim>) -> Self {
+        let name = claim.name_any();
         let owners = claim.owner_references();
-        let other = owners.iter().find(|owner| !is_workload(owner));
+        let other = owners.iter().find(|owner| !is_workload(&name, owner));
         let facts = ClaimFacts {
             is_terminating: claim.metadata.deletion_timestamp.is_some(),
-            is_owned: owners.iter().any(is_workload),
+            is_owned: owners.iter().any(|owner| is_workload(&name, owner)),
             other_owner: other.map(|owner| format!("{:.63} {:.253}", owner.kind, owner.name)),
         };
-        Self { name: claim.name_any(), group: group_of(&claim.metadata), facts }
+        Self { name, group: group_of(&claim.metadata), facts }
     }
 }
