@@ -99,7 +99,10 @@ impl Stage {
             self.check(answer.is_ok(), &format!("{primary}: {text}: {answer:?}"));
             let from = self.plane.clock.elapsed();
             for pod in self.names_of("pods", group) {
-                while self.as_administrator(&pod, &find).await.map(|it| it.len()) != Ok(count) {
+                // A replica may be scaled away meanwhile.
+                while self.names_of("pods", group).contains(&pod)
+                    && self.as_administrator(&pod, &find).await.map(|it| it.len()) != Ok(count)
+                {
                     let is_in_time = self.plane.clock.elapsed() - from < seconds(60);
                     self.check(is_in_time, &format!("{text} does not reach {pod}"));
                     self.pass(seconds(2)).await;

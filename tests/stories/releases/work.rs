@@ -9,6 +9,7 @@ use crate::{
         plays, seconds,
         upgrade::SCRIPT,
     },
+    states::acts,
     twins::regions::{Regions, operator},
 };
 use quorate_released::Release;
@@ -174,8 +175,7 @@ fn groups_of_a_release_get_their_roles_from_what_its_upgrade_has_left() {
     ];
     for (step, is_deleted, roles) in cases {
         in_a_world_of_its_own(async {
-            // A job that is due as the fence closes would otherwise end Agent.
-            let setup = objects::setup(8_616).switch(|it| it.agent_survives_refusal = true);
+            let setup = objects::setup(8_616);
             let (stage, user) = Stage::staged(setup.release(LAST), SCRIPT).await;
             user.stop().await;
             stage.as_administrator("orders-0", ADD_JOB).await.unwrap();
@@ -199,6 +199,14 @@ fn groups_of_a_release_get_their_roles_from_what_its_upgrade_has_left() {
             let found = groups.map(|it| stage.object_of(it)["status"]["role"].clone());
             assert_eq!(found, roles, "{case}");
             let serving = groups[usize::from(roles[1] == "Production")];
+            if acts::tend_agent(&stage, serving) {
+                let runs = |it: &Stage| {
+                    ["Updated", objects::OBJECTS]
+                        .iter()
+                        .all(|kind| acts::is_true(&it.object_of(serving), kind))
+                };
+                stage.until("Agent runs again", seconds(300), runs).await;
+            }
             let places = where_jobs_run(&[&stage]).await;
             stage.check(
                 places == [stage.primary_of(serving)],

@@ -1,7 +1,8 @@
 //! What a person does to a group. The random years have these acts, too.
 
 use crate::{
-    stage::{Stage, seconds},
+    objects::OBJECTS,
+    stage::{Stage, condition_of, seconds},
     twins::regions,
 };
 use serde_json::{Value, json};
@@ -55,6 +56,21 @@ pub fn tend_volumes(stage: &Stage, group: &str) {
     if let Some(deleted) = deleted.filter(|_| !stage.object_of(group).is_null()) {
         edit(stage, group, |spec| spec["update"]["restart"] = deleted.into());
     }
+}
+
+/// Asks for the restart that the status wants, if any. Agent may end when a fence refuses the step
+/// of a job.
+pub fn tend_agent(stage: &Stage, group: &str) -> bool {
+    let objects = condition_of(&stage.object_of(group), OBJECTS);
+    let has_ended = objects.is_some_and(|(_, reason)| reason == "RestartRequired");
+    if has_ended {
+        edit(stage, group, |spec| spec["update"]["restart"] = "for Agent".into());
+    }
+    has_ended
+}
+
+pub fn is_true(object: &Value, kind: &str) -> bool {
+    condition_of(object, kind).is_some_and(|(status, _)| status == "True")
 }
 
 impl Act {

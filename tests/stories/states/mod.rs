@@ -67,14 +67,18 @@ fn a_sample_of_acts_in_states_loses_nothing() {
     play_all(all.into_iter().skip(2).step_by(step));
 }
 
-#[test]
-#[ignore = "long"]
-fn one_half_of_all_acts_in_all_states_loses_nothing() {
-    play_all(cases().into_iter().step_by(2));
+/// Tests that share the cases, so that none comes near the time limit of a test.
+macro_rules! parts {
+    ($($name:ident $index:literal)*) => {
+        const PARTS: usize = [$($index),*].len();
+        $(
+            #[test]
+            #[ignore = "long"]
+            fn $name() {
+                play_all(cases().into_iter().skip($index).step_by(PARTS));
+            }
+        )*
+    };
 }
 
-#[test]
-#[ignore = "long"]
-fn the_other_half_of_all_acts_in_all_states_loses_nothing() {
-    play_all(cases().into_iter().skip(1).step_by(2));
-}
+parts! { part_0 0 part_1 1 part_2 2 part_3 3 part_4 4 part_5 5 part_6 6 part_7 7 }

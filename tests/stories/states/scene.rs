@@ -1,6 +1,6 @@
 //! Brings a group into a state, and out of it again.
 
-use super::acts::{self, Act, tend_volumes};
+use super::acts::{self, Act, is_true, tend_volumes};
 use crate::{
     imports::{self, source::Source},
     objects, recovery,
@@ -135,10 +135,6 @@ async fn comes_to(stage: &Stage, kind: &str, reason: &str) {
 async fn has_a_past(stage: &Stage) {
     stage.as_administrator(&stage.primary(), ADD_JOB).await.unwrap();
     stage.drops_a_login(&stage.primary(), "leaver").await;
-}
-
-fn is_true(object: &Value, kind: &str) -> bool {
-    condition_of(object, kind).is_some_and(|(status, _)| status == "True")
 }
 
 impl Scene {
@@ -323,7 +319,8 @@ impl Scene {
             tend_volumes(stage, &self.group);
             self.tend_import().await;
             self.tend_upgrade();
-            self.tend_agent();
+            let (serving, group) = self.serving();
+            acts::tend_agent(serving, &group);
             Box::pin(dba::drop_blocking_copy(stage)).await;
             let has_returned = |pod: &str| *act == Act::ScaleDown && pod.ends_with("-2");
             Box::pin(dba::drop_named_copy(stage, has_returned)).await;
@@ -339,15 +336,6 @@ impl Scene {
             && !self.has_tail.replace(true)
         {
             source.backup("TAIL").await;
-        }
-    }
-
-    /// Agent may end when a fence refuses the step of a job.
-    fn tend_agent(&self) {
-        let (stage, group) = self.serving();
-        let objects = condition_of(&stage.object_of(&group), objects::OBJECTS);
-        if objects.is_some_and(|(_, reason)| reason == "RestartRequired") {
-            acts::edit(stage, &group, |spec| spec["update"]["restart"] = "for Agent".into());
         }
     }
 

@@ -2,7 +2,7 @@
 
 use super::{Year, wait};
 use crate::{
-    stage::{Stage, ledger::Told, seconds},
+    stage::{Stage, dba, ledger::Told, seconds},
     twins::regions::{has, record},
 };
 
@@ -44,10 +44,14 @@ impl<'a> Year<'a> {
             follower.message("Ready").contains("a Failover here of mode")
                 || has(follower, "TwinFollows", "False", "FollowerAhead")
         };
+        // A secondary that was away when the link was replaced still has its copy.
+        let has_old_copy =
+            || follower.message("Ready").contains("these copies are not in the group");
+        let is_over = || twins.is_following(follower) || asks();
         follower.pass(seconds(20)).await;
-        twins
-            .until("it follows, or asks a person", 600, || twins.is_following(follower) || asks())
-            .await;
+        twins.until("it follows, or asks a person", 600, || is_over() || has_old_copy()).await;
+        Box::pin(dba::drop_named_copy(follower, |_| true)).await;
+        twins.until("it follows, or asks a person", 600, is_over).await;
         if asks() {
             let request = format!("follow-{}", self.next());
             twins.force(follower, &request, (&self.stage.name(), era(follower)), true);
