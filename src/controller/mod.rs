@@ -7,6 +7,7 @@ mod connect;
 mod execute;
 mod group;
 mod managed;
+mod readers;
 mod runtime;
 mod shared;
 mod twin;

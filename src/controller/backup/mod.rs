@@ -1,13 +1,13 @@
 //! Observes the backups and restores of a group: the reports of their pods on the primary, and
 //! their Jobs. No pass waits for that.
 
-mod secrets;
 pub mod status;
 
 pub use status::known;
 
 use super::{
     connect::instances::Instances,
+    readers::{ReadContext, Reader},
     runtime::background::{Background, SELDOM},
     watch::pod_errors::why_it_waits,
 };
@@ -61,8 +61,7 @@ struct PodReports {
 }
 
 #[derive(Default)]
-pub struct BackupObserver {
-    pub secrets: secrets::Secrets,
+pub struct BackupReader {
     subject: Option<(ReportScope, Instant)>,
     reading: Background<PodReports>,
     /// The pause until the next reading.
@@ -76,22 +75,29 @@ pub struct BackupObserver {
     restore_failure: Option<RestoreFailure>,
 }
 
-impl BackupObserver {
-    pub fn is_due(&self) -> bool {
+impl Reader for BackupReader {
+    fn is_due(&self) -> bool {
         self.reading.is_due(self.pause)
     }
 
+    async fn read(&mut self, context: ReadContext<'_>) {
+        let ReadContext { observation, failures, shared, instances, .. } = context;
+        if observation.group.backups.is_asked_for() || self.has_job() {
+            self.ask(&shared.kube, instances, observation).await;
+        } else {
+            *self = Self::default();
+        }
+        failures.work("reading its Jobs", self.wrong.clone());
+    }
+}
+
+impl BackupReader {
     /// Whether a restore has failed, or has run for more than a minute. Its copies then wait for
     /// the store, not for a link.
     pub fn is_restoring(&self) -> bool {
         let job = self.jobs.get(&JobKind::Restore);
         let runs = matches!(job, Some((Some((_, JobState::Runs(_))), since)) if since.elapsed() > Duration::from_secs(60));
         runs || self.restore_failure.is_some() && job.is_some_and(|(found, _)| found.is_some())
-    }
-
-    /// The databases that are backed up.
-    pub fn databases(&self) -> impl Iterator<Item = &DatabaseName> {
-        self.subject.iter().flat_map(|(subject, _)| &subject.databases)
     }
 
     /// A Job was created or deleted, or may have been. What was read before does not count any
@@ -106,18 +112,7 @@ impl BackupObserver {
         self.doubted.insert(kind);
     }
 
-    /// Adds what was read to an observation, and reads again if that is due. Returns why a Job
-    /// cannot be read.
-    pub async fn observe(
-        &mut self,
-        kube: &Kube,
-        instances: &Instances,
-        observation: &mut Observation,
-    ) -> Option<String> {
-        if !observation.group.backups.is_asked_for() && !self.has_job() {
-            *self = Self { secrets: std::mem::take(&mut self.secrets), ..Self::default() };
-            return None;
-        }
+    async fn ask(&mut self, kube: &Kube, instances: &Instances, observation: &mut Observation) {
         let subject = subject(observation);
         if self.subject.as_ref().is_none_or(|(known, _)| *known != subject) {
             // The last reports stay until there are others, but they are too old to count.
@@ -128,8 +123,8 @@ impl BackupObserver {
             (self.subject, self.reading) =
                 (Some((subject, Instant::now())), Background::with(read));
         }
-        let (primary, since) =
-            self.subject.as_ref().map(|(subject, since)| (subject.primary.clone(), *since))?;
+        let primary = observation.primary_name().cloned();
+        let since = self.subject.as_ref().map_or_else(Instant::now, |(_, since)| *since);
         let may_exist = |kind: &JobKind| {
             self.doubted.contains(kind) || !matches!(self.jobs.get(kind), Some((None, _)))
         };
@@ -157,7 +152,6 @@ impl BackupObserver {
         } else {
             (changed.elapsed() / 10).clamp(SOON.0, SOON.1)
         };
-        self.wrong.clone()
     }
 
     fn has_job(&self) -> bool {
@@ -214,25 +208,16 @@ impl BackupObserver {
             found.clone().map(|(id, state)| JobFacts { id, state, lasting: at.elapsed() })
         };
         facts.jobs = self.jobs.iter().map(|(kind, known)| (*kind, job(known))).collect();
-        facts.wrong_secrets.clone_from(&self.secrets.wrong);
+
         facts.restore_failure.clone_from(&self.restore_failure);
     }
 }
 
 fn subject(observation: &Observation) -> ReportScope {
-    let store = observation.group.backups.backup.as_ref().map(|backup| backup.store.clone());
-    let runs = store.is_some() && recoverable::paused(observation).is_none();
-    // A primary that is silent now and then must not start the time again in which the pod has to
-    // report.
-    let databases: BTreeSet<_> = recoverable::databases(observation)
-        .chain(&observation.known_databases)
-        .filter(|_| runs)
-        .collect();
-    let primary = observation.record.as_ref().map(|record| record.primary().clone());
     ReportScope {
-        primary,
-        databases: databases.into_iter().cloned().collect(),
-        store,
+        primary: observation.primary_name().cloned(),
+        databases: recoverable::expected(observation).into_iter().cloned().collect(),
+        store: observation.backup_spec().map(|backup| backup.store.clone()),
         is_last: observation.awaits_last_backup(),
     }
 }

@@ -2,12 +2,10 @@
 
 pub mod access;
 pub mod credentials;
-pub mod diagnostics;
-pub mod free_space;
 pub mod instances;
 pub mod logs;
 pub mod passwords;
 pub mod probes;
-pub mod queries;
+pub mod store_secrets;
 pub mod tls;
 pub mod trust;

@@ -1,7 +1,7 @@
 //! The third stage of a pass: applies the objects of a group, and takes the steps of its plan.
 //! [`execute`] runs the waves.
 
-use super::{in_flight::shows_early, rollout, state::State, writes::KubeWriter};
+use super::{in_flight::shows_early, observe::Observed, rollout, state::State, writes::KubeWriter};
 use crate::{
     controller::{
         connect::instances::Instances,
@@ -82,55 +82,78 @@ impl Executable for Step {
     }
 }
 
-/// What a pass did.
+/// What a reconcile did.
 pub struct Executed {
-    /// The plan that the pass reports. If a new group lacks its objects, that is a plan that says
-    /// so.
+    pub observation: Observation,
+    pub instances: Instances,
+    pub writes: KubeWriter,
+    /// The plan to report. If a new group lacks its objects, that is a plan that says so.
     pub plan: Plan,
     pub done: PlanResult,
-    /// The replica to which the pass routed writers.
+    /// The replica to which writers were routed.
     pub routed: Option<ReplicaName>,
+    /// The plan has assumed that applying the objects fails, and that has just succeeded.
+    pub is_overtaken: bool,
+}
+
+/// Applies the objects of the group, then takes the steps of the plan.
+pub async fn execute(
+    shared: &Shared,
+    observed: Observed,
+    plan: Plan,
+    wakeup: &Wakeup,
+    state: &mut State,
+) -> Executed {
+    let Observed { mut observation, object, instances, snapshot } = observed;
+    let mut writes = KubeWriter::new(shared, object, snapshot);
+    let mut actor = Actor {
+        shared,
+        instances: &instances,
+        writes: &mut writes,
+        observation: &observation,
+        state,
+        routed: None,
+    };
+    let (plan, mut done) = match actor.apply(wakeup.take_drift()).await {
+        Some(refusal) => (refusal, PlanResult { failed: true, ..PlanResult::default() }),
+        None => actor.take_steps(plan).await,
+    };
+    let routed = actor.routed;
+
+    let failing = state.failures.all();
+    let is_overtaken = !observation.is_applied() && !failing.iter().any(Failing::is_of_objects);
+    if is_overtaken {
+        done.changed = true;
+    } else {
+        observation.failing = failing;
+    }
+    if !observation.group.failover_only {
+        state.update.remember(&observation, state.spec.group());
+    }
+    Executed { observation, instances, writes, plan, done, routed, is_overtaken }
 }
 
 /// Everything that the operator needs to take a step.
-pub struct Actor<'a> {
-    pub shared: &'a Shared,
-    pub instances: &'a Instances,
-    pub writes: &'a mut KubeWriter,
+struct Actor<'a> {
+    shared: &'a Shared,
+    instances: &'a Instances,
+    writes: &'a mut KubeWriter,
     /// The observation from which the plan was decided.
-    pub observation: &'a Observation,
-    pub state: &'a mut State,
-    /// The replica to which this pass has routed writers.
-    pub routed: Option<ReplicaName>,
+    observation: &'a Observation,
+    state: &'a mut State,
+    routed: Option<ReplicaName>,
 }
 
 impl Actor<'_> {
-    /// Applies the objects of the group, then takes the steps of the plan.
-    pub async fn execute(mut self, plan: Plan, wakeup: &Wakeup) -> Executed {
+    async fn take_steps(&mut self, plan: Plan) -> (Plan, PlanResult) {
         let shared = self.shared;
-        if let Some(refusal) = self.apply(wakeup.take_drift()).await {
-            self.state.repeats.count([].iter(), &shared.stores);
-            return Executed {
-                plan: refusal,
-                done: PlanResult { failed: true, ..PlanResult::default() },
-                routed: None,
-            };
-        }
         let State { failures, in_flight, .. } = &mut *self.state;
-        let plan = if failures.all().iter().any(Failing::is_of_objects) {
-            rollout::without_restarts(plan)
-        } else {
-            plan
-        };
+        let lacks_objects = failures.all().iter().any(Failing::is_of_objects);
+        let plan = if lacks_objects { rollout::without_restarts(plan) } else { plan };
         in_flight.expire();
-        failures.retain(
-            plan.steps().chain(in_flight.running.iter().map(|running| &running.step)),
-            plan.reason.is_idle(),
-        );
-        let done = execute::execute(&plan.waves, &mut self, &shared.health, &shared.permits).await;
-        self.state
-            .repeats
-            .count(plan.steps().filter(|_| !done.failed && !done.rests), &shared.stores);
+        let running = in_flight.running.iter().map(|running| &running.step);
+        failures.retain(plan.steps().chain(running), plan.reason.is_idle());
+        let done = execute::execute(&plan.waves, self, &shared.health, &shared.permits).await;
         if let Some(to) = &self.routed {
             let service = resources::read_write_service(&self.observation.group);
             let whom = match decide::writers(self.observation) {
@@ -140,7 +163,7 @@ impl Actor<'_> {
             };
             self.writes.announce(Reason::Rerouted, &format!("{service} selects {whom}"));
         }
-        Executed { plan, done, routed: self.routed }
+        (plan, done)
     }
 
     /// Applies the objects if something about them has changed. Returns a plan if the group has to
@@ -208,7 +231,7 @@ impl Executor for Actor<'_> {
             return Err(Error::Retry("not a SQL Server step".into()));
         };
         if let Step::Managed { change, .. } = step {
-            self.state.managed.sending(replica, change);
+            self.state.readers.managed.sending(replica, change);
             let mut instances = self.instances.clone();
             if change.is_script() {
                 instances.servers = instances.servers.separate().into();
@@ -242,13 +265,20 @@ impl Executor for Actor<'_> {
             StepResult::Instance(answer) => return answered(step, answer, self.state),
             StepResult::Kubernetes(answer) => answer,
         };
-        if matches!(step, Step::Route(_) | Step::Label { .. } | Step::SetReadiness { .. }) {
-            self.state.lost_events.written();
+        if matches!(
+            step,
+            Step::Route(_)
+                | Step::Label { .. }
+                | Step::SetReadiness { .. }
+                | Step::UpdateFailoverStatus { .. }
+                | Step::DeletePod(_)
+        ) {
+            self.state.readers.lost_events.written();
         }
         match step {
             // It may have been stored even after an error, so all are read again.
             Step::KeepCertificate { .. } => self.state.credentials.endpoint_certificates = None,
-            Step::StartJob(job) => self.state.backups.forget(job.kind, &answer),
+            Step::StartJob(job) => self.state.readers.backups.forget(job.kind, &answer),
             Step::DeleteJob(kind) => {
                 let done = restore::done(self.observation).filter(|_| {
                     matches!(kind, JobKind::Restore | JobKind::Import) && answer.is_ok()
@@ -260,7 +290,7 @@ impl Executor for Actor<'_> {
                     let message = format!("the restore failed on {failed}; seeding instead");
                     self.writes.announce(Reason::CopyNotRestored, &message);
                 }
-                self.state.backups.forget(*kind, &answer);
+                self.state.readers.backups.forget(*kind, &answer);
             }
             Step::Route(to) if answer.is_ok() => self.routed.clone_from(to),
             Step::CheckImage(replica) => {
@@ -270,10 +300,10 @@ impl Executor for Actor<'_> {
                     .get(replica)
                     .and_then(|replica| replica.pod.node.as_ref());
                 if let Some(node) = node {
-                    self.state.update.images.began(node.clone(), &answer);
+                    self.state.readers.image_checks.began(node.clone(), &answer);
                 }
             }
-            Step::CheckPlacement(mode) => self.state.update.placements.began(*mode, &answer),
+            Step::CheckPlacement(mode) => self.state.readers.placement_checks.began(*mode, &answer),
             _ => {}
         }
         let ended = Ended::from(answer);
@@ -322,7 +352,7 @@ pub async fn collect(shared: &Shared, state: &mut State) {
 /// Stores the answer of an instance.
 fn answered(step: &Step, answer: Result<(), Error>, state: &mut State) -> Ended {
     if let Step::Managed { replica, change, .. } = step {
-        state.managed.answered(replica, change, &answer);
+        state.readers.managed.answered(replica, change, &answer);
         let why = answer.as_ref().err().map(|error| managed::redacted(change, error));
         return Ended { why, ..answer.into() };
     }

@@ -28,7 +28,7 @@ const AT_REST: Duration = Duration::from_secs(30);
 const WATCHFUL: Duration = Duration::from_secs(10);
 
 /// What is watched while a group is at rest.
-pub struct Rest {
+pub struct Idle {
     instances: Instances,
     primary: ReplicaName,
     /// What the short probe answers while nothing changes.
@@ -37,7 +37,7 @@ pub struct Rest {
     longest: Duration,
 }
 
-impl Rest {
+impl Idle {
     /// `None`: the group is not at rest after this pass.
     pub fn after(
         observation: &Observation,

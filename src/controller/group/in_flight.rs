@@ -87,13 +87,14 @@ impl InFlight {
         self.accepted.retain(|(step, at)| at.elapsed() < pause_after(step));
     }
 
-    /// Whether a replica still owes the answer to a change of its objects. A script may run for
-    /// minutes, and holds up no other kind.
-    pub fn changes_objects(&self, name: &ReplicaName) -> bool {
-        self.running.iter().any(|running| match &running.step {
-            Step::Managed { replica, change, .. } => replica == name && !change.is_script(),
-            _ => false,
-        })
+    /// The replicas that still owe the answer to a change of their server objects. A script may run
+    /// for minutes, and holds up no other kind.
+    pub fn changing_objects(&self) -> BTreeSet<ReplicaName> {
+        let replica = |running: &RunningStep<Step>| match &running.step {
+            Step::Managed { replica, change, .. } if !change.is_script() => Some(replica.clone()),
+            _ => None,
+        };
+        self.running.iter().filter_map(replica).collect()
     }
 
     /// Steps that must not be repeated yet.

@@ -32,14 +32,8 @@ use std::time::Duration;
 const STATUS_PAUSE: Duration = Duration::from_secs(1);
 
 /// Writes the status, and sends an event for each change in it.
-pub async fn report(
-    shared: &Shared,
-    observation: &Observation,
-    executed: &Executed,
-    writes: &KubeWriter,
-    state: &mut State,
-) {
-    let Executed { plan, done, routed } = executed;
+pub async fn report(shared: &Shared, executed: &Executed, state: &mut State) {
+    let Executed { observation, writes, plan, done, routed, .. } = executed;
     let report = report::report(observation, plan);
     let before = state.last_status.get().or(writes.object.status.as_ref());
     let last = changed_primary(shared, observation, routed.as_ref(), &writes.object, before);
@@ -62,7 +56,7 @@ pub async fn report(
     let is_new = state.pace.reason() != Some(plan.reason);
     let may_wait =
         !state.probes.is_steady() && state.last_status.is_younger_than(STATUS_PAUSE) && !is_new;
-    if !may_wait && (state.rest.is_none() || state.last_status.get() != Some(&status)) {
+    if !may_wait && (state.idle.is_none() || state.last_status.get() != Some(&status)) {
         let written = shared.kube.status(&writes.object, &status).await;
         match &written {
             Ok(()) => {

@@ -48,13 +48,8 @@ impl Spec {
         &self.revisions
     }
 
-    /// Takes the spec of the object, with the CAs of its stores.
-    pub fn read(
-        &mut self,
-        shared: &Shared,
-        object: &AvailabilityGroup,
-        authorities: impl FnOnce() -> BTreeSet<String>,
-    ) {
+    /// Takes the spec of the object.
+    pub fn read(&mut self, shared: &Shared, object: &AvailabilityGroup) {
         if self
             .group
             .as_ref()
@@ -65,7 +60,9 @@ impl Spec {
             self.last_valid = spec;
             self.error = error;
             if let Some(group) = group {
-                self.store(group, authorities());
+                let authorities =
+                    self.group.as_ref().map(|last| last.pods.store_authorities.clone());
+                self.store(group, authorities.unwrap_or_default());
             }
         }
     }

@@ -65,7 +65,8 @@ impl Timers {
         self.time_health(observation, now);
     }
 
-    fn time_health(&mut self, observation: &mut Observation, now: Instant) {
+    /// Sets how long no secondary has received log.
+    pub fn time_log(&mut self, observation: &mut Observation, now: Instant) {
         let secondaries =
             observation.members().filter(|(_, _, group)| group.role == Role::Secondary);
         let copies = secondaries.flat_map(|(_, _, group)| group.databases.values());
@@ -75,6 +76,9 @@ impl Timers {
         let changed = self.log.filter(|(before, _)| *before == log).map_or(now, |(_, at)| at);
         self.log = Some((log, changed));
         observation.log_unchanged_for = now - changed;
+    }
+
+    fn time_health(&mut self, observation: &mut Observation, now: Instant) {
         for (name, timers) in &mut self.replicas {
             let is_unhealthy = health::symptom(observation, name).is_some();
             let is_healthy = health::is_healthy(observation, name);

@@ -1,35 +1,14 @@
-//! Reads the volume claims of a group, and gives them their owners.
+//! Checks the volume claims of a group before it acts, and gives them their owners.
 
 use crate::{
-    controller::{shared::Shared, watch::claim::WatchedClaim},
     decide::{
         Observation,
-        observation::Claims,
-        volumes::{KIND, is_expendable, names, with_wrong_owner},
+        volumes::{is_expendable, names, with_wrong_owner},
     },
     k8s::{Error, Kube},
-    model::{Group, Mode, ReplicaName, claim, hibernation::HibernationPhase},
+    model::{Group, Mode, ReplicaName, claim},
     resources,
 };
-
-/// The claims as the watch has delivered them. While pods are being stopped, a lost event could
-/// lose data, so the API server is asked.
-pub async fn observe(shared: &Shared, observation: &Observation) -> Result<Option<Claims>, Error> {
-    let group = &observation.group;
-    let entry = |claim: &WatchedClaim| (claim.name.clone(), claim.facts.clone());
-    let is_stopped = observation.hibernation_phase() == Some(HibernationPhase::AllStopped);
-    if group.hibernate && !group.paused && !is_stopped {
-        let selector = format!("{}={}", resources::GROUP, group.name);
-        let listed = shared.kube.claims(&group.namespace, &selector).await?;
-        return Ok(Some(listed.into_iter().map(|it| entry(&WatchedClaim::new(it))).collect()));
-    }
-    let store = &shared.stores.claims;
-    let is_ours =
-        |it: &WatchedClaim| it.group.as_ref().is_some_and(|(_, own)| own == group.name.as_str());
-    let is_watched = store.was_listed() && !observation.unwatched.contains_key(KIND);
-    let all = || store.within(&group.namespace, is_ours).iter().map(|it| entry(it)).collect();
-    Ok(is_watched.then(all))
-}
 
 /// Refuses to end a pod whose claim has just been deleted, unless another replica has its data.
 pub async fn check_stop(

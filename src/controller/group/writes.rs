@@ -10,7 +10,7 @@ use crate::{
     controller::{
         connect::access,
         shared::Shared,
-        watch::{Stores, cache::Cache, snapshot::Snapshot},
+        watch::{cache::Cache, snapshot::Snapshot},
     },
     decide::{
         Observation, Reason, Step, backup, deprecated, desired, reason::Severity, twin, writers,
@@ -29,41 +29,6 @@ use k8s_openapi::{
 };
 use serde_json::json;
 use std::fmt::Display;
-
-/// The watches should deliver what the operator wrote within this many passes. If they do not,
-/// events were lost.
-const MOST_REPEATS: u32 = 10;
-
-/// Notices when the same writes succeed in pass after pass, because the watches do not deliver
-/// them.
-#[derive(Default)]
-pub struct Repeats {
-    steps: Vec<Step>,
-    passes: u32,
-}
-
-impl Repeats {
-    /// Takes the steps that a pass has completed.
-    pub fn count<'a>(&mut self, steps: impl Iterator<Item = &'a Step>, stores: &Stores) {
-        let is_watched = |step: &&Step| {
-            matches!(
-                step,
-                Step::Route(_)
-                    | Step::Label { .. }
-                    | Step::SetReadiness { .. }
-                    | Step::UpdateFailoverStatus { .. }
-                    | Step::DeletePod(_)
-            )
-        };
-        let steps: Vec<_> = steps.filter(is_watched).cloned().collect();
-        self.passes = if !steps.is_empty() && self.steps == steps { self.passes + 1 } else { 0 };
-        self.steps = steps;
-        if self.passes > 0 && self.passes.is_multiple_of(MOST_REPEATS) {
-            tracing::warn!("restarting stale watches");
-            stores.list_again();
-        }
-    }
-}
 
 /// What the operator needs to take these steps.
 pub struct KubeWriter {

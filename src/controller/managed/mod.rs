@@ -9,8 +9,8 @@ pub use attempts::redacted;
 
 use super::{
     connect::{access::SECRETS, instances::Instances},
+    readers::{ReadContext, Reader},
     runtime::background::{Background, PENDING, Task, ended},
-    shared::Shared,
 };
 use crate::{
     decide::{
@@ -34,8 +34,8 @@ const WAIT: Duration = Duration::from_millis(100);
 const SETTLES: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
-pub struct ManagedObserver {
-    instances: BTreeMap<ReplicaName, InstanceObserver>,
+pub struct ManagedReader {
+    instances: BTreeMap<ReplicaName, InstanceReader>,
     secrets: Background<ManagedSecrets>,
     /// The epoch, the generation, the kinds and the [`import_phase`] to which the answers belong.
     scope: (u64, i64, Vec<ObjectKind>, Option<bool>),
@@ -44,7 +44,7 @@ pub struct ManagedObserver {
 }
 
 #[derive(Default)]
-struct InstanceObserver {
+struct InstanceReader {
     last: Option<ManagedInstance>,
     answered_at: Option<Instant>,
     reading: Option<Task<ManagedInstance>>,
@@ -53,7 +53,7 @@ struct InstanceObserver {
     attempts: Attempts,
 }
 
-impl InstanceObserver {
+impl InstanceReader {
     fn expire(&mut self) {
         self.reading = None;
         self.last.iter_mut().for_each(|it| it.is_fresh = false);
@@ -64,9 +64,8 @@ impl InstanceObserver {
     }
 }
 
-impl ManagedObserver {
-    /// Whether a pass is due although the group is at rest.
-    pub fn is_due(&self) -> bool {
+impl Reader for ManagedReader {
+    fn is_due(&self) -> bool {
         self.secrets.is_running()
             || self.read_at.is_some_and(|at| at.elapsed() >= SECRETS)
             || self
@@ -75,43 +74,14 @@ impl ManagedObserver {
                 .any(|it| !it.is_fresh() || it.reading.is_some() || it.attempts.is_due())
     }
 
-    /// A change is about to be sent.
-    pub fn sending(&mut self, replica: &ReplicaName, change: &ObjectChange) {
-        if let Some(instance) = self.instances.get_mut(replica) {
-            instance.expire();
-            instance.attempts.sending(change);
-        }
-    }
-
-    pub fn answered(
-        &mut self,
-        replica: &ReplicaName,
-        change: &ObjectChange,
-        answer: &Result<(), Error>,
-    ) {
-        if let Some(instance) = self.instances.get_mut(replica) {
-            instance.expire();
-            instance.attempts.add(change, answer);
-        }
-    }
-
-    /// `is_changing` says whether a replica still owes the answer to a change.
-    pub async fn observe(
-        &mut self,
-        shared: &Shared,
-        instances: &Instances,
-        observation: &mut Observation,
-        is_changing: impl Fn(&ReplicaName) -> bool,
-    ) {
+    async fn read(&mut self, context: ReadContext<'_>) {
+        let ReadContext { observation, shared, instances, changing, .. } = context;
         let kinds = managed::kinds(observation);
-        let serves = |view: &View<'_>| {
-            view.record.is_settled()
-                && view.primary_serves()
-                && observation.routed.read_write.as_ref() == Some(view.record.primary())
-        };
-        let Some(view) = View::of(observation).filter(serves).filter(|_| !kinds.is_empty()) else {
+        let primary = observation.settled_primary();
+        let serves = primary.is_some() && observation.routed.read_write.as_ref() == primary;
+        let Some(view) = View::of(observation).filter(|_| serves && !kinds.is_empty()) else {
             *self = Self::default();
-            return self.show(observation);
+            return self.add_to(observation);
         };
         let scope =
             (view.record.epoch, observation.group.generation, kinds, import_phase(observation));
@@ -135,7 +105,7 @@ impl ManagedObserver {
                 instance.circumstances = now;
                 instance.expire();
             }
-            if (is_routine || !instance.is_fresh()) && !is_changing(name) {
+            if (is_routine || !instance.is_fresh()) && !changing.contains(name) {
                 instance
                     .reading
                     .get_or_insert_with(|| start(instances, &view, name, &self.scope.2));
@@ -156,11 +126,33 @@ impl ManagedObserver {
             async move { secrets::read(&kube, &group, of_import, wall).await }
         });
         tokio::join!(answers, secrets);
-        self.show(observation);
+        self.add_to(observation);
+    }
+}
+
+impl ManagedReader {
+    /// A change is about to be sent.
+    pub fn sending(&mut self, replica: &ReplicaName, change: &ObjectChange) {
+        if let Some(instance) = self.instances.get_mut(replica) {
+            instance.expire();
+            instance.attempts.sending(change);
+        }
+    }
+
+    pub fn answered(
+        &mut self,
+        replica: &ReplicaName,
+        change: &ObjectChange,
+        answer: &Result<(), Error>,
+    ) {
+        if let Some(instance) = self.instances.get_mut(replica) {
+            instance.expire();
+            instance.attempts.add(change, answer);
+        }
     }
 
     /// Adds what was read last, unless there was an election or a new spec since.
-    pub fn show(&mut self, observation: &mut Observation) {
+    pub fn add_to(&mut self, observation: &mut Observation) {
         let (epoch, generation, _, phase) = self.scope;
         if observation.record.as_ref().is_none_or(|it| it.epoch != epoch)
             || observation.group.generation != generation

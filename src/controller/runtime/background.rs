@@ -9,6 +9,8 @@ use tracing::Instrument as _;
 
 /// How long a pass waits for work that it does not need at once.
 pub const PENDING: Duration = Duration::from_millis(1);
+/// How long it waits for a query whose answer would otherwise need another pass.
+pub const BRIEF: Duration = Duration::from_millis(150);
 /// How often the operator reads what changes rarely. It may notice a minute late that a backup is
 /// overdue after a day.
 pub const SELDOM: Duration = Duration::from_secs(60);

@@ -12,11 +12,8 @@ use super::{
         instances::{Instances, query},
         logs,
     },
-    runtime::{
-        background::{PENDING, Task},
-        failures::Failures,
-    },
-    shared::Shared,
+    readers::{ReadContext, Reader},
+    runtime::background::{PENDING, Task},
     watch::{objects::age_seconds, snapshot::Snapshot},
 };
 use crate::{
@@ -70,63 +67,43 @@ pub struct TwinObserver {
     waiting: Option<(String, i64)>,
 }
 
-impl TwinObserver {
-    /// Whether a pass is due although the group is at rest.
-    pub fn is_due(&self) -> bool {
-        !self.probes.is_empty() || self.exchange.is_due()
+/// `None`: the group has no twin.
+#[derive(Default)]
+pub struct TwinReader(pub Option<Box<TwinObserver>>);
+
+impl Reader for TwinReader {
+    fn is_due(&self) -> bool {
+        self.0.as_ref().is_some_and(|known| !known.probes.is_empty() || known.exchange.is_due())
     }
 
+    async fn read(&mut self, mut context: ReadContext<'_>) {
+        let ReadContext { observation, failures, shared, snapshot, .. } = context.reborrow();
+        let request = |request| request_of(request, shared.wall());
+        observation.twin.request = snapshot.leader_request.as_ref().and_then(request);
+        observation.twin.carried_out = snapshot.carried_out.iter().filter_map(request).collect();
+        if twin::is_involved(observation) {
+            return self.0.get_or_insert_default().read(context).await;
+        }
+        let group = &observation.group;
+        let mut removed = Ok(());
+        if snapshot.twin.is_some() && observation.record.is_some() && !group.paused {
+            removed = shared.kube.remove(&resources::unwanted_twin_service(group)).await;
+        }
+        failures.work(READING_CARDS, removed.err().map(|error| error.to_string()));
+        failures.work(READING_LINK, None);
+        self.0 = None;
+    }
+}
+
+impl TwinObserver {
     /// A statement was sent to a replica. A probe that began before it would be outdated.
     pub fn touched(&mut self, replica: &ReplicaName) {
         self.probes.remove(replica);
     }
-}
 
-/// What the twin needs to know of its group's pass.
-pub struct Pass<'a> {
-    pub shared: &'a Shared,
-    pub instances: &'a Instances,
-    pub snapshot: &'a Snapshot,
-    /// No role has to change, so the pass may wait for answers.
-    pub steady: bool,
-    /// Copies wait for the store, not for a link.
-    pub is_restoring: bool,
-}
-
-/// Fills in what an observation says about the twin. `known` is `None` while there is none.
-pub async fn observe(
-    known: &mut Option<Box<TwinObserver>>,
-    pass: Pass<'_>,
-    observation: &mut Observation,
-    failures: &mut Failures,
-) {
-    let Pass { shared, snapshot, instances: Instances { group, .. }, .. } = pass;
-    observation.twin.request =
-        snapshot.leader_request.as_ref().and_then(|request| request_of(request, shared.wall()));
-    observation.twin.carried_out =
-        snapshot.carried_out.iter().filter_map(|it| request_of(it, shared.wall())).collect();
-    if twin::is_involved(observation) {
-        return known.get_or_insert_default().observe(pass, observation, failures).await;
-    }
-    let is_left = snapshot.twin.is_some() && observation.record.is_some() && !group.paused;
-    let error = if is_left {
-        shared.kube.remove(&resources::unwanted_twin_service(group)).await.err()
-    } else {
-        None
-    };
-    failures.work(READING_CARDS, error.map(|error| error.to_string()));
-    failures.work(READING_LINK, None);
-    *known = None;
-}
-
-impl TwinObserver {
-    async fn observe(
-        &mut self,
-        pass: Pass<'_>,
-        observation: &mut Observation,
-        failures: &mut Failures,
-    ) {
-        let Pass { shared, instances, snapshot, steady, is_restoring } = pass;
+    async fn read(&mut self, context: ReadContext<'_>) {
+        let ReadContext { observation, failures, shared, instances, snapshot, is_steady, .. } =
+            context;
         let group = &instances.group;
         let instances = &Instances { servers: shared.upgrade_servers.clone(), ..instances.clone() };
         self.is_ours = clone::owns_twin(observation).or(self.is_ours);
@@ -136,18 +113,17 @@ impl TwinObserver {
         } else {
             CARDS.1
         };
-        if self
-            .cards
-            .as_ref()
-            .is_none_or(|(at, own)| steady && *own != observation.twin.own || at.elapsed() >= every)
-        {
+        if self.cards.as_ref().is_none_or(|(at, own)| {
+            is_steady && *own != observation.twin.own || at.elapsed() >= every
+        }) {
             let error = self.cards(&shared.kube, group, observation.twin.own.as_ref()).await.err();
             failures.work(READING_CARDS, error.map(|error| error.to_string()));
         }
         observation.twin.given = self.given.clone();
-        let wrong = self.probe(instances, observation, steady).await;
+        let wrong = self.probe(instances, observation, is_steady).await;
         observation.twin.instances = self.instances.clone();
-        let before = self.waiting.take().filter(|_| !is_restoring);
+        // During a restore, the copies wait for the store and not for a link.
+        let before = self.waiting.take().filter(|_| !context.is_restoring);
         self.waiting = twin::copies::waiting(observation).map(|now| {
             before.filter(|(it, _)| *it == now).unwrap_or((now, observation.at / 1_000))
         });
@@ -156,7 +132,7 @@ impl TwinObserver {
         observation.twin.upgrades = shared.outbox.get(&key);
         // A leader has to hear of a higher era even while none of its instances answers.
         if self.is_ours.unwrap_or(observation.has_served() && self.has_copied_card == Some(false)) {
-            self.exchange.run(shared, instances, observation, steady).await;
+            self.exchange.run(shared, instances, observation, is_steady).await;
         }
         self.commits_to_check = twin::commits_to_check(observation);
         shared.inbox.replace(&key, twin::upgrades(observation).cloned().unwrap_or_default());
@@ -169,6 +145,7 @@ impl TwinObserver {
         observation.twin.in_sync_at = std::mem::take(&mut self.in_sync_at);
         self.in_sync_at = twin::in_sync_at(observation, self.primary_asked_at);
         observation.twin.in_sync_at.clone_from(&self.in_sync_at);
+        twin::remember_missing(observation);
     }
 
     /// Reads the card of the twin, and publishes the own one.
@@ -220,13 +197,14 @@ impl TwinObserver {
         &mut self,
         instances: &Instances,
         observation: &Observation,
-        steady: bool,
+        is_steady: bool,
     ) -> Option<String> {
         self.instances.retain(|name, _| observation.member(name).is_some());
         self.probes.retain(|name, _| observation.member(name).is_some());
         self.instances.values_mut().for_each(|instance| instance.is_fresh = false);
-        for (name, _, facts) in
-            observation.members().filter(|(name, ..)| steady || !self.instances.contains_key(*name))
+        for (name, _, facts) in observation
+            .members()
+            .filter(|(name, ..)| is_steady || !self.instances.contains_key(*name))
         {
             // Marks are read on the primary only.
             let is_primary =
@@ -255,7 +233,7 @@ impl TwinObserver {
                 })
             });
         }
-        let timeout = if steady { WAIT } else { PENDING };
+        let timeout = if is_steady { WAIT } else { PENDING };
         let waits = self
             .probes
             .iter_mut()

@@ -248,7 +248,7 @@ impl<'a> Watches<'a> {
         let again = self.again.clone();
         let unwatched = self.unwatched.clone();
         let every = match kind.as_str() {
-            // `group/lost_events.rs` asks for a list when one is needed.
+            // `readers/lost_events.rs` asks for a list when one is needed.
             "Pod" => Duration::MAX,
             _ if api.resource_url().starts_with("/apis/quorate.dev/") => LIST_AGAIN,
             _ => LIST_SELDOM,

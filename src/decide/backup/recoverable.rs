@@ -35,6 +35,13 @@ pub fn databases(observation: &Observation) -> impl Iterator<Item = &DatabaseNam
     own.map(|(name, _)| name).chain(last)
 }
 
+/// The databases on which the backup pod has to report now. They stay the same while a primary is
+/// silent, so that the time in which it has to report does not begin again.
+pub fn expected(observation: &Observation) -> BTreeSet<&DatabaseName> {
+    let runs = observation.backup_spec().is_some() && paused(observation).is_none();
+    databases(observation).chain(&observation.known_databases).filter(|_| runs).collect()
+}
+
 /// Why the backup pod must not run now. `None`: it may.
 pub fn paused(observation: &Observation) -> Option<String> {
     if observation.is_stopped() {

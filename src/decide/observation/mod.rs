@@ -25,7 +25,8 @@ pub use replica::{Diagnosis, InstanceHealth, LoginRefusal, Probe, Replica, Unask
 
 use super::Election;
 use crate::model::{
-    ActiveUpgrade, DatabaseName, Group, GroupRole, LoginName, ReplicaName, SequenceNumber, Writers,
+    ActiveUpgrade, DatabaseName, Group, GroupRole, LoginName, ReplicaName, Role, SequenceNumber,
+    Writers,
     backup::{Source, Store},
     backup_spec::{Backup, ImportFrom, RestoreFrom},
     cutover::CutoverRecord,
@@ -564,6 +565,12 @@ impl Observation {
 
     pub fn primary_name(&self) -> Option<&ReplicaName> {
         self.record.as_ref().map(Election::primary)
+    }
+
+    /// The primary of a settled election, if it answers as such.
+    pub fn settled_primary(&self) -> Option<&ReplicaName> {
+        let primary = self.record.as_ref().filter(|record| record.is_settled())?.primary();
+        self.member(primary).filter(|own| own.role == Role::Primary).and(Some(primary))
     }
 
     /// The facts of every instance that answered.

@@ -1,8 +1,11 @@
 //! Follows the Jobs that try new settings before a pod restarts with them.
 
 use crate::{
-    controller::runtime::background::Background,
-    decide::observation::ImageCheck,
+    controller::{
+        readers::{ReadContext, Reader},
+        runtime::background::Background,
+    },
+    decide::observation::{ImageCheck, UpdateFacts},
     k8s::{Error, Kube, upgrade::JobView},
     model::Group,
     resources,
@@ -24,6 +27,9 @@ pub trait Subject: Clone + Ord + Send + Sync + 'static {
 
     /// What the Job says. `None`: there is no such Job.
     fn state(job: JobView) -> Option<ImageCheck>;
+
+    /// Where an observation has the answers.
+    fn answers(update: &mut UpdateFacts) -> &mut BTreeMap<Self, ImageCheck>;
 }
 
 /// What is known of the settings that the spec asks for.
@@ -46,12 +52,18 @@ impl<S: Subject> Default for Checks<S> {
     }
 }
 
-impl<S: Subject> Checks<S> {
-    /// The answers about this spec.
-    pub fn facts(&self, group: &Group) -> BTreeMap<S, ImageCheck> {
-        if self.of == S::of(group) { self.known.clone() } else { BTreeMap::new() }
+impl<S: Subject> Reader for Checks<S> {
+    fn is_due(&self) -> bool {
+        false
     }
 
+    async fn read(&mut self, ReadContext { observation, shared, .. }: ReadContext<'_>) {
+        self.ask(&shared.kube, &observation.group).await;
+        S::answers(&mut observation.update).clone_from(&self.known);
+    }
+}
+
+impl<S: Subject> Checks<S> {
     /// The operator has created the Job for a subject, or could not do so.
     pub fn began(&mut self, subject: S, created: &Result<(), Error>) {
         let state = match created {
@@ -67,7 +79,7 @@ impl<S: Subject> Checks<S> {
 
     /// Asks for answers that are still missing, and deletes the Jobs for earlier specs. No pass
     /// waits for that.
-    pub async fn ask(&mut self, kube: &Kube, group: &Group) {
+    async fn ask(&mut self, kube: &Kube, group: &Group) {
         if self.of != S::of(group) {
             let old = std::mem::take(&mut self.known)
                 .into_keys()

@@ -3,12 +3,13 @@
 use super::checks::{Subject, fails};
 use crate::{
     controller::watch::{pod::container, pod_errors},
-    decide::observation::ImageCheck,
+    decide::observation::{ImageCheck, UpdateFacts},
     k8s::upgrade::JobView,
     model::Group,
     resources,
 };
 use k8s_openapi::api::core::v1::Pod;
+use std::collections::BTreeMap;
 
 /// Reasons for which a container waits that has no image, or cannot be started from it (kubelet:
 /// `images/types.go`, `kuberuntime_container.go`).
@@ -29,6 +30,10 @@ impl Subject for String {
 
     fn of(group: &Group) -> Self::Of {
         (group.pods.image.clone(), group.pods.restart.clone())
+    }
+
+    fn answers(update: &mut UpdateFacts) -> &mut BTreeMap<Self, ImageCheck> {
+        &mut update.image
     }
 
     fn job(&self, (image, restart): &Self::Of, group: &Group) -> String {

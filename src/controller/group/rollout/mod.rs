@@ -6,28 +6,21 @@ pub mod placement;
 
 use crate::{
     api::AvailabilityGroup,
-    controller::{
-        connect::instances::Instances,
-        runtime::{background::Background, backoff::Tries, failures::Failures},
-    },
+    controller::runtime::{backoff::Tries, failures::Failures},
     decide::{
         Observation, Plan, Reason, Step,
-        observation::{FailedPod, Replica, UpdateFacts, Volume},
+        observation::{FailedPod, Replica, UpdateFacts},
         reason::{Effect, Severity},
         rollout::template,
     },
     k8s::{self, Kube, manager},
     model::{Group, Mode, ReplicaName, group::Pods, hibernation::HibernationPhase},
     resources,
-    sql::{self, probe},
 };
-use checks::Checks;
+
 use jiff::Timestamp;
 use serde_json::Value;
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
-
-/// How often the operator reads the free space of replicas that wait for a new image.
-const VOLUMES: Duration = Duration::from_secs(10);
+use std::{collections::BTreeMap, sync::Arc};
 
 /// What is known of the update of one group's pods.
 #[derive(Default)]
@@ -39,14 +32,8 @@ pub struct Rollout {
     has_recalled: bool,
     /// Attempts to write the present ones into the annotation. `None`: they are there.
     unsaved: Option<Tries>,
-    /// By node.
-    pub images: Checks<String>,
-    pub placements: Checks<Mode>,
     /// Whether the StatefulSet of each mode had the settled settings after the last pass.
     had_former: BTreeMap<Mode, bool>,
-    /// The volumes of replicas that wait for a new image, and the error of an instance that refused
-    /// the query.
-    volumes: Background<(BTreeMap<ReplicaName, Volume>, Option<String>)>,
 }
 
 impl Rollout {
@@ -85,61 +72,12 @@ impl Rollout {
                 .filter(|former| differs(group, former))
                 .cloned()
                 .map(Box::new),
-            image: self.images.facts(group),
-            placement: self.placements.facts(group),
+
             had_former: self.had_former.clone(),
-            volumes: self.volumes.get().map(|(volumes, _)| volumes.clone()).unwrap_or_default(),
+
             opens: window.map(Timestamp::as_second),
             ..UpdateFacts::default()
         }
-    }
-
-    /// Reads the free space of replicas that wait for a new image. No pass waits for it.
-    pub async fn read_volumes(
-        &mut self,
-        instances: &Instances,
-        replicas: &BTreeMap<ReplicaName, Replica>,
-        failures: &mut Failures,
-    ) {
-        let group = &instances.group;
-        let waits = |replica: &Replica| {
-            replica.pod.outdated && replica.pod.image.as_ref() != Some(&group.pods.image)
-        };
-        let asked =
-            replicas.iter().filter(|(_, replica)| waits(replica) && replica.facts().is_some());
-        let asked: Vec<_> = asked.map(|(name, _)| name.clone()).collect();
-        if !replicas.values().any(waits) {
-            self.volumes = Background::default();
-        } else {
-            // The last answer of a replica counts until there is another one.
-            let mut volumes =
-                self.volumes.get().map(|(known, _)| known.clone()).unwrap_or_default();
-            let instances = instances.clone();
-            let ask = async move || {
-                let mut wrong = None;
-                for name in asked {
-                    match instances.query_aside(&name, probe::VOLUME).await {
-                        Ok(answer) => match probe::read_volume(&answer) {
-                            Some(volume) => drop(volumes.insert(name, volume)),
-                            None => {
-                                wrong = Some(format!(
-                                    "{name} does not report it; check that 1 GiB is free"
-                                ))
-                            }
-                        },
-                        Err(error @ sql::Error::Refused(_)) => {
-                            wrong = Some(format!("{name}: {error}"))
-                        }
-                        // The probes report an instance that does not answer.
-                        Err(_) => {}
-                    }
-                }
-                Some((volumes, wrong))
-            };
-            self.volumes.ask(VOLUMES, ask).await;
-        }
-        let wrong = self.volumes.get().and_then(|(_, wrong)| wrong.clone());
-        failures.work("checking free disk space for the update", wrong);
     }
 
     /// Compares the pods with the settings that the spec asks for, and with those that all pods had

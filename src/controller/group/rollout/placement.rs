@@ -4,13 +4,14 @@
 use super::checks::{Subject, fails};
 use crate::{
     controller::watch::{cache::Cache, nodes, pod::server, pod_errors},
-    decide::observation::ImageCheck,
+    decide::observation::{ImageCheck, UpdateFacts},
     k8s::upgrade::JobView,
     model::{Group, Mode, quantity},
     resources,
 };
 use k8s_openapi::api::core::v1::{Node, Pod};
 use serde_json::Value;
+use std::collections::BTreeMap;
 
 /// Words of the scheduler for a node that is right, but taken by other pods. The replica's own pod
 /// may be one of them.
@@ -26,6 +27,10 @@ impl Subject for Mode {
 
     fn of(group: &Group) -> i64 {
         group.generation
+    }
+
+    fn answers(update: &mut UpdateFacts) -> &mut BTreeMap<Self, ImageCheck> {
+        &mut update.placement
     }
 
     fn job(&self, generation: &i64, group: &Group) -> String {

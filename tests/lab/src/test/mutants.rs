@@ -174,7 +174,7 @@ const MUTANTS: &[Mutant] = &[
     },
     Mutant {
         without: "the controller listing again after a lost event",
-        file: "src/controller/group/lost_events.rs",
+        file: "src/controller/readers/lost_events.rs",
         from: "shared.stores.list_again();",
         to: "if !REMOVED { shared.stores.list_again(); }",
         story: "a_primary_that_is_elected_again_gets_its_clients_back_although_an_event_was_lost",

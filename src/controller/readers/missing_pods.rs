@@ -1,37 +1,31 @@
 //! Pods that Kubernetes does not create. Only the events of their StatefulSet say why, for
 //! example because a quota is used up.
 
-use crate::{
-    controller::{runtime::background::Background, watch::snapshot::Snapshot},
-    k8s::Kube,
-    model::Group,
-};
+use super::{ReadContext, Reader};
+use crate::controller::runtime::background::Background;
 use std::{collections::BTreeSet, time::Duration};
 use tokio::time::Instant;
 
 /// Kubernetes usually creates a pod within this time.
 const MADE: Duration = Duration::from_secs(5);
 /// How often the operator reads events while a pod is missing.
-const AGAIN: Duration = Duration::from_secs(10);
+const INTERVAL: Duration = Duration::from_secs(10);
 
-/// What is known about the missing pods of a group.
 #[derive(Default)]
-pub struct Missing {
+pub struct MissingPods {
     since: Option<Instant>,
     events: Background<String>,
 }
 
-impl Missing {
-    /// Why pods are missing, in Kubernetes' words. Empty if no event says so.
-    pub fn why(&self) -> String {
-        self.events.get().cloned().unwrap_or_default()
+impl Reader for MissingPods {
+    fn is_due(&self) -> bool {
+        false
     }
 
-    /// Reads the reason from events, once a pod has been missing for a while.
-    pub async fn ask(&mut self, kube: &Kube, group: &Group, snapshot: &Snapshot) {
+    async fn read(&mut self, ReadContext { observation, shared, snapshot, .. }: ReadContext<'_>) {
+        let group = &observation.group;
         if group.hibernate || group.replicas.keys().all(|name| snapshot.pods.contains_key(name)) {
-            *self = Self::default();
-            return;
+            return *self = Self::default();
         }
         if self.since.get_or_insert_with(Instant::now).elapsed() < MADE {
             return;
@@ -39,10 +33,13 @@ impl Missing {
         let ask = || {
             let sets: BTreeSet<_> =
                 group.replicas.values().map(|mode| group.name.stateful_set(*mode)).collect();
-            let kube = kube.clone();
+            let kube = shared.kube.clone();
             let namespace = group.namespace.clone();
             async move { Some(kube.refused_pod(&namespace, "StatefulSet", &sets).await) }
         };
-        self.events.ask(AGAIN, ask).await;
+        self.events.ask(INTERVAL, ask).await;
+        for replica in observation.replicas.values_mut().filter(|replica| !replica.pod.exists) {
+            replica.pod.trouble = self.events.get().cloned().unwrap_or_default();
+        }
     }
 }

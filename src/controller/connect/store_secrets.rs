@@ -1,11 +1,11 @@
 //! The Secrets of the stores that a group names. The operator only checks that they have their
 //! keys, and takes the CAs.
 
+use super::{
+    access::{SECRETS, named},
+    tls::BEGIN,
+};
 use crate::{
-    controller::connect::{
-        access::{SECRETS, named},
-        tls::BEGIN,
-    },
     k8s::Kube,
     model::{Group, backup::STORE_AUTHORITIES, group::Pods},
     text,
@@ -19,15 +19,15 @@ const END: &str = "-----END CERTIFICATE-----";
 const LONGEST: usize = 12 * 1_024;
 
 #[derive(Default)]
-pub struct Secrets {
+pub struct StoreSecrets {
     /// When they were read, and for which generation of the spec.
     read: Option<(Instant, i64)>,
     /// The certificates of the CAs, by the name of their Secret.
     authorities: BTreeMap<String, Vec<String>>,
-    pub(super) wrong: BTreeMap<String, String>,
+    pub wrong: BTreeMap<String, String>,
 }
 
-impl Secrets {
+impl StoreSecrets {
     /// Reads them, if that is due.
     pub async fn read(&mut self, kube: &Kube, group: &Group) {
         if self.read.is_some_and(|(at, generation)| {

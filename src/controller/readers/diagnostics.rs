@@ -1,9 +1,12 @@
 //! Runs `sp_server_diagnostics` in the background. It takes five seconds, so each run has a
 //! connection of its own.
 
-use super::instances::{Instances, query};
+use super::{ReadContext, Reader};
 use crate::{
-    controller::runtime::{background::Task, failures::Failures},
+    controller::{
+        connect::instances::{Instances, query},
+        runtime::{background::Task, failures::Failures},
+    },
     decide::{Observation, health, observation::Diagnosis},
     model::ReplicaName,
     sql::{Batch, Error, probe, statement::HEALTH_PROGRAM},
@@ -44,16 +47,25 @@ struct DiagnosticRun {
 #[derive(Default)]
 pub struct Diagnostics(BTreeMap<ReplicaName, Box<DiagnosticRun>>);
 
-impl Diagnostics {
+impl Reader for Diagnostics {
     /// Whether an outcome has changed since the last pass, and not for the better.
-    pub fn is_due(&self) -> bool {
+    fn is_due(&self) -> bool {
         self.0.values().any(|check| {
             ![&check.seen, &Some(Ok(Diagnosis::Clean))].contains(&&*check.outcome.borrow())
         })
     }
 
-    /// Adds the last outcomes to an observation.
-    pub fn add_to(&mut self, observation: &mut Observation, failures: &mut Failures) {
+    async fn read(
+        &mut self,
+        ReadContext { observation, failures, instances, .. }: ReadContext<'_>,
+    ) {
+        self.add_to(observation, failures);
+        self.follow(observation, instances);
+    }
+}
+
+impl Diagnostics {
+    fn add_to(&mut self, observation: &mut Observation, failures: &mut Failures) {
         let mut refused = None;
         self.0.retain(|name, check| {
             let replica = observation.replicas.get_mut(name);
@@ -79,7 +91,7 @@ impl Diagnostics {
 
     /// Starts the checks that an observation calls for, and ends the others. One begins again when
     /// its instance falls silent.
-    pub fn follow(&mut self, observation: &Observation, instances: &Instances) {
+    fn follow(&mut self, observation: &Observation, instances: &Instances) {
         let mut before = std::mem::take(&mut self.0);
         let instances = Arc::new(instances.clone());
         let wanted = health::to_check(observation);

@@ -1,0 +1,105 @@
+//! What happens between two reconciles of a group, and when the next one begins.
+
+use super::{act::Executed, idle::Idle, state::State, status::stored};
+use crate::{
+    controller::{
+        readers::Reader as _,
+        runtime::{
+            pace::{SHORTEST, Undecided},
+            packed::Packed,
+            turns::Turn,
+            wakeups::{Key, Wakeup},
+        },
+        shared::Shared,
+    },
+    decide::{Plan, twin::has_urgent_upgrade},
+};
+use futures::FutureExt as _;
+use std::time::Duration;
+
+/// Waits for the turn of a group's first reconcile. One that may need a new primary does not wait.
+pub async fn first_turn<'a>(shared: &'a Shared, key: &Key, wakeup: &Wakeup) -> Turn<'a> {
+    // The first list of pods has woken up every group.
+    wakeup.notified().now_or_never();
+    let record =
+        shared.stores.group(key).and_then(|group| stored::record_of(group.0.as_ref().ok()?));
+    let is_urgent = record.is_some_and(|record| {
+        let primary = shared.stores.pods.get(&key.0, record.primary().as_str());
+        !record.is_settled() || !primary.is_some_and(|primary| primary.ready)
+    });
+    if is_urgent {
+        return Turn::default();
+    }
+    tokio::select! {
+        biased;
+        turn = shared.turns.next() => turn,
+        () = wakeup.notified() => Turn::default(),
+    }
+}
+
+/// An idle group is observed through the watch, which may be behind. So a plan that changes
+/// anything is dropped, and the next reconcile reads the object from the API server.
+pub fn leave_idle_for(plan: &Plan, state: &mut State) -> Result<(), Undecided> {
+    let changes = !plan.waves.is_empty() || state.pace.reason() != Some(plan.reason);
+    match state.idle.take_if(|_| changes) {
+        Some(_) => Err(Undecided::Retry(Duration::ZERO)),
+        None => Ok(()),
+    }
+}
+
+/// Notes whether the group is idle now, and returns the pause. While an upgrade waits for the twin,
+/// it spends the pause on relaying their messages.
+pub async fn after(
+    shared: &Shared,
+    mut executed: Executed,
+    wakeup: &Wakeup,
+    state: &mut State,
+) -> Duration {
+    let pause = state.pace.after(&executed.plan, &executed.done);
+    let pause = if executed.is_overtaken { SHORTEST } else { pause };
+    let Executed { observation, instances, plan, done, .. } = &mut executed;
+    let Some(twin) = state.readers.twin.0.as_mut().filter(|_| has_urgent_upgrade(observation))
+    else {
+        let may_fail_over = state.last_status.may_fail_over();
+        state.idle = Idle::after(observation, plan, done, instances.clone(), may_fail_over);
+        return pause;
+    };
+    state.idle = None;
+    tokio::select! {
+        biased;
+        () = wakeup.within(pause) => {}
+        () = Box::pin(twin.exchange.relay(shared, instances, observation)) => {}
+    }
+    Duration::ZERO
+}
+
+/// Waits for the next reconcile. While the group is idle, what only a reconcile reads is compressed.
+pub async fn wait<'a>(
+    shared: &'a Shared,
+    pause: Duration,
+    wakeup: &Wakeup,
+    state: &mut State,
+) -> Turn<'a> {
+    let Some(idle) = state.idle.take() else {
+        wakeup.within(pause).await;
+        return Turn::default();
+    };
+    let (answers, answered) = state.probes.take();
+    let (status, written) = state.last_status.0.take().unzip();
+    let packed = Packed::new((answers, status, state.credentials.endpoint_certificates.take()));
+
+    let has_work = || {
+        state.probes.is_pending()
+            || state.applied.is_retry_due()
+            || state.update.is_due()
+            || state.readers.is_due()
+    };
+    let turn = idle.wait(pause, wakeup, &shared.turns, has_work).await;
+
+    let (answers, status, certificates) = packed.open();
+    state.probes.put_back(answers, answered);
+    state.last_status.0 = status.zip(written);
+    state.credentials.endpoint_certificates = certificates;
+    state.idle = turn.is_some().then_some(idle);
+    turn.unwrap_or_default()
+}

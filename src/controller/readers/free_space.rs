@@ -1,0 +1,110 @@
+//! How full the volumes of a group are: for a warning, and before a replica gets a new image.
+
+use super::{ReadContext, Reader};
+use crate::{
+    controller::{
+        connect::instances::Instances,
+        runtime::background::{Background, SELDOM},
+    },
+    decide::observation::{Replica, Volume},
+    model::ReplicaName,
+    sql::{Error, probe},
+};
+use std::{collections::BTreeMap, time::Duration};
+
+/// How often a replica is asked while it waits for a new image.
+const BEFORE_UPDATE: Duration = Duration::from_secs(10);
+/// How often secondaries are asked while there is much room. They mostly fill like their primary,
+/// and it costs a login.
+const SECONDARIES: Duration = Duration::from_mins(5);
+
+#[derive(Clone, Default)]
+struct ReplicaSpace {
+    /// The volume of the system databases.
+    system: Option<Volume>,
+    fullest: Option<Volume>,
+    /// Why the instance does not tell.
+    error: Option<String>,
+}
+
+#[derive(Default)]
+pub struct FreeSpace(BTreeMap<ReplicaName, Background<ReplicaSpace>>);
+
+impl Reader for FreeSpace {
+    fn is_due(&self) -> bool {
+        false
+    }
+
+    async fn read(
+        &mut self,
+        ReadContext { observation, failures, instances, .. }: ReadContext<'_>,
+    ) {
+        let image = &observation.group.pods.image;
+        let awaits_image = |it: &Replica| it.pod.outdated && it.pod.image.as_ref() != Some(image);
+        let primary = observation.settled_primary().cloned();
+        let is_short = self.fullest().is_some_and(|(_, volume)| volume.free < volume.size / 5);
+        let mut of_primary = None;
+        let mut of_update = None;
+        self.0.retain(|name, _| observation.replicas.contains_key(name));
+        for (name, replica) in &observation.replicas {
+            let is_primary = primary.as_ref() == Some(name);
+            let interval = match primary {
+                _ if awaits_image(replica) => BEFORE_UPDATE,
+                None => continue,
+                Some(_) if is_primary || is_short => SELDOM,
+                Some(_) => SECONDARIES,
+            };
+            let reader = self.0.entry(name.clone()).or_default();
+            let last = reader.get().cloned().unwrap_or_default();
+            if replica.facts().is_some() {
+                reader.ask(interval, || ask(instances.clone(), name.clone(), last)).await;
+            }
+            let Some(space) = reader.get() else { continue };
+            if awaits_image(replica) {
+                observation.update.volumes.extend(space.system.map(|it| (name.clone(), it)));
+                let unknown = || format!("{name} does not report it; check that 1 GiB is free");
+                of_update =
+                    space.error.clone().or(space.system.is_none().then(unknown)).or(of_update);
+            }
+            if is_primary {
+                of_primary.clone_from(&space.error);
+            }
+        }
+        observation.fullest_volume = self.fullest();
+        failures.work("reading free disk space", of_primary);
+        failures.work("checking free disk space for the update", of_update);
+    }
+}
+
+impl FreeSpace {
+    fn fullest(&self) -> Option<(ReplicaName, Volume)> {
+        let all = self.0.iter().filter_map(|(name, it)| Some((name.clone(), it.get()?.fullest?)));
+        all.min_by_key(|(_, volume)| volume.free.saturating_mul(100) / volume.size.max(1))
+    }
+}
+
+/// An instance that does not answer keeps its last values, because a full volume may be why.
+async fn ask(
+    instances: Instances,
+    replica: ReplicaName,
+    last: ReplicaSpace,
+) -> Option<ReplicaSpace> {
+    let volume = async |text| {
+        instances.query_aside(&replica, text).await.map(|answer| probe::read_volume(&answer))
+    };
+    match volume(probe::VOLUME).await {
+        // A database that cannot be opened may cause a refusal of the second query.
+        Ok(system) => {
+            let fullest = volume(probe::FULLEST_VOLUME).await.unwrap_or(system);
+            Some(ReplicaSpace { system, fullest, error: None })
+        }
+        Err(error) if is_refusal(&error) => {
+            Some(ReplicaSpace { error: Some(format!("{replica}: {error}")), ..last })
+        }
+        Err(_) => None,
+    }
+}
+
+fn is_refusal(error: &Error) -> bool {
+    error.number().is_some() && !error.is_login_refused() && !error.is_right_missing()
+}

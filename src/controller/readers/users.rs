@@ -1,0 +1,100 @@
+//! The users of the primary's databases. They are no part of a probe, because a database may be
+//! locked.
+
+use super::{ReadContext, Reader};
+use crate::{
+    controller::{
+        connect::instances::{Instances, query},
+        runtime::background::{BRIEF, Task, ended},
+    },
+    decide::{
+        Observation,
+        backup::recoverable,
+        observation::{DatabaseUser, Probe},
+    },
+    model::{DatabaseName, ReplicaName, name::is_same},
+    sql::{Batch, probe},
+};
+use std::collections::{BTreeMap, BTreeSet};
+
+const TITLE: &str = "reading its database users";
+
+struct FoundUsers {
+    primary: ReplicaName,
+    by_database: BTreeMap<DatabaseName, BTreeMap<String, DatabaseUser>>,
+    /// The last error of a database whose users could not be read.
+    error: Option<String>,
+}
+
+#[derive(Default)]
+pub struct Users {
+    found: Option<FoundUsers>,
+    reading: Option<Task<FoundUsers>>,
+}
+
+impl Reader for Users {
+    fn is_due(&self) -> bool {
+        self.reading.is_some()
+    }
+
+    async fn read(
+        &mut self,
+        ReadContext { observation, failures, instances, .. }: ReadContext<'_>,
+    ) {
+        let databases = databases(observation);
+        match observation.settled_primary().filter(|_| !databases.is_empty()) {
+            Some(primary) => {
+                let ask = || Task::spawn(ask(instances.clone(), primary.clone(), databases));
+                self.reading.get_or_insert_with(ask);
+                if let Some(answer) = ended(&mut self.reading, BRIEF).await {
+                    self.found = answer.ok();
+                    failures.work(TITLE, self.found.as_ref().and_then(|found| found.error.clone()));
+                }
+            }
+            None => failures.work(TITLE, None),
+        }
+        if let Some(found) = &self.found
+            && let Some(replica) = observation.replicas.get_mut(&found.primary)
+            && let Probe::Answered(facts) = &mut replica.probe
+        {
+            for (name, database) in &mut facts.databases {
+                database.users = found.by_database.get(name).cloned();
+            }
+        }
+    }
+}
+
+/// The online databases in which a login of the spec or that of the backups needs a user.
+fn databases(observation: &Observation) -> BTreeSet<DatabaseName> {
+    // Backups begin right after a cutover, and Ready depends on their user.
+    let cutover = observation.record.as_ref().and_then(|record| record.cutover.as_ref());
+    let opened =
+        cutover.filter(|it| it.opened.is_some()).into_iter().flat_map(|it| it.databases.keys());
+    let wanted = probe::databases_with_users(&observation.group)
+        .chain(opened)
+        .chain(recoverable::expected(observation));
+    let on_primary = |wanted: &DatabaseName| {
+        let all = observation.primary()?.databases.iter();
+        let online = all.filter(|(_, facts)| facts.state == "ONLINE").map(|(name, _)| name);
+        let alike = online.filter(|name| is_same(name.as_str(), wanted.as_str()));
+        alike.max_by_key(|name| *name == wanted).cloned()
+    };
+    wanted.filter_map(on_primary).collect()
+}
+
+async fn ask(
+    instances: Instances,
+    primary: ReplicaName,
+    databases: BTreeSet<DatabaseName>,
+) -> FoundUsers {
+    let mut by_database = BTreeMap::new();
+    let mut error = None;
+    for database in databases {
+        let batch = Batch { database: Some(database.clone()), ..query(probe::USERS) };
+        match instances.run(&primary, &batch).await.and_then(|answer| probe::read_users(&answer)) {
+            Ok(users) => drop(by_database.insert(database, users)),
+            Err(why) => error = Some(format!("{database} on {primary}: {why}")),
+        }
+    }
+    FoundUsers { primary, by_database, error }
+}
