@@ -265,9 +265,7 @@ impl<'a> RestoreWork<'a> {
                     open.push((replay, replay.done(&site, row)))
                 }
                 (None, _) => open.push((replay, 0)),
-                (Some("RESTORING"), Some(BackupReport::Restoring { progress, .. }))
-                    if progress != RESTORED =>
-                {
+                (Some("RESTORING"), Some(report)) if report.marks_copy() => {
                     open.push((replay, replay.done(&site, row)))
                 }
                 (Some("RECOVERING"), _) => {

@@ -53,7 +53,7 @@ pub fn plan(observation: &Observation, awake: impl FnOnce() -> Plan) -> Plan {
             ),
             None => enter(BlockingWrites, Reason::Hibernating, "blocking writes"),
         },
-        (true, Some(_)) if volumes::holds_pods(observation).is_some() => {
+        (true, Some(_)) if volumes::holds_pods(observation) => {
             enter(Waking, Reason::Waking, "starting the pods again, because a PVC is being deleted")
         }
         (true, Some(BackingUp | SecondariesStopped)) if observation.claims.is_none() => {
@@ -110,7 +110,7 @@ fn explained(plan: Plan, reason: Reason, message: String) -> Plan {
 /// Why hibernation cannot begin.
 fn obstacle(observation: &Observation) -> Option<(Reason, String)> {
     let unread = observation.claims.is_none().then(|| volumes::UNREAD.into());
-    if let Some(why) = volumes::terminating(observation, |_| true).or(unread) {
+    if let Some(why) = volumes::terminating(observation).or(unread) {
         return Some((Reason::HibernationBlocked, why));
     }
     if twin::is_involved(observation) {

@@ -15,6 +15,7 @@ mod hibernation;
 pub mod maintain;
 pub mod managed;
 pub mod observation;
+pub mod part;
 pub mod plan;
 pub mod proof;
 pub mod reason;

@@ -1,7 +1,7 @@
 //! Whether a copy of a database may be dropped (docs/design/proofs.md). Only a [`Proof`] leads to a
 //! step.
 
-use crate::model::position::Position;
+use crate::model::{DatabaseName, position::Position};
 use serde::{Deserialize, Serialize};
 
 /// What is known of the database that is to take the place of a copy.
@@ -30,13 +30,38 @@ pub struct Proof {
     pub why: String,
 }
 
-/// Proves that the group or replica `holder` has everything that a copy has. The error says why the
-/// copy stays.
-pub fn superseded(copy: Position, holder: &str, successor: Successor) -> Result<Proof, String> {
-    let name = &copy.database;
+/// Why a copy stays: the name of its database, and the group or replica that may lack something.
+#[derive(Debug, thiserror::Error)]
+pub enum KeptCopy {
+    #[error("{1} reports no log position for {0}")]
+    UnknownSuccessor(DatabaseName, String),
+    #[error("{1} has no database {0}")]
+    NoSuccessor(DatabaseName, String),
+    #[error("the copy of {0} reports no log position")]
+    UnknownPosition(DatabaseName),
+    #[error(
+        "{0} on {1} is on another recovery fork: it was re-created, restored or failed over by \
+         force"
+    )]
+    OtherFork(DatabaseName, String),
+    #[error(
+        "the copy of {0} has later commits than {1}, which may have had a restore or forced \
+         failover"
+    )]
+    Ahead(DatabaseName, String),
+    #[error(
+        "{1} may lack commits: it had a forced failover, or all its instances restarted, since \
+         the copy of {0} got its last commit"
+    )]
+    BrokenHistory(DatabaseName, String),
+}
+
+/// Proves that the group or replica `holder` has everything that a copy has.
+pub fn superseded(copy: Position, holder: &str, successor: Successor) -> Result<Proof, KeptCopy> {
+    let name = copy.database.clone();
     let (ours, theirs, is_unbroken) = match &successor {
-        Successor::Unknown => return Err(format!("{holder} reports no log position for {name}")),
-        Successor::Missing => return Err(format!("{holder} has no database {name}")),
+        Successor::Unknown => return Err(KeptCopy::UnknownSuccessor(name, holder.into())),
+        Successor::Missing => return Err(KeptCopy::NoSuccessor(name, holder.into())),
         Successor::Vouched(why) => return Ok(Proof { copy, why: (*why).into() }),
         Successor::At { position, is_unbroken } => (&copy, position, *is_unbroken),
         Successor::Since { position, proven } => (proven, position, true),
@@ -45,23 +70,14 @@ pub fn superseded(copy: Position, holder: &str, successor: Successor) -> Result<
         return superseded(copy, holder, Successor::Unknown);
     };
     let (Some(fork), Some(end)) = (&ours.fork, ours.lsn) else {
-        return Err(format!("the copy of {name} reports no log position"));
+        return Err(KeptCopy::UnknownPosition(name));
     };
     if fork != their_fork {
-        Err(format!(
-            "{name} on {holder} is on another recovery fork: it was re-created, restored or \
-             failed over by force"
-        ))
+        Err(KeptCopy::OtherFork(name, holder.into()))
     } else if their_end < end {
-        Err(format!(
-            "the copy of {name} has later commits than {holder}, which may have had a restore or \
-             forced failover"
-        ))
+        Err(KeptCopy::Ahead(name, holder.into()))
     } else if !is_unbroken {
-        Err(format!(
-            "{holder} may lack commits: it had a forced failover, or all its instances restarted, \
-             since the copy of {name} got its last commit"
-        ))
+        Err(KeptCopy::BrokenHistory(name, holder.into()))
     } else {
         Ok(Proof { copy, why: format!("{holder} has the same log, up to LSN {end} at least") })
     }

@@ -47,7 +47,7 @@ pub fn names(observation: &Observation, replica: &ReplicaName) -> Vec<String> {
 /// What is wrong with the claims, the most severe first.
 pub fn problems(observation: &Observation) -> Vec<(Reason, String)> {
     let all = [
-        (Reason::VolumeTerminating, terminating(observation, |_| true)),
+        (Reason::VolumeTerminating, terminating(observation)),
         (Reason::VolumeMissing, missing(observation)),
         (Reason::VolumeNotRetained, not_retained(observation)),
         (Reason::VolumeOwnerDiffers, other_owners(observation)),
@@ -64,10 +64,9 @@ pub fn risk(observation: &Observation) -> Option<(Reason, String)> {
     problems(observation).into_iter().find(|(reason, _)| !reason.has(Effect::Advisory))
 }
 
-/// Names the claims of these replicas that are being deleted.
-pub fn terminating(observation: &Observation, counts: impl Fn(&Replica) -> bool) -> Option<String> {
-    let all =
-        claims(observation).filter(|it| it.facts.is_terminating && it.replica.is_some_and(&counts));
+/// Names the claims of replicas that are being deleted.
+pub fn terminating(observation: &Observation) -> Option<String> {
+    let all = claims(observation).filter(|it| it.facts.is_terminating && it.replica.is_some());
     let names = list(all.map(|it| it.name))?;
     let group = &observation.group;
     let restart = format!(
@@ -87,9 +86,10 @@ pub fn terminating(observation: &Observation, counts: impl Fn(&Replica) -> bool)
     ))
 }
 
-/// Why the pods that run must not be stopped together.
-pub fn holds_pods(observation: &Observation) -> Option<String> {
-    terminating(observation, |replica| replica.pod.is_present())
+/// Whether a pod that runs would take its claim with it.
+pub fn holds_pods(observation: &Observation) -> bool {
+    claims(observation)
+        .any(|it| it.facts.is_terminating && it.replica.is_some_and(|it| it.pod.is_present()))
 }
 
 /// A replica that has never started has no claims yet. The record does not list asynchronous ones.
@@ -200,7 +200,7 @@ pub fn is_expendable(observation: &Observation, name: &ReplicaName) -> bool {
         && view.is_following(name)
         && has_nothing_else
         && !is_suspended
-        && databases::not_online(&view).is_none()
+        && databases::offline(&view).next().is_none()
 }
 
 /// Takes out of any plan the restarts that would lose data, and adds the change of owners.

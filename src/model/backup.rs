@@ -430,3 +430,30 @@ impl JobResult {
         format!("{} as of {:.0} in {took:#}", size_in_words(self.bytes), self.moment)
     }
 }
+
+/// How far a Job has brought a copy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RestorePhase {
+    Running,
+    /// The copy of a twin is ready to join the link with this number.
+    AwaitsLink(i64),
+    Done,
+}
+
+impl BackupReport {
+    /// `None`: the report is of no restore. Stored reports have it in their progress.
+    pub fn restore_phase(&self) -> Option<RestorePhase> {
+        let Self::Restoring { progress, .. } = self else { return None };
+        let link = progress.strip_prefix(WAITS).and_then(|link| link.parse().ok());
+        Some(if progress == RESTORED {
+            RestorePhase::Done
+        } else {
+            link.map_or(RestorePhase::Running, RestorePhase::AwaitsLink)
+        })
+    }
+
+    /// Whether it marks a RESTORING copy as Quorate's.
+    pub fn marks_copy(&self) -> bool {
+        self.restore_phase().is_some_and(|phase| phase != RestorePhase::Done)
+    }
+}

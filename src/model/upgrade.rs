@@ -83,6 +83,13 @@ pub const TRIGGER: &str = "quorate_fence";
 pub const NEVER: i64 = 253_370_764_800;
 
 impl Fence {
+    /// A fence that ends when the operator drops it. Its trigger names the second before [`NEVER`],
+    /// which tells it from that of an upgrade: the operator never drops such a one by itself.
+    pub fn until_dropped(allowed: &[&str]) -> Self {
+        let allowed = allowed.iter().filter_map(|name| LoginName::new(*name).ok()).collect();
+        Self { state: FenceState::On, until: NEVER - 1, allowed }
+    }
+
     /// Whether the fence refuses writers at `now`, in seconds since 1970.
     pub fn is_closed(&self, now: i64) -> bool {
         match self.state {

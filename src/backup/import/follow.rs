@@ -15,7 +15,7 @@ use crate::{
     decide::backup::{receipt::plain, sets::RedoPoint},
     model::{
         DatabaseName,
-        backup::{BackupFault, BackupKind, BackupReport, RESTORED, SqlAddress, size_in_words},
+        backup::{BackupFault, BackupKind, BackupReport, SqlAddress, size_in_words},
         backup_set::BackupSet,
         import::CutoverMode,
     },
@@ -75,7 +75,7 @@ async fn round(import: &Import<'_>, at: &SqlAddress) -> Result<Round, BackupErro
     let mut work = Vec::new();
     for name in &import.order.databases {
         let present = site.databases.get(name);
-        let is_marked = matches!(rows.get(name), Some(BackupReport::Restoring { progress, .. }) if progress != RESTORED);
+        let is_marked = rows.get(name).is_some_and(BackupReport::marks_copy);
         if let Some(other) = present.filter(|it| !is_marked || it.state == "ONLINE" || it.in_group)
         {
             return Ok(Round::NameTaken(format!(

@@ -17,9 +17,21 @@ use crate::{
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use serde_json::json;
 
-const GIVEN_UP: &str = "the cutover was given up, because the twin took the lead; the group has \
-    the twin's data, which may lack commits of the source. To fix: compare them, and remove \
-    spec.importFrom";
+/// Why `spec.importFrom` has no effect.
+#[derive(Debug, thiserror::Error)]
+pub enum VoidImport {
+    #[error(
+        "the cutover was given up, because the twin took the lead; the group has the twin's data, \
+         which may lack commits of the source. To fix: compare them, and remove spec.importFrom"
+    )]
+    GivenUp,
+    #[error(
+        "nothing was imported, because the group already had databases from its volumes or its \
+         twin. To fix: remove spec.importFrom; or, if those are from a rehearsal, delete the group \
+         and its volumes, and apply it again"
+    )]
+    HadDatabases,
+}
 
 /// How many secondaries need a copy before writers are let in. Only a commit quorum of 0 in the
 /// spec does without one.
@@ -122,15 +134,11 @@ pub(super) fn state(observation: &Observation, job: &Job) -> Result<(Reason, Str
     Ok((reason, format!("{:.4000}", lines.join("; "))))
 }
 
-/// Why `spec.importFrom` has no effect. `None`: it has, or had.
-pub fn why_nothing(observation: &Observation) -> Option<String> {
+pub fn why_nothing(observation: &Observation) -> Option<VoidImport> {
     observation.import_from()?;
-    let why = "nothing was imported, because the group already had databases from its volumes or \
-               its twin. To fix: remove spec.importFrom; or, if those are from a rehearsal, delete \
-               the group and its volumes, and apply it again";
     match observation.cutover() {
-        Some(cutover) => cutover.given_up.map(|_| GIVEN_UP.into()),
-        None => (!observation.is_importing()).then(|| why.into()),
+        Some(cutover) => cutover.given_up.map(|_| VoidImport::GivenUp),
+        None => (!observation.is_importing()).then_some(VoidImport::HadDatabases),
     }
 }
 

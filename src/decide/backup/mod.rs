@@ -64,7 +64,7 @@ pub fn add_jobs(view: &View<'_>, plan: Plan) -> Plan {
 pub fn imported(observation: &Observation, awaited: Option<String>) -> Option<(Reason, String)> {
     let job = import::job(observation)?;
     if let Some(why) = import::why_nothing(observation) {
-        return Some((Reason::NothingImported, why));
+        return Some((Reason::NothingImported, why.to_string()));
     }
     if let Some(result) = import::result(observation) {
         return Some((Reason::Imported, result));

@@ -4,7 +4,7 @@ use super::{Reason, lines::written_beside, restore};
 use crate::{
     decide::{Observation, diagnose::list, observation::Reported, role, twin},
     model::{
-        DatabaseName,
+        DatabaseName, GroupRole,
         backup::{BackupReport, Coverage, HEARTBEAT, LOGIN},
         line::Inventory,
         version::major,
@@ -42,21 +42,34 @@ pub fn expected(observation: &Observation) -> BTreeSet<&DatabaseName> {
     databases(observation).chain(&observation.known_databases).filter(|_| runs).collect()
 }
 
-/// Why the backup pod must not run now. `None`: it may.
-pub fn paused(observation: &Observation) -> Option<String> {
+/// Why the backup pod must not run now.
+#[derive(Debug, thiserror::Error)]
+pub enum BackupPause<'a> {
+    #[error("the group hibernates")]
+    Hibernated,
+    #[error("backups begin when the databases are restored")]
+    Restoring,
+    #[error("only the leader takes backups")]
+    Follower,
+    #[error("a group of role {0} takes none")]
+    Role(GroupRole),
+    #[error("backups wait until RollingUpgrade {0} has switched users or rolled back")]
+    Upgrade(&'a str),
+}
+
+pub fn paused(observation: &Observation) -> Option<BackupPause<'_>> {
     if observation.is_stopped() {
-        return Some("the group hibernates".into());
+        return Some(BackupPause::Hibernated);
     }
     if restore::is_new(observation) {
-        return Some("backups begin when the databases are restored".into());
+        return Some(BackupPause::Restoring);
     }
-    if let Some(why) = twin::pauses_backups(observation) {
-        return Some(why);
+    if !twin::takes_backups(observation) {
+        return Some(BackupPause::Follower);
     }
     let takes_backups = role::permissions(observation).takes_backups;
     let Some(upgrade) = observation.upgrade.as_ref().filter(|_| !observation.upgrade_gone) else {
-        return (!takes_backups)
-            .then(|| format!("a group of role {} takes none", role::of(observation)));
+        return (!takes_backups).then(|| BackupPause::Role(role::of(observation)));
     };
     // A backup writes log, and the log of production has to stand still. On a stage it would refuse
     // ADD FILE to the script (error 3023).
@@ -64,12 +77,7 @@ pub fn paused(observation: &Observation) -> Option<String> {
         fence.is_closed(observation.at / 1_000)
             && !fence.allowed.iter().any(|login| login.as_str() == LOGIN)
     });
-    (is_fenced || !takes_backups).then(|| {
-        format!(
-            "backups wait until RollingUpgrade {} has switched users or rolled back",
-            upgrade.name
-        )
-    })
+    (is_fenced || !takes_backups).then_some(BackupPause::Upgrade(&upgrade.name))
 }
 
 /// A report, unless it is older than the present primary and settings, or its pod has fallen
@@ -131,7 +139,7 @@ pub fn condition(observation: &Observation) -> Option<(Reason, String)> {
         return Some((Reason::StoreRefused, wrong.clone()));
     }
     if let Some(why) = paused(observation) {
-        return Some((Reason::BackupPaused, why));
+        return Some((Reason::BackupPaused, why.to_string()));
     }
     let Some(all) = reports(observation) else { return without_reports(observation) };
     let problems = all.iter().filter_map(|(name, report)| Some((*name, report.problem.as_ref()?)));

@@ -64,6 +64,7 @@ fn serve(observation: &Observation, request: &BackupRequest) -> [Option<Step>; 2
         format!("no backup status yet; see condition Recoverable of {}", observation.group.name)
     });
     match recoverable::paused(observation)
+        .map(|why| why.to_string())
         .or(wrong.or(early).filter(|_| jobs::facts(observation, &job).is_none()))
     {
         Some(why) => [

@@ -330,7 +330,9 @@ pub fn capture_jobs(observation: &Observation) -> Option<String> {
 
 /// Why `spec.restoreFrom` has restored nothing, once that is known.
 pub fn why_nothing(observation: &Observation) -> Option<String> {
-    let Some(from) = observation.restore_from() else { return import::why_nothing(observation) };
+    let Some(from) = observation.restore_from() else {
+        return import::why_nothing(observation).map(|why| why.to_string());
+    };
     let why = match observation.backups.jobs.get(&JobKind::Restore)?.as_ref().map(|job| &job.state)
     {
         Some(JobState::Ended(JobOutcome::NothingToRestore)) => {

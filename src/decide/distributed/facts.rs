@@ -166,6 +166,9 @@ pub struct Seeding {
     pub took: Option<i64>,
     /// Why it failed, in the words of SQL Server.
     pub failure: Option<String>,
+    /// It failed because the target has a database of that name.
+    #[serde(default)]
+    pub found_copy: bool,
 }
 
 /// A user database of an instance.

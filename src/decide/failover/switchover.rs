@@ -154,7 +154,7 @@ fn serve(view: &View<'_>, request: &Request) -> ControlFlow<Plan, Option<Step>> 
         return Continue(None);
     }
     if let Some(why) = illegal(view, request.target.as_ref()) {
-        return answer(false, Reason::NotLegal, why);
+        return answer(false, Reason::NotLegal, why.to_string());
     }
     let cause = Cause {
         planned: true,
@@ -190,39 +190,40 @@ fn stands_by_it(record: &Election, request: &Request) -> bool {
     !request.forced || record.cause.forced.is_some()
 }
 
-/// Why a planned switchover is not possible now. `None`: it is possible.
-fn illegal(view: &View<'_>, target: Option<&ReplicaName>) -> Option<String> {
-    if !view.record.is_settled() {
-        return Some("the last election has not finished".into());
-    }
-    let ready: Vec<_> = candidates(view).collect();
-    match target {
-        Some(target) if !view.observation.replicas.contains_key(target) => {
-            Some(format!("{target} is not a replica of this group"))
-        }
-        Some(target) if !ready.contains(&target) => {
-            let list = list(&ready).unwrap_or_else(|| "none".into());
-            let why = if view.is_leaving(target) {
-                "has a terminating pod"
-            } else {
-                "is not a synchronous replica with every database SYNCHRONIZED"
-            };
-            Some(format!("{target} {why}; eligible now: {list}"))
-        }
-        _ if !view.enough_answer() => Some(format!(
-            "too few voters are reachable for an election: {}; start the missing replicas",
-            view.count_in_words()
-        )),
-        None if ready.is_empty() => {
-            Some("no synchronous secondary has every database SYNCHRONIZED".into())
-        }
-        _ if (ready.len() as u32) < commit_quorum::wanted(view) => Some(format!(
-            "commit quorum {} would not be met afterwards: {} synchronized secondaries",
-            commit_quorum::wanted(view),
-            ready.len()
-        )),
-        _ => None,
-    }
+/// Why a planned switchover is not possible now.
+#[derive(Debug, thiserror::Error)]
+enum NoSwitchover<'a> {
+    #[error("the last election has not finished")]
+    Unsettled,
+    #[error("{0} is not a replica of this group")]
+    UnknownTarget(&'a ReplicaName),
+    #[error("{0} has a terminating pod; eligible now: {1}")]
+    TargetLeaves(&'a ReplicaName, String),
+    #[error("{0} is not a synchronous replica with every database SYNCHRONIZED; eligible now: {1}")]
+    TargetBehind(&'a ReplicaName, String),
+    #[error("too few voters are reachable for an election: {0}; start the missing replicas")]
+    TooFewVoters(String),
+    #[error("no synchronous secondary has every database SYNCHRONIZED")]
+    NoCandidate,
+    #[error("commit quorum {quorum} would not be met afterwards: {ready} synchronized secondaries")]
+    BelowQuorum { quorum: u32, ready: u32 },
+}
+
+fn illegal<'a>(view: &View<'_>, target: Option<&'a ReplicaName>) -> Option<NoSwitchover<'a>> {
+    let candidates: Vec<_> = candidates(view).collect();
+    let eligible = || list(&candidates).unwrap_or_else(|| "none".into());
+    let ready = candidates.len() as u32;
+    let quorum = commit_quorum::wanted(view);
+    Some(match target.filter(|target| !candidates.contains(target)) {
+        _ if !view.record.is_settled() => NoSwitchover::Unsettled,
+        Some(target) if view.replica(target).is_none() => NoSwitchover::UnknownTarget(target),
+        Some(target) if view.is_leaving(target) => NoSwitchover::TargetLeaves(target, eligible()),
+        Some(target) => NoSwitchover::TargetBehind(target, eligible()),
+        None if !view.enough_answer() => NoSwitchover::TooFewVoters(view.count_in_words()),
+        None if ready == 0 => NoSwitchover::NoCandidate,
+        None if ready < quorum => NoSwitchover::BelowQuorum { quorum, ready },
+        None => return None,
+    })
 }
 
 /// Synchronized secondaries whose pods are not being deleted.

@@ -11,7 +11,7 @@ use crate::{
         observation::{GroupDatabase, Work},
         timing::{STILL_CONNECTED, YOUNG},
     },
-    model::{Mode, ReplicaName, Role, group::HealthCheckLevel},
+    model::{FailoverMode, Mode, ReplicaName, Role, group::HealthCheckLevel},
 };
 use std::time::Duration;
 
@@ -53,51 +53,61 @@ pub fn problem(view: &View<'_>) -> Option<(Reason, String)> {
     } else {
         Reason::PrimaryUnhealthy
     };
-    let why = obstacle(view, &symptom).unwrap_or_else(|| "it is being replaced".into());
+    let why = obstacle(view, &symptom)
+        .map_or_else(|| "it is being replaced".into(), |why| why.to_string());
     Some((reason, format!("{}; {why}", symptom.message)))
 }
 
-fn obstacle(view: &View<'_>, symptom: &Symptom) -> Option<String> {
+/// Why an unhealthy primary is not replaced now.
+#[derive(Debug, thiserror::Error)]
+enum KeptPrimary<'a> {
+    #[error("{STAYS} spec.paused is true. To fix: set it to false")]
+    Paused,
+    #[error("{STAYS} spec.failover.healthCheckLevel is {0}. To fix: {BY_HAND}")]
+    Level(HealthCheckLevel),
+    #[error("{STAYS} spec.failover.mode is {0}. To fix: {BY_HAND}")]
+    Manual(FailoverMode),
+    #[error(
+        "{STAYS} the last election was also for an unhealthy primary ({0}), so the data or load \
+         may be the cause. To fix: {BY_HAND}"
+    )]
+    Repeated(&'a str),
+    #[error("a failover is due if this lasts {0} s")]
+    Early(u64),
+    #[error("{STAYS} too few voters are reachable: {0}. To fix: bring them back")]
+    TooFewVoters(String),
+    #[error(
+        "{STAYS} no secondary is known to be healthy and synchronized. To fix: check its error \
+         log, and delete pod {0} to restart it"
+    )]
+    NoSuccessor(&'a ReplicaName),
+    #[error("a failover is due after spec.failover.minimumIntervalSeconds")]
+    TooSoon,
+}
+
+const STAYS: &str = "it stays primary because";
+const BY_HAND: &str = "check its error log, or switch over with a Planned Failover";
+
+fn obstacle<'a>(view: &View<'a>, symptom: &Symptom) -> Option<KeptPrimary<'a>> {
     let failover = &view.observation.group.failover;
     let check = failover.health_check;
     let primary = view.record.primary();
-    let stays =
-        |why: &str, remedy: &str| Some(format!("it stays primary because {why}. To fix: {remedy}"));
-    let by_hand = "check its error log, or switch over with a Planned Failover";
-    let restart = format!("check its error log, and delete pod {primary} to restart it");
-    if view.observation.group.paused {
-        return stays("spec.paused is true", "set it to false");
-    }
-    if check.level < symptom.level {
-        return stays(&format!("spec.failover.healthCheckLevel is {}", check.level), by_hand);
-    }
-    if view.is_manual() {
-        return stays(&format!("spec.failover.mode is {}", failover.mode), by_hand);
-    }
-    if let Some(earlier) = &view.record.cause.unhealthy {
-        let why = format!(
-            "the last election was also for an unhealthy primary ({earlier}), so the data or load \
-             may be the cause"
-        );
-        return stays(&why, by_hand);
-    }
     // A missing answer has been waited for already.
-    let lasting = view.replica(primary)?.health.unhealthy_for;
-    if symptom.level != HealthCheckLevel::Unresponsive && lasting < check.timeout {
-        return Some(format!("a failover is due if this lasts {} s", check.timeout.as_secs()));
-    }
-    if !view.enough_answer() {
-        return stays(
-            &format!("too few voters are reachable: {}", view.count_in_words()),
-            "bring them back",
-        );
-    }
-    if successors(view).next().is_none() {
-        return stays("no secondary is known to be healthy and synchronized", &restart);
-    }
+    let is_early = symptom.level != HealthCheckLevel::Unresponsive
+        && view.replica(primary)?.health.unhealthy_for < check.timeout;
     let is_soon =
         view.observation.since_unplanned.is_some_and(|since| since < failover.minimum_interval);
-    is_soon.then(|| "a failover is due after spec.failover.minimumIntervalSeconds".into())
+    Some(match &view.record.cause.unhealthy {
+        _ if view.observation.group.paused => KeptPrimary::Paused,
+        _ if check.level < symptom.level => KeptPrimary::Level(check.level),
+        _ if view.is_manual() => KeptPrimary::Manual(failover.mode),
+        Some(earlier) => KeptPrimary::Repeated(earlier),
+        None if is_early => KeptPrimary::Early(check.timeout.as_secs()),
+        None if !view.enough_answer() => KeptPrimary::TooFewVoters(view.count_in_words()),
+        None if successors(view).next().is_none() => KeptPrimary::NoSuccessor(primary),
+        None if is_soon => KeptPrimary::TooSoon,
+        None => return None,
+    })
 }
 
 fn successors<'a>(view: &'a View<'a>) -> impl Iterator<Item = &'a ReplicaName> {

@@ -2,7 +2,13 @@
 
 use super::databases;
 use crate::{
-    decide::{Election, Step, diagnose::View, observation::QuorumRefused},
+    decide::{
+        Election, Reason, Step,
+        backup::restore,
+        diagnose::View,
+        observation::QuorumRefused,
+        part::{Concern, PartPlan},
+    },
     model::{Mode, ReplicaName, quorum},
 };
 
@@ -28,10 +34,23 @@ fn synchronized_followers(view: &View<'_>) -> u32 {
     view.synchronized_secondaries().filter(up_to_date).count() as u32
 }
 
+pub fn plan(view: &View<'_>, record: &mut Election) -> PartPlan {
+    let wanted = wanted(view);
+    // A new group gets its commit quorum when it has its databases.
+    let other = view
+        .primary()
+        .map(|own| own.commit_quorum)
+        .filter(|now| *now != wanted && !restore::is_new(view.observation));
+    let differs = other.map(|now| format!("commit quorum is {now}, desired {wanted}"));
+    PartPlan::work(set(view, record))
+        .waits_as(Concern::CommitQuorum, Reason::Refused, refused_in_words(view))
+        .waits_as(Concern::CommitQuorum, Reason::WaitingForReplica, differs)
+}
+
 /// Sets the commit quorum. To lower it, the operator changes the record first and SQL Server
 /// afterwards. To raise it, the operator changes SQL Server first (docs/design/promotion.md,
 /// section 1).
-pub fn set(view: &View<'_>, record: &mut Election) -> Option<Step> {
+fn set(view: &View<'_>, record: &mut Election) -> Option<Step> {
     let own = view.primary()?;
     let wanted = wanted(view);
     let raised = own.commit_quorum > record.commit_quorum && own.commit_quorum <= wanted;
@@ -41,7 +60,7 @@ pub fn set(view: &View<'_>, record: &mut Election) -> Option<Step> {
     record.commit_quorum = record.commit_quorum.min(wanted).min(own.commit_quorum);
     let settled = view.record.is_settled();
     let allowed = wanted < own.commit_quorum || synchronized_followers(view) >= wanted;
-    let accepts = refused_in_words(view).is_none();
+    let accepts = refusal(view).is_none();
     let differs =
         settled && wanted != own.commit_quorum && allowed && accepts && databases::all_there(view);
     differs.then(|| Step::SetCommitQuorum {
@@ -51,18 +70,22 @@ pub fn set(view: &View<'_>, record: &mut Election) -> Option<Step> {
     })
 }
 
-/// A sentence about the error with which SQL Server refused the commit quorum that is due now, and
-/// what a user can do. `None`: it did not refuse it, or the circumstances have changed since.
-pub fn refused_in_words(view: &View<'_>) -> Option<String> {
-    let own = view.primary()?;
-    let QuorumRefused { value, primary, members, why } =
-        view.observation.commit_quorum_refused.as_ref()?;
-    let same = primary == view.record.primary() && members.iter().eq(own.members.keys());
-    (same && *value == wanted(view)).then(|| {
-        let in_force = own.commit_quorum;
-        format!(
-            "SQL Server refuses commit quorum {value}: {why}; it stays {in_force}. To fix: set \
-             spec.requiredSynchronizedSecondariesToCommit to {in_force}, or remove it"
-        )
+/// How SQL Server refused the commit quorum that is due now. `None`: it did not, or the
+/// circumstances have changed since.
+pub fn refusal<'a>(view: &View<'a>) -> Option<&'a QuorumRefused> {
+    let members = view.primary()?.members.keys();
+    view.observation.commit_quorum_refused.as_ref().filter(|refused| {
+        refused.primary == *view.record.primary()
+            && refused.members.iter().eq(members)
+            && refused.value == wanted(view)
     })
+}
+
+pub fn refused_in_words(view: &View<'_>) -> Option<String> {
+    let QuorumRefused { value, why, .. } = refusal(view)?;
+    let in_force = view.primary()?.commit_quorum;
+    Some(format!(
+        "SQL Server refuses commit quorum {value}: {why}; it stays {in_force}. To fix: set \
+         spec.requiredSynchronizedSecondariesToCommit to {in_force}, or remove it"
+    ))
 }

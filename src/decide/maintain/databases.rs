@@ -261,22 +261,25 @@ fn allow_contained(view: &View<'_>, primary: &Facts) -> Vec<Step> {
     lacking.map(|(name, _)| Step::AllowContained { replica: name.clone() }).collect()
 }
 
-/// A sentence about databases of the group that are not online on the primary.
-pub fn not_online(view: &View<'_>) -> Option<String> {
-    let primary = view.record.primary();
-    let facts = view.facts(primary)?;
-    let state = |name: &DatabaseName| {
-        facts.databases.get(name).map_or("not listed", |database| &database.state)
+/// The databases of the group that are not online on the primary, each with its state.
+pub fn offline<'a>(view: &View<'a>) -> impl Iterator<Item = (&'a DatabaseName, &'a str)> {
+    let with_states = |facts: &'a Facts| {
+        let state = |name| facts.databases.get(name).map_or("not listed", |it| it.state.as_str());
+        facts
+            .group
+            .iter()
+            .flat_map(|group| group.databases.keys())
+            .map(move |name| (name, state(name)))
     };
-    let others = facts
-        .group
-        .iter()
-        .flat_map(|group| group.databases.keys())
-        .filter(|name| state(name) != "ONLINE");
-    let others = list(others.map(|name| format!("{name} is {}", state(name))))?;
+    view.primary_facts().into_iter().flat_map(with_states).filter(|(_, state)| *state != "ONLINE")
+}
+
+pub fn not_online(view: &View<'_>) -> Option<String> {
+    let others = list(offline(view).map(|(name, state)| format!("{name} is {state}")))?;
     Some(format!(
-        "on {primary} {others}. To fix: if this persists, check its error log, or switch over \
-         with a Planned Failover"
+        "on {} {others}. To fix: if this persists, check its error log, or switch over with a \
+         Planned Failover",
+        view.record.primary()
     ))
 }
 
@@ -289,7 +292,7 @@ pub fn may_be_followed(view: &View<'_>) -> bool {
         .times
         .promoted
         .map_or(view.observation.promoted_for < YOUNG, |at| view.is_young(at));
-    not_online(view).is_none() || !is_young
+    offline(view).next().is_none() || !is_young
 }
 
 /// Whether a member follows the primary but lacks a copy of a database, and no copy is on its way.

@@ -1,27 +1,27 @@
-//! The fence of a staged upgrade: a logon trigger on every replica that holds data, and where
-//! Service `-rw` leads while it is closed (docs/design/upgrades.md, step 6 and invariant 3).
+//! The fence: a logon trigger on every replica that holds data, and where Service `-rw` leads while
+//! it is closed (docs/design/upgrades.md, step 6 and invariant 3). Upgrades, twins, hibernation and
+//! cutovers all ask for it through [`wanted`].
 //!
-//! The upgrade writes into the status of the group which fence it needs. The group's own controller
+//! An upgrade writes into the status of the group which fence it needs. The group's own controller
 //! creates and drops the triggers, also after a failover. If the upgrade does not exist any more,
-//! the controller lifts the fence, unless users already write to another group. A group that gives
-//! the lead to its twin has a fence, too.
+//! the controller lifts the fence, unless users already write to another group.
 
 use crate::{
     decide::{
-        Observation, Step,
+        Observation, Reason, Step,
         backup::cutover,
         diagnose::{View, utc},
         distributed::link_name,
         observation::Facts,
+        part::{Concern, PartPlan, Wave},
         twin,
     },
     model::{
-        ActiveUpgrade, DatabaseName, Fence, FenceState, LoginName, ReplicaName, Slot, Writers,
-        backup,
+        ActiveUpgrade, DatabaseName, Fence, FenceState, ReplicaName, Slot, Writers, backup,
         hibernation::HibernationPhase,
         name::bracket,
         stage_fence::{StageFence, StageState},
-        upgrade::{NEVER, TRIGGER},
+        upgrade::TRIGGER,
     },
 };
 use std::collections::BTreeSet;
@@ -100,8 +100,7 @@ fn wanted(observation: &Observation) -> Option<Fence> {
 /// The fence that keeps commits out of restored databases until they have synchronized copies.
 fn of_cutover(observation: &Observation) -> Option<Fence> {
     observation.running_cutover()?;
-    let allowed = LoginName::new(crate::model::twin::LOGIN).into_iter().collect();
-    Some(Fence { state: FenceState::On, until: NEVER - 1, allowed })
+    Some(Fence::until_dropped(&[crate::model::twin::LOGIN]))
 }
 
 /// The fence that lets the last log backup hold every commit. It is dropped after the wake-up.
@@ -109,8 +108,7 @@ fn of_hibernation(observation: &Observation) -> Option<Fence> {
     observation
         .hibernation_phase()
         .filter(|phase| *phase != HibernationPhase::Waking && !outlived(observation))?;
-    let allowed = LoginName::new(backup::LOGIN).into_iter().collect();
-    Some(Fence { state: FenceState::On, until: NEVER - 1, allowed })
+    Some(Fence::until_dropped(&[backup::LOGIN]))
 }
 
 /// The fence of a stage whose upgrade went back, or was deleted.
@@ -146,33 +144,23 @@ pub fn before_promotion(view: &View<'_>) -> Vec<Step> {
     if twin::fence(view.observation).is_none() || view.primary_serves() {
         return vec![];
     }
-    let FenceSteps { after_route, beside, .. } = work(view);
+    let mut triggers = steps(view).steps;
+    triggers.retain(|(wave, _)| [Wave::CloseFence, Wave::Work].contains(wave));
+    triggers.sort_by_key(|(wave, _)| *wave);
     let is_open = view.observation.routed.writers != Writers::Nobody
         && view.observation.routed.read_write.is_some();
     let route = is_open.then(|| Step::Route(Some(view.record.primary().clone())));
-    route.into_iter().chain(after_route).chain(beside).collect()
+    route.into_iter().chain(triggers.into_iter().map(|(_, step)| step)).collect()
 }
 
-/// The steps for the fence, sorted by when they run in the pass.
-#[derive(Debug, Default)]
-pub struct FenceSteps {
-    /// Before `-rw` leads to the primary again: drop the trigger on the primary.
-    pub before_route: Vec<Step>,
-    /// After `-rw` leads away from the primary: create the trigger on the primary.
-    pub after_route: Vec<Step>,
-    /// At any time: the triggers on other replicas.
-    pub beside: Vec<Step>,
-    /// At the end of the pass, in two waves. First, drop old links, and end the sessions of clients
-    /// that were led to secondaries, so that they reconnect to the primary. Second, remove the
-    /// fence from the status of the group.
-    pub at_last: [Vec<Step>; 2],
+pub fn plan(view: &View<'_>) -> PartPlan {
+    steps(view).waits_as(Concern::Fence, Reason::ReadOnly, in_words(view.observation))
 }
 
-/// The steps for the fence in this pass.
-pub fn work(view: &View<'_>) -> FenceSteps {
+fn steps(view: &View<'_>) -> PartPlan {
     let observation = view.observation;
     let primary = view.record.primary();
-    let mut work = FenceSteps::default();
+    let mut plan = PartPlan::default();
     let wanted = wanted(observation);
     let wanted = wanted.as_ref();
     if observation.upgrade.is_none() && wanted.is_none() {
@@ -199,44 +187,60 @@ pub fn work(view: &View<'_>) -> FenceSteps {
                 databases: databases.clone().unwrap_or_default(),
             },
         };
-        match (name == primary, is_closed(observation)) {
-            (true, true) => work.after_route.push(step),
-            (true, false) => work.before_route.push(step),
-            (false, _) => work.beside.push(step),
-        }
+        let wave = match (name == primary, is_closed(observation)) {
+            (true, true) => Wave::CloseFence,
+            (true, false) => Wave::LiftFence,
+            (false, _) => Wave::Work,
+        };
+        plan.steps.push((wave, step));
     }
-    let Some(upgrade) = &observation.upgrade else { return work };
-    if given_up(observation).is_some() {
-        // A replica that is away has to get the trigger, too.
-        let all_answer = observation.wanted().all(|(_, replica)| replica.facts().is_some());
-        let is_over = observation.upgrade_gone
-            && all_answer
-            && work.after_route.is_empty()
-            && work.beside.is_empty();
-        let ends = (is_over || !work.after_route.is_empty())
-            .then(|| Step::EndWriters { replica: primary.clone() });
-        work.at_last =
-            [Vec::from_iter(ends), Vec::from_iter(is_over.then_some(Step::SetUpgrade(None)))];
-        return work;
+    match &observation.upgrade {
+        None => plan,
+        Some(_) if given_up(observation).is_some() => close_stage(view, plan),
+        Some(upgrade) => release(view, upgrade, plan),
     }
+}
+
+/// Ends the writers of a stage that was given up, and lets it leave a deleted upgrade.
+fn close_stage(view: &View<'_>, plan: PartPlan) -> PartPlan {
+    let observation = view.observation;
+    let has = |wanted| plan.steps.iter().any(|(wave, _)| *wave == wanted);
+    // A replica that is away has to get the trigger, too.
+    let all_answer = observation.wanted().all(|(_, replica)| replica.facts().is_some());
+    let is_over =
+        observation.upgrade_gone && all_answer && !has(Wave::CloseFence) && !has(Wave::Work);
+    let ends = (is_over || has(Wave::CloseFence))
+        .then(|| Step::EndWriters { replica: view.record.primary().clone() });
+    plan.wave(Wave::EndSessions, ends)
+        .wave(Wave::LeaveUpgrade, is_over.then_some(Step::SetUpgrade(None)))
+}
+
+/// Removes what is left of a fence that was lifted, or of an upgrade that was deleted.
+fn release(view: &View<'_>, upgrade: &ActiveUpgrade, mut plan: PartPlan) -> PartPlan {
+    let observation = view.observation;
+    let primary = view.record.primary();
+    let is_open = wanted(observation).is_none();
     let is_production =
         upgrade.slot == Slot::Production && upgrade.namespace == observation.group.namespace;
-    if observation.upgrade_gone && is_production && wanted.is_none() {
-        work.at_last[0].extend(links(view, &upgrade.uid));
+    if observation.upgrade_gone && is_production && is_open {
+        plan = plan.wave(Wave::EndSessions, links(view, &upgrade.uid));
     }
-    let lifted = wanted.is_none() && upgrade.fence.is_some();
-    let clear = observation.facts(primary).is_some_and(|facts| facts.fence.is_none());
-    if lifted && clear && observation.routed.writers != Writers::Readers {
+    let is_clear = observation.facts(primary).is_some_and(|facts| facts.fence.is_none());
+    if is_open
+        && upgrade.fence.is_some()
+        && is_clear
+        && observation.routed.writers != Writers::Readers
+    {
         let readers = replicas(view).into_iter().filter(|(name, _)| *name != primary);
-        let [ends, forgets] = &mut work.at_last;
-        ends.extend(readers.map(|(name, _)| Step::EndSessions { replica: name.clone() }));
+        let ends = readers.map(|(name, _)| Step::EndSessions { replica: name.clone() });
         let rest =
             (!observation.upgrade_gone).then(|| ActiveUpgrade { fence: None, ..upgrade.clone() });
-        forgets.push(Step::SetUpgrade(rest.map(Box::new)));
-    } else if observation.upgrade_gone && upgrade.fence.is_none() {
-        work.at_last[1].push(Step::SetUpgrade(None));
+        return plan
+            .wave(Wave::EndSessions, ends)
+            .wave(Wave::LeaveUpgrade, [Step::SetUpgrade(rest.map(Box::new))]);
     }
-    work
+    let leaves = observation.upgrade_gone && upgrade.fence.is_none();
+    plan.wave(Wave::LeaveUpgrade, leaves.then_some(Step::SetUpgrade(None)))
 }
 
 /// Drops the link of an upgrade that does not exist any more, on every replica.
@@ -248,9 +252,9 @@ fn links(view: &View<'_>, uid: &str) -> Vec<Step> {
 }
 
 /// Drops triggers on replicas that did not answer when the fence was lifted.
-fn orphans(view: &View<'_>) -> FenceSteps {
+fn orphans(view: &View<'_>) -> PartPlan {
     if outlived(view.observation) {
-        return FenceSteps::default();
+        return PartPlan::default();
     }
     let left = replicas(view)
         .into_iter()
@@ -261,7 +265,7 @@ fn orphans(view: &View<'_>) -> FenceSteps {
         open: true,
         databases: BTreeSet::new(),
     };
-    FenceSteps { before_route: left.map(step).collect(), ..FenceSteps::default() }
+    PartPlan::default().wave(Wave::LiftFence, left.map(step))
 }
 
 /// The members that answer and hold data.

@@ -138,7 +138,12 @@ pub fn older_certificates(view: &View<'_>) -> Option<String> {
     let word = view.observation.group.certificate_rotation.as_ref()?;
     let old = view.observation.members().filter(|(_, facts, _)| facts.setup.rotation != *word);
     let old = list(old.map(|(name, ..)| name))?;
-    let waits = twin::holds_rotation(view).unwrap_or_else(|| view.postponed());
+    let waits = match twin::holds_rotation(view) {
+        Some(twin) => {
+            format!("; waiting for {twin} to import the current ones, see condition TwinFollows")
+        }
+        None => view.postponed(),
+    };
     Some(format!(
         "endpoint certificates still to be replaced (spec.certificateRotation: {word}): \
          {old}{waits}"

@@ -137,9 +137,16 @@ pub fn lacking(view: &View<'_>, replica: &ReplicaName) -> Option<Difference> {
         .find(|it| it.replica.as_ref() == Some(replica) && !it.reason.has(Effect::Advisory))
 }
 
+#[derive(Debug, thiserror::Error)]
+#[error("writers wait for the logins and jobs of Secret {secret}: {}", .first.in_words())]
+pub struct AwaitedObjects {
+    secret: String,
+    first: Difference,
+}
+
 /// Why an import may not let writers in yet. Its Secret is ignored from then on, so the snapshot
 /// has to hold all of it. An object that SQL Server refuses holds up nothing.
-pub fn awaited_by_import(view: &View<'_>) -> Option<String> {
+pub fn awaited_by_import(view: &View<'_>) -> Option<AwaitedObjects> {
     let observation = view.observation;
     let secret = imported::secret(observation)?;
     let primary = view.record.primary();
@@ -153,6 +160,5 @@ pub fn awaited_by_import(view: &View<'_>) -> Option<String> {
         };
         login::compare(view).into_iter().find(is_next).or_else(|| spec_login::awaits_sid(view))
     };
-    let why = unstored.or_else(logins)?.in_words();
-    Some(format!("writers wait for the logins and jobs of Secret {secret}: {why}"))
+    Some(AwaitedObjects { secret: secret.clone(), first: unstored.or_else(logins)? })
 }

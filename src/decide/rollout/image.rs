@@ -114,17 +114,24 @@ const MIB: i64 = 1 << 20;
 /// quarter has to do on a small volume.
 const SPACE: i64 = 1_024 * MIB;
 
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "the volume of {name} has {} MiB free, but upgrading its system databases needs {} MiB. To \
+     fix: increase its size in the spec, or free some space",
+    .free / MIB,
+    .needed / MIB
+)]
+pub struct LackOfSpace<'a> {
+    name: &'a ReplicaName,
+    free: i64,
+    needed: i64,
+}
+
 /// Why a replica should not start with a newer version: its volume is nearly full.
-pub fn lacks_space(view: &View<'_>, name: &ReplicaName) -> Option<String> {
+pub fn lacks_space<'a>(view: &View<'_>, name: &'a ReplicaName) -> Option<LackOfSpace<'a>> {
     let volume = view.observation.update.volumes.get(name)?;
     let needed = SPACE.min(volume.size / 4);
     let own = view.facts(name).map(|facts| parts(&facts.server.version));
-    (volume.free < needed && version(view).is_none_or(|new| Some(parts(new)) > own)).then(|| {
-        format!(
-            "the volume of {name} has {} MiB free, but upgrading its system databases needs {} \
-             MiB. To fix: increase its size in the spec, or free some space",
-            volume.free / MIB,
-            needed / MIB
-        )
-    })
+    let is_newer = version(view).is_none_or(|new| Some(parts(new)) > own);
+    (volume.free < needed && is_newer).then_some(LackOfSpace { name, free: volume.free, needed })
 }

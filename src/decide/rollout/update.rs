@@ -240,7 +240,7 @@ fn restarts(old: &[ReplicaName]) -> String {
 /// What happens while a person restarts this pod.
 fn meanwhile(view: &View<'_>, next: &ReplicaName) -> String {
     if next != view.record.primary() {
-        let waits = keeps_writes_waiting(view, next).is_some();
+        let waits = blocks_writes(view, next);
         return if waits {
             "writes are blocked until it is back"
         } else {
@@ -302,20 +302,21 @@ fn start_from_scratch(pod: &ReplicaName) -> String {
     format!("delete the PVCs of {pod} and then its pod:")
 }
 
-/// Why a secondary cannot restart now: fewer secondaries than the commit quorum would be left.
+/// Whether fewer secondaries than the commit quorum would be left without this one.
+fn blocks_writes(view: &View<'_>, next: &ReplicaName) -> bool {
+    let all: Vec<_> = view.synchronized_secondaries().collect();
+    all.contains(&next) && view.primary().is_some_and(|own| all.len() as u32 <= own.commit_quorum)
+}
+
 fn keeps_writes_waiting(view: &View<'_>, next: &ReplicaName) -> Option<String> {
-    let needed = view.primary()?.commit_quorum;
-    let (own, others): (Vec<_>, Vec<_>) =
-        view.synchronized_secondaries().partition(|name| *name == next);
-    (!own.is_empty() && (others.len() as u32) < needed).then(|| {
-        format!(
-            "without {next}, {} synchronized secondaries remain, but commits need {needed}. To \
-             fix: temporarily lower spec.requiredSynchronizedSecondariesToCommit, or accept \
-             blocked writes: {}",
-            others.len(),
-            delete(view, next)
-        )
-    })
+    let needed = view.primary().filter(|_| blocks_writes(view, next))?.commit_quorum;
+    Some(format!(
+        "without {next}, {} synchronized secondaries remain, but commits need {needed}. To fix: \
+         temporarily lower spec.requiredSynchronizedSecondariesToCommit, or accept blocked writes: \
+         {}",
+        view.synchronized_secondaries().count() - 1,
+        delete(view, next)
+    ))
 }
 
 /// Moves the role away from a primary whose pod is the last one with older settings.
@@ -385,10 +386,14 @@ fn hand_over(
     open_election(view, OldPrimary::HandsOver, cause, &why)
 }
 
-/// A sentence about a newer major version that the next primary has. `None`: it has none.
-fn conversion(view: &View<'_>) -> Option<String> {
+/// The version of the new image, if its major version is newer than that of the primary.
+fn newer_major<'a>(view: &View<'a>) -> Option<&'a str> {
     let own = &view.primary_facts()?.server.version;
-    let version = image::version(view).filter(|version| major(version) > major(own))?;
+    image::version(view).filter(|version| major(version) > major(own))
+}
+
+fn conversion(view: &View<'_>) -> Option<String> {
+    let version = newer_major(view)?;
     Some(format!(
         "the first primary on SQL Server {version} upgrades the databases irreversibly: take a \
          full backup first; a failure or node drain of the current primary has the same effect"
@@ -440,7 +445,7 @@ fn explain(view: &View<'_>, plan: Plan, old: &[ReplicaName]) -> Plan {
                     start_from_scratch(name)
                 )
             }
-            true if conversion(view).is_some() => {
+            true if newer_major(view).is_some() => {
                 format!(
                     "correct the spec, or {} it then gets the old settings",
                     start_from_scratch(name)

@@ -16,7 +16,7 @@ use crate::{
     },
     model::{
         DatabaseName,
-        backup::{BackupReport, JobOutcome, RESTORED, Restore, Source, WAITS},
+        backup::{BackupReport, JobOutcome, Restore, RestorePhase, Source},
         backup_spec::JobKind,
         twin::TwinState,
     },
@@ -41,12 +41,9 @@ pub fn from_backups(observation: &Observation) -> bool {
 /// Whether the Job has begun this copy, and it has not joined yet. One that an earlier link has
 /// refused does not count.
 fn is_restored(pair: &Pair<'_>, name: &DatabaseName) -> bool {
-    let Some(BackupReport::Restoring { progress, .. }) = pair.observation.backups.report(name)
-    else {
-        return false;
-    };
-    let is_due = progress != RESTORED
-        && progress.strip_prefix(WAITS).is_none_or(|link| link == pair.record.link.to_string());
+    let phase = pair.observation.backups.report(name).and_then(BackupReport::restore_phase);
+    let is_due = [Some(RestorePhase::Running), Some(RestorePhase::AwaitsLink(pair.record.link))]
+        .contains(&phase);
     from_backups(pair.observation)
         && is_due
         && pair.own().is_some_and(|own| outside(own).any(|there| there == name))
@@ -54,9 +51,7 @@ fn is_restored(pair: &Pair<'_>, name: &DatabaseName) -> bool {
 
 /// Whether a Job has made this copy on the primary, for any link.
 pub fn is_from_backups(pair: &Pair<'_>, instance: &OwnInstance, name: &DatabaseName) -> bool {
-    let report = pair.observation.backups.report(name);
-    let is_marked =
-        matches!(report, Some(BackupReport::Restoring { progress, .. }) if progress != RESTORED);
+    let is_marked = pair.observation.backups.report(name).is_some_and(BackupReport::marks_copy);
     is_marked && instance.facts.leads() && outside(instance).any(|there| there == name)
 }
 
@@ -167,7 +162,7 @@ fn blocks_seeding<'a>(pair: &Pair<'a>) -> Vec<&'a DatabaseName> {
     let is_refused = |name: &&DatabaseName| {
         let mut seedings = own.facts.seedings.iter().filter(|it| it.group.as_ref() == Some(link));
         let last = seedings.rfind(|it| it.database.as_ref().is_none_or(|of| of == *name));
-        last.and_then(|it| it.failure.as_ref()).is_some_and(|why| why.contains("Already Exists"))
+        last.is_some_and(|it| it.found_copy)
     };
     outside(own).filter(|name| is_of_leader(pair, name)).filter(is_refused).collect()
 }

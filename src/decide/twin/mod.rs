@@ -37,7 +37,6 @@ use crate::{
     model::{
         Fence, FenceState, LoginName, Role, backup,
         twin::{LOGIN, TwinRecord, TwinState},
-        upgrade::NEVER,
     },
 };
 use pair::Pair;
@@ -61,18 +60,14 @@ pub fn remember_missing(observation: &mut Observation) {
 /// The fence of a group that must not take writes although SQL Server would accept them. It ends
 /// only when the operator drops it.
 pub fn fence(observation: &Observation) -> Option<Fence> {
-    let allowed = [LOGIN, backup::LOGIN].into_iter().filter_map(|name| LoginName::new(name).ok());
-    // A trigger that names `NEVER` would count as that of an upgrade, which the operator never
-    // drops.
-    let fence = || Fence { state: FenceState::On, until: NEVER - 1, allowed: allowed.collect() };
+    let fence = || Fence::until_dropped(&[LOGIN, backup::LOGIN]);
     record(observation).is_some_and(|record| record.state.is_fenced()).then(fence)
 }
 
-/// Why no backups are taken. A former leader goes on with them, so that they hold what only it has.
-pub fn pauses_backups(observation: &Observation) -> Option<String> {
-    let goes_on = takes_writes(observation)
-        || record(observation).is_some_and(|record| record.state == TwinState::Superseded);
-    (!goes_on).then(|| "only the leader takes backups".into())
+/// A former leader goes on with its backups, so that they hold what only it has.
+pub fn takes_backups(observation: &Observation) -> bool {
+    takes_writes(observation)
+        || record(observation).is_some_and(|record| record.state == TwinState::Superseded)
 }
 
 /// Why the leader must not get this version yet. SQL Server sends no log to an older one.

@@ -83,7 +83,7 @@ pub fn report(observation: &Observation) -> Option<TwinReport> {
 
 fn follows(observation: &Observation, pair: Option<&Pair<'_>>) -> (Reason, String) {
     if let Some(why) = pair::refused(observation) {
-        return (Reason::Refused, why);
+        return (Reason::Refused, why.to_string());
     }
     let Some(pair) = pair.filter(|pair| pair.has_twin()) else { return meeting(observation) };
     let own = &observation.group.name;

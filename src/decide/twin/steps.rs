@@ -126,20 +126,14 @@ fn trusts_all(observation: &Observation, twin: &Row) -> bool {
     observation.twin.instances.values().all(|instance| trust(instance, Some(twin)).is_empty())
 }
 
-/// Why no instance may replace its endpoint certificate now, as the end of a sentence. One is
-/// replaced at a time, and only while the twin imports them: a link that connects again would be
-/// refused otherwise.
-pub fn holds_rotation(view: &View<'_>) -> Option<String> {
+/// The twin for which the replacement of an endpoint certificate waits. One is replaced at a time,
+/// and only while the twin imports them: a link that connects again would be refused otherwise.
+pub fn holds_rotation<'a>(view: &View<'a>) -> Option<&'a GroupName> {
     let pair =
         Pair::of(view).filter(|pair| pair.has_twin() && view.observation.twin_spec().is_some())?;
     let imported = pair.attended().and_then(|(_, heartbeat)| heartbeat.imported.clone());
     let has_all = imported.is_some() && imported == row(view).as_ref().map(certificates);
-    (!has_all).then(|| {
-        format!(
-            "; waiting for {} to import the current ones, see condition TwinFollows",
-            pair.record.twin
-        )
-    })
+    (!has_all).then_some(&pair.record.twin)
 }
 
 /// Whether SQL Server has stopped a copy, because it has log that the other side lacks.

@@ -5,7 +5,7 @@ use super::{copies, pair::Pair};
 use crate::{
     decide::{
         observation::twin::{Heartbeat, OwnInstance},
-        proof::{Proof, Successor, superseded},
+        proof::{KeptCopy, Proof, Successor, superseded},
         role,
     },
     model::{
@@ -21,7 +21,7 @@ pub fn proof(
     leader: &Heartbeat,
     instance: &OwnInstance,
     name: &DatabaseName,
-) -> Result<Proof, String> {
+) -> Result<Proof, KeptCopy> {
     superseded(
         instance.facts.position(name),
         pair.record.twin.as_str(),
@@ -73,7 +73,7 @@ fn successor(
 
 /// Why a follower keeps its copies although its leader has asked for new ones. `None` is no
 /// permission: see [`take_link`].
-pub fn why_kept(pair: &Pair<'_>) -> Option<String> {
+pub fn why_kept(pair: &Pair<'_>) -> Option<KeptCopy> {
     let (theirs, leader) =
         pair.attended().filter(|(theirs, _)| theirs.state.leads() && !pair.leads())?;
     if theirs.link != pair.record.link {
@@ -88,7 +88,11 @@ pub fn why_kept(pair: &Pair<'_>) -> Option<String> {
     })
 }
 
-fn judge_all(pair: &Pair<'_>, leader: &Heartbeat, own: &OwnInstance) -> Result<Vec<Proof>, String> {
+fn judge_all(
+    pair: &Pair<'_>,
+    leader: &Heartbeat,
+    own: &OwnInstance,
+) -> Result<Vec<Proof>, KeptCopy> {
     let joined = own
         .facts
         .databases

@@ -156,23 +156,46 @@ pub fn held_back(view: &UpgradeView<'_>) -> Option<Plan> {
     Some(give_up(view, Reason::LogHeldBack, message))
 }
 
-/// Says which database does not follow yet, and where.
-pub fn behind(view: &UpgradeView<'_>) -> Option<String> {
+/// What keeps the stage from following production.
+#[derive(Debug, thiserror::Error)]
+pub enum StageLag {
+    #[error("production's primary is unreachable")]
+    NoProduction,
+    #[error("the stage's primary is unreachable")]
+    NoStage,
+    #[error("the distributed AG is missing on production")]
+    NoLink,
+    #[error("copying {database} to {to}{progress}")]
+    Primary { database: DatabaseName, to: ReplicaName, progress: String },
+    #[error("copying {database} from {from} to {to}")]
+    Secondary { database: DatabaseName, from: ReplicaName, to: ReplicaName },
+}
+
+pub fn behind(view: &UpgradeView<'_>) -> Option<StageLag> {
     let Some(own) = view.production.primary_facts() else {
-        return Some("production's primary is unreachable".into());
+        return Some(StageLag::NoProduction);
     };
     let Some((forwarder, its)) = view.stage.primary() else {
-        return Some("the stage's primary is unreachable".into());
+        return Some(StageLag::NoStage);
     };
     let Some(link) = own.links.get(&view.link()) else {
-        return Some("the distributed AG is missing on production".into());
+        return Some(StageLag::NoLink);
     };
     for database in view.databases() {
         if !link.databases.get(database).is_some_and(CopyFacts::follows) {
-            return Some(format!("copying {database} to {forwarder}{}", progress(own, database)));
+            let progress = progress(own, database);
+            return Some(StageLag::Primary {
+                database: database.clone(),
+                to: forwarder.clone(),
+                progress,
+            });
         }
         if let Some(name) = late_secondary(forwarder, its, database) {
-            return Some(format!("copying {database} from {forwarder} to {name}"));
+            return Some(StageLag::Secondary {
+                database: database.clone(),
+                from: forwarder.clone(),
+                to: name.clone(),
+            });
         }
     }
     None

@@ -99,20 +99,30 @@ fn writers<'a>(fence: &StageFence, facts: &'a LinkProbe) -> BTreeMap<i64, &'a Cl
         .collect()
 }
 
-/// Says what is missing until this state is in force on the replicas that answer.
-pub fn lacks(view: &UpgradeView<'_>, state: StageState) -> Option<String> {
+#[derive(Debug, thiserror::Error)]
+pub enum StageFenceWait {
+    #[error("waiting for the logon trigger on {0}")]
+    Trigger(String),
+    #[error("ending client sessions on {0}")]
+    Sessions(String),
+    #[error("the stage's primary is unreachable")]
+    NoPrimary,
+}
+
+/// What is missing until this state is in force on the replicas that answer.
+pub fn lacks(view: &UpgradeView<'_>, state: StageState) -> Option<StageFenceWait> {
     let fence = view.stage_fence(state);
     if let Some(names) =
         list(concerned(view).filter(|(_, facts)| !has_trigger(&fence, facts)).map(|(name, _)| name))
     {
-        return Some(format!("waiting for the logon trigger on {names}"));
+        return Some(StageFenceWait::Trigger(names));
     }
     let with_writers = concerned(view)
         .filter(|(_, facts)| !state.admits_clients() && !writers(&fence, facts).is_empty());
     if let Some(names) = list(with_writers.map(|(name, _)| name)) {
-        return Some(format!("ending client sessions on {names}"));
+        return Some(StageFenceWait::Sessions(names));
     }
-    view.stage.primary().is_none().then(|| "the stage's primary is unreachable".into())
+    view.stage.primary().is_none().then_some(StageFenceWait::NoPrimary)
 }
 
 /// Lets clients in. The last commits are recorded first, so that theirs can be found. `None`: they

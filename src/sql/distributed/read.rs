@@ -232,6 +232,8 @@ fn read_seedings(rows: &[Row], transfers: &[Row]) -> Result<Vec<Seeding>, String
         };
         let transfer =
             transfers.iter().filter(fits).rfind(with).or_else(|| transfers.iter().rfind(fits));
+        let failure =
+            transfer.and_then(|it| it.failure.clone()).or(row.text("failure_state_desc")?);
         Ok(Seeding {
             group: row.name("group_name")?,
             database: database.and_then(|name| DatabaseName::new(name).ok()),
@@ -241,7 +243,8 @@ fn read_seedings(rows: &[Row], transfers: &[Row]) -> Result<Vec<Seeding>, String
             took: row.number("took")?,
             bytes: transfer.and_then(|it| it.bytes),
             total: transfer.and_then(|it| it.total),
-            failure: transfer.and_then(|it| it.failure.clone()).or(row.text("failure_state_desc")?),
+            found_copy: failure.as_ref().is_some_and(|why| why.contains("Already Exists")),
+            failure,
         })
     };
     rows.iter().map(Cells).map(seeding).collect()

@@ -1,0 +1,185 @@
+//! The parts of the work while a primary serves. A feature is one entry of [`PARTS`].
+
+use super::secondaries;
+use crate::{
+    decide::{
+        Election, Reason, Step,
+        backup::{cutover, restore, upload},
+        clone,
+        diagnose::View,
+        failover::unhealthy,
+        maintain::{
+            commit_quorum, databases, fence,
+            housekeeping::{self, store_settled},
+            membership, rejoin, removed, requirements, routing, session_timeout, setup,
+        },
+        managed::{self, spec_login},
+        part::{Concern, PartPlan, Wave},
+        role, twin,
+    },
+    model::{ReplicaName, Role, quorum},
+};
+
+#[derive(PartialEq, Eq)]
+pub enum Runs {
+    Always,
+    /// Not while no valid spec is known, and the operator only fails the group over.
+    WithSpec,
+}
+
+pub type PlanPart = fn(&View<'_>, &mut Election) -> PartPlan;
+
+/// Parts that change the record come before `stored_record` and `group_role`, which write it
+/// again. No other order matters here: [`Wave`] orders the steps, and [`Concern`] the messages.
+pub const PARTS: &[(Runs, PlanPart)] = &[
+    (Runs::Always, followers),
+    (Runs::Always, health),
+    (Runs::WithSpec, members),
+    (Runs::WithSpec, commit_quorum::plan),
+    (Runs::WithSpec, restored_databases),
+    (Runs::WithSpec, |view, _| PartPlan::work(session_timeout::steps(view))),
+    (Runs::Always, copies),
+    (Runs::Always, instances),
+    (Runs::Always, stored_record),
+    (Runs::WithSpec, certificates),
+    (Runs::WithSpec, new_databases),
+    (Runs::WithSpec, logins),
+    (Runs::WithSpec, |view, _| PartPlan::work(managed::steps(view))),
+    (Runs::Always, existing_databases),
+    (Runs::Always, services),
+    (Runs::Always, twin_link),
+    (Runs::Always, |view, _| fence::plan(view)),
+    (Runs::Always, group_role),
+];
+
+/// Records who follows the primary, and lets replicas join.
+fn followers(view: &View<'_>, record: &mut Election) -> PartPlan {
+    let primary = view.record.primary();
+    let returned = view.returned();
+    returned.iter().for_each(|name| record.count(name));
+    let leadership = record.last_mut();
+    leadership.followers.extend(view.followers_of(primary).into_iter().chain(returned));
+    // A replica with a new volume does not follow the primary yet, even if the record names it.
+    leadership.followers.retain(|name| view.facts(name).is_none_or(|facts| facts.group.is_some()));
+    // A user may have restarted the primary and promoted it again. Then it runs in another process.
+    let process = view
+        .process_of(primary)
+        .filter(|now| leadership.process.as_ref().is_none_or(|known| known.is_another(now)));
+    leadership.process = process.or(leadership.process.take());
+    PartPlan::work(membership::joins(view, record))
+}
+
+fn health(view: &View<'_>, record: &mut Election) -> PartPlan {
+    unhealthy::forget(view, record);
+    PartPlan::work(unhealthy::restart_former(view))
+        .waits(Concern::Primary, unhealthy::problem(view))
+}
+
+fn members(view: &View<'_>, record: &mut Election) -> PartPlan {
+    let collation = requirements::other_collation(view.observation, |_| true);
+    clone::allow_twin(view.observation, record);
+    PartPlan::work(membership::steps(view, record))
+        .waits_as(Concern::Members, Reason::ReplicasDiffer, membership::difference(view))
+        .waits_as(Concern::Members, Reason::Unsupported, membership::unreadable(view).or(collation))
+}
+
+fn restored_databases(view: &View<'_>, record: &mut Election) -> PartPlan {
+    let is_refused = commit_quorum::refusal(view).is_some();
+    let quorum = if is_refused { 0 } else { commit_quorum::wanted(view) };
+    let has_logins = managed::awaited_by_import(view).is_none();
+    // A restore that has failed is reported by `backup::add_jobs`.
+    let runs = restore::state(view.observation).filter(|(reason, _)| *reason == Reason::Restoring);
+    PartPlan::work(cutover::advance(view, record, quorum, has_logins)).waits(Concern::Restore, runs)
+}
+
+/// Brings secondaries back to the primary, and gives them their copies.
+fn copies(view: &View<'_>, _: &mut Election) -> PartPlan {
+    PartPlan::work(rejoin::steps(view, databases::may_be_followed(view)))
+        .wave(Wave::Reseed, membership::seeding_again(view))
+        .wave(Wave::Checkpoint, databases::checkpoints(view))
+        .waits(Concern::Copies, secondaries::problems(view))
+}
+
+/// The operator's logins, endpoints and passwords.
+fn instances(view: &View<'_>, _: &mut Election) -> PartPlan {
+    let observation = view.observation;
+    PartPlan::work(setup::steps(observation).into_iter().chain(setup::passwords(observation)))
+        .waits(Concern::Instances, setup::refused(observation))
+        .waits(Concern::Instances, requirements::unmet(observation))
+}
+
+fn stored_record(view: &View<'_>, record: &mut Election) -> PartPlan {
+    let write = (record != view.record).then(|| Step::Record(Box::new(record.clone())));
+    PartPlan::work(store_settled(view, record)).wave(Wave::Record, write)
+}
+
+fn certificates(view: &View<'_>, _: &mut Election) -> PartPlan {
+    let older = setup::older_certificates(view);
+    PartPlan::work(setup::rotate(view).into_iter().chain(setup::disable_sa(view.observation)))
+        .waits_as(Concern::Certificates, Reason::CertificateReplaced, older)
+}
+
+fn new_databases(view: &View<'_>, _: &mut Election) -> PartPlan {
+    PartPlan::work(databases::steps(view)).waits_as(
+        Concern::Copies,
+        Reason::Seeding,
+        databases::being_added(view),
+    )
+}
+
+/// The logins of the spec.
+fn logins(view: &View<'_>, _: &mut Election) -> PartPlan {
+    let differences = spec_login::compare(view);
+    let first = |reason| {
+        let found = differences.iter().find(|it| it.reason == reason)?;
+        Some((reason, found.message.clone()))
+    };
+    // They wait for the databases of a restore.
+    let missing =
+        first(Reason::LoginMissing).filter(|_| restore::state(view.observation).is_none());
+    let waits = missing.or_else(|| first(Reason::LoginsDiffer));
+    PartPlan::work(differences.into_iter().flat_map(|it| it.steps)).waits(Concern::Logins, waits)
+}
+
+fn existing_databases(view: &View<'_>, _: &mut Election) -> PartPlan {
+    PartPlan::work(databases::resume(view))
+        .wave(Wave::Reseed, removed::steps(view))
+        .wave(Wave::Uploads, upload::steps(view.observation))
+        .waits(Concern::Databases, databases::problem(view))
+}
+
+/// Where clients are led, and the sessions that they still have on a former primary.
+fn services(view: &View<'_>, _: &mut Election) -> PartPlan {
+    let route =
+        (!routing::is_routed(view)).then(|| Step::Route(Some(view.record.primary().clone())));
+    let gave_up =
+        |name: &&ReplicaName| view.member(name).is_some_and(|group| group.role != Role::Primary);
+    let former = view.observation.staying.iter().filter(gave_up);
+    PartPlan::work(housekeeping::labels(view).into_iter().chain(housekeeping::gates(view)))
+        .wave(Wave::Route, route)
+        .wave(
+            Wave::FormerPrimaries,
+            former.filter_map(|name| fence::end_sessions(view.observation, name)),
+        )
+        .waits_as(Concern::Address, Reason::NoAddress, routing::without_address(view))
+}
+
+fn twin_link(view: &View<'_>, _: &mut Election) -> PartPlan {
+    if !twin::is_involved(view.observation) {
+        return PartPlan::default();
+    }
+    let reopened = twin::reopened(view).into_iter().filter(|_| !fence::is_closed(view.observation));
+    PartPlan::work(twin::steps(view, is_stored(view)).into_iter().chain(reopened))
+}
+
+/// Whether a majority of the voters has stored the record, or every replica that can.
+fn is_stored(view: &View<'_>) -> bool {
+    let storing =
+        view.answering().filter(|(_, facts, _)| facts.stored.settled.as_ref() == Some(view.record));
+    storing.count() as u32 >= quorum::majority(view.voters())
+        || store_settled(view, view.record).is_empty()
+}
+
+fn group_role(view: &View<'_>, record: &mut Election) -> PartPlan {
+    PartPlan::work(role::steps(view.observation, record))
+}
