@@ -4,10 +4,13 @@ use super::{error::BackupError, folder::HEADER, pod::BackupPod};
 use crate::{
     model::{
         DatabaseName,
-        backup::{BackupFault, BackupKind, JobOutcome, JobResult, SqlAddress, size_in_words},
+        backup::{BackupFault, JobOutcome, JobResult, SqlAddress, size_in_words},
     },
     sql::{
-        backup::restore::{self, DatabaseFile, RestoreStatement, Site},
+        backup::{
+            apply::{NOT_ALIGNED, RestoreSession},
+            restore::{self, DatabaseFile, RestoreStatement, Site},
+        },
         statement::ALLOW_CONTAINED,
     },
 };
@@ -16,14 +19,6 @@ use std::time::Duration;
 /// Longer than for a backup: the percentage stands still while SQL Server fills a new log file with
 /// zeros, and during redo.
 const STALL: Duration = Duration::from_hours(6);
-/// A log creates a file where it cannot be: that of the living database is there, or the folder is
-/// not.
-const NEEDS_MOVE: &[i32] = &[1834, 3156, 5133, 5183];
-/// The database is contained, and the instance does not allow that yet.
-const IS_CONTAINED: &[i32] = &[12_824];
-pub(super) const WAS_INTERRUPTED: &[i32] = &[4319];
-/// The file was written with another block size (SQL Server docs, "Back up to URL best practices").
-pub(super) const NOT_ALIGNED: &[i32] = &[3268, 3284];
 
 /// An instance, and how the files of one copy are named there.
 pub(super) struct Destination<'a> {
@@ -31,10 +26,18 @@ pub(super) struct Destination<'a> {
     pub at: &'a SqlAddress,
     pub site: &'a Site,
     pub stem: String,
+    /// It hears the percentage.
+    pub progress: &'a (dyn Fn(f64) + Sync),
 }
 
-impl Destination<'_> {
-    pub async fn files(
+impl RestoreSession for Destination<'_> {
+    type Error = BackupError;
+
+    fn number(error: &BackupError) -> Option<i32> {
+        error.number
+    }
+
+    async fn files(
         &self,
         backup: &mut RestoreStatement<'_>,
     ) -> Result<Vec<DatabaseFile>, BackupError> {
@@ -52,31 +55,19 @@ impl Destination<'_> {
         }
     }
 
-    /// Restores one backup. What SQL Server asks for in an error is added, once.
-    pub async fn apply(
+    async fn restore(
         &self,
-        mut backup: RestoreStatement<'_>,
-        progress: &(dyn Fn(f64) + Sync),
+        backup: &RestoreStatement<'_>,
+        files: &[DatabaseFile],
     ) -> Result<(), BackupError> {
-        let mut moves = backup.kind != BackupKind::Log;
-        let mut allows_contained = false;
-        loop {
-            let files = if moves { self.files(&mut backup).await? } else { Vec::new() };
-            match self.pod.long(self.at, "restore", &backup.apply(&files), STALL, progress).await {
-                Err(error) if !moves && error.is(NEEDS_MOVE) => moves = true,
-                Err(error) if !backup.restarts && error.is(WAS_INTERRUPTED) => {
-                    backup.restarts = true
-                }
-                Err(error) if !backup.large_blocks && error.is(NOT_ALIGNED) => {
-                    backup.large_blocks = true
-                }
-                Err(error) if !allows_contained && error.is(IS_CONTAINED) => {
-                    self.pod.execute(self.at, ALLOW_CONTAINED).await?;
-                    allows_contained = true;
-                }
-                answer => return answer.map(drop),
-            }
-        }
+        self.pod
+            .long(self.at, "restore", &backup.apply(files), STALL, self.progress)
+            .await
+            .map(drop)
+    }
+
+    async fn allow_contained(&self) -> Result<(), BackupError> {
+        self.pod.execute(self.at, ALLOW_CONTAINED).await.map(drop)
     }
 }
 

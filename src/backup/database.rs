@@ -136,12 +136,12 @@ impl<'a> DatabaseLoops<'a> {
                     // An error that only a person can end, such as a damaged page, or a store that
                     // is full at the end of each upload.
                     let is_costly = is_heavy
-                        && !trouble.passes
+                        && !trouble.is_transient
                         && (trouble.cause.is_none() || began.elapsed() > MINUTE);
                     let pause = due::pause(failures, is_costly);
                     self.known.lock().listed = None;
                     if failures > 1 && !trouble.is(&[BUSY]) {
-                        let otherwise = if trouble.passes {
+                        let otherwise = if trouble.is_transient {
                             BackupFault::LogBackupLate
                         } else {
                             BackupFault::BackupFailed

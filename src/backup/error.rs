@@ -40,7 +40,7 @@ pub(super) struct BackupError {
     /// `None`: the message says all that is known.
     pub cause: Option<BackupFault>,
     /// Whether it usually passes by itself.
-    pub passes: bool,
+    pub is_transient: bool,
     /// The number of SQL Server's error.
     pub number: Option<i32>,
     pub message: String,
@@ -50,18 +50,18 @@ impl BackupError {
     pub fn new(cause: BackupFault, message: impl Into<String>) -> Self {
         Self {
             cause: Some(cause),
-            passes: cause == BackupFault::StoreUnreachable,
+            is_transient: cause == BackupFault::StoreUnreachable,
             number: None,
             message: message.into(),
         }
     }
 
     pub fn passing(message: impl Into<String>) -> Self {
-        Self { cause: None, passes: true, number: None, message: message.into() }
+        Self { cause: None, is_transient: true, number: None, message: message.into() }
     }
 
     pub fn unreadable(why: String) -> Self {
-        Self { passes: false, ..Self::passing(format!("unreadable response: {why}")) }
+        Self { is_transient: false, ..Self::passing(format!("unreadable response: {why}")) }
     }
 
     pub fn of_store(error: &store::Error, store: &Store) -> Self {
@@ -80,7 +80,7 @@ impl BackupError {
     pub fn of_sql(error: &sql::Error, store: &Store) -> Self {
         let sql::Error::Refused(refusal) = error else { return Self::passing(error.to_string()) };
         let cause = cause_of(refusal.number, &refusal.message);
-        let passes = cause == Some(BackupFault::StoreUnreachable)
+        let is_transient = cause == Some(BackupFault::StoreUnreachable)
             || PASSING.contains(&refusal.number)
             || error.is_not_accessible()
             || error.is_transient()
@@ -105,7 +105,7 @@ impl BackupError {
             "{}{remedy}",
             store::without_signatures(&refusal.to_string()).trim_end_matches('.')
         );
-        Self { cause, passes, number: Some(refusal.number), message }
+        Self { cause, is_transient, number: Some(refusal.number), message }
     }
 
     pub fn is(&self, numbers: &[i32]) -> bool {

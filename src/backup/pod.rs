@@ -300,7 +300,7 @@ impl BackupPod {
         loop {
             let began = Instant::now();
             match Box::pin(attempt()).await {
-                Err(trouble) if trouble.passes && waited < patience => {
+                Err(trouble) if trouble.is_transient && waited < patience => {
                     if reported != trouble.message {
                         self.say(format!("retrying: {}", trouble.message));
                         reported = trouble.message;

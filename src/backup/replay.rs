@@ -18,6 +18,7 @@ use crate::{
         },
     },
     sql::backup::{
+        apply::RestoreSession as _,
         printed::{PrintedBackup, PrintedDatabase},
         reports,
         restore::{self, RestoreStatement, Site},
@@ -161,7 +162,7 @@ impl<'a> Replay<'a> {
         // With the moment in their names, the files of an earlier restore that was renamed since
         // are not in the way.
         let stem = format!("{}-{}", plain(&self.name), self.plan.moment.as_second());
-        Destination { pod: self.pod, at, site, stem }
+        Destination { pod: self.pod, at, site, stem, progress: &drop }
     }
 
     /// The oldest version that restores the backups, and the thumbprints of their certificates.
@@ -304,8 +305,7 @@ impl<'a> Replay<'a> {
         progress: &(dyn Fn(f64) + Sync),
     ) -> Result<(), BackupError> {
         let stop = self.stop(step).await?;
-        self.destination(at, site)
-            .apply(RestoreStatement { stop, ..self.statement(step) }, progress)
-            .await
+        let to = Destination { progress, ..self.destination(at, site) };
+        to.apply(RestoreStatement { stop, ..self.statement(step) }).await
     }
 }

@@ -293,7 +293,7 @@ impl<'a> RestoreWork<'a> {
             match pod.execute(at, &set_owner(name, &pod.order.login)).await {
                 // It may be read-only. The instance names the login that restored it as its owner
                 // anyway.
-                Err(trouble) if !trouble.passes => {
+                Err(trouble) if !trouble.is_transient => {
                     pod.say(format!("setting the owner of {name}: {}", trouble.message))
                 }
                 answer => drop(answer?),
@@ -392,12 +392,14 @@ impl<'a> RestoreWork<'a> {
     ) -> Result<(), BackupError> {
         match ended {
             Err(trouble)
-                if (done > 0 || replay.goes_on) && !trouble.passes && trouble.cause.is_none() =>
+                if (done > 0 || replay.goes_on)
+                    && !trouble.is_transient
+                    && trouble.cause.is_none() =>
             {
                 apply::discard(self.pod, at, &replay.name, "SQL Server refused to resume it")
                     .await?;
                 // Log backups alone make no database. The next Job has another plan.
-                Err(BackupError { passes: !replay.goes_on, ..trouble })
+                Err(BackupError { is_transient: !replay.goes_on, ..trouble })
             }
             ended => ended,
         }

@@ -5,12 +5,14 @@ use crate::{
     api::AvailabilityGroup,
     decide::{
         self, Observation, Plan, Step,
+        backup::import::{end::last_backup, next::next, state::ImportObservation},
+        diagnose::list,
         observation::Behind,
         report,
         saved::{self, Saved},
         upgrade::{self, Action, UpgradeObservation},
     },
-    model::format::Format,
+    model::{backup_set::BackupSet, format::Format},
 };
 use serde_json::Value;
 use std::{fmt::Write, fs, io, path::Path, time::Duration};
@@ -55,6 +57,10 @@ pub fn explain(observation: &str, json: bool) -> Result<String, saved::Error> {
         Saved::Group(group) => in_words(group, &decide::decide(group)),
         Saved::Upgrade(upgrade) if json => serde_json::to_string_pretty(&upgrade::decide(upgrade))?,
         Saved::Upgrade(upgrade) => upgrade_in_words(upgrade, &upgrade::decide(upgrade)),
+        Saved::Import(import) if json => serde_json::to_string_pretty(&import_steps(import))?,
+        Saved::Import(import) => {
+            import_steps(import).iter().map(|line| wrapped("", line)).collect()
+        }
     };
     if format != Format::CURRENT && !json {
         let _ = writeln!(
@@ -125,6 +131,27 @@ fn upgrade_in_words(observation: &UpgradeObservation, plan: &upgrade::Plan) -> S
         waves.collect(),
         plan.recheck,
     )
+}
+
+/// What each copy gets next, and whether its database may be cut over.
+fn import_steps(import: &ImportObservation) -> Vec<String> {
+    let mut lines = Vec::new();
+    for name in &import.order.databases {
+        for (replica, copy) in import.copies(name) {
+            let what = match next(import, name, copy).sets {
+                Ok(sets) => list(sets.iter().map(BackupSet::title))
+                    .map_or_else(|| "nothing to restore".into(), |sets| format!("restore {sets}")),
+                Err(problem) => problem.message,
+            };
+            lines.push(format!("{name} on {replica}: {what}"));
+        }
+        lines.push(match last_backup(import, name) {
+            Ok(Some(last)) => format!("{name} may be cut over after {}", last.title()),
+            Ok(None) => format!("{name} waits for its last backup"),
+            Err(problem) => format!("{name} may not be cut over: {}", problem.message),
+        });
+    }
+    lines
 }
 
 fn upgrade_step_in_words(step: &Action) -> String {

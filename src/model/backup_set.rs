@@ -2,10 +2,11 @@
 
 use super::{Lsn, backup::BackupKind};
 use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// One row of RESTORE HEADERONLY, and the files that it was found in.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BackupSet {
     pub database: String,
     pub server: String,

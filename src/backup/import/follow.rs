@@ -1,18 +1,21 @@
 //! Keeps the copies on one instance as far as the backups reach. Each round reads from the instance
 //! where they stand, so a restart of either side loses nothing.
 
-use super::{
-    next::next,
-    report,
-    state::{Activity, CopyState, Import, RefusedSet},
-};
+use super::{report, state::Import};
 use crate::{
     backup::{
-        apply::{self, Destination, WAS_INTERRUPTED},
+        apply::{self, Destination},
         error::BackupError,
         keys,
     },
-    decide::backup::{receipt::plain, sets::RedoPoint},
+    decide::backup::{
+        import::{
+            next::{next, refusals},
+            state::{Activity, CopyState, RefusedSet},
+        },
+        receipt::plain,
+        sets::RedoPoint,
+    },
     model::{
         DatabaseName,
         backup::{BackupFault, BackupKind, BackupReport, SqlAddress, size_in_words},
@@ -21,6 +24,7 @@ use crate::{
     },
     sql::{
         backup::{
+            apply::{RestoreSession as _, WAS_INTERRUPTED},
             reports,
             restore::{self, RestoreStatement, Site},
         },
@@ -46,7 +50,7 @@ pub(super) async fn run(import: &Import<'_>, at: &SqlAddress) -> BackupError {
             }
             Err(error) => {
                 for name in &import.order.databases {
-                    import.state.lock().copy(name, at.replica()).activity = failed(error.clone());
+                    import.facts().copy(name, at.replica()).activity = failed(error.clone());
                 }
             }
         }
@@ -62,7 +66,7 @@ enum Round {
 }
 
 fn failed(error: BackupError) -> Activity {
-    match error.passes && error.cause.is_none() {
+    match error.is_transient && error.cause.is_none() {
         true => Activity::Unreachable(error.message),
         false => Activity::Failed(error.problem(BackupFault::RestoreFailed)),
     }
@@ -85,14 +89,18 @@ async fn round(import: &Import<'_>, at: &SqlAddress) -> Result<Round, BackupErro
                 other.state
             )));
         }
-        let mut state = import.state.lock();
+        let mut state = import.facts();
         state.copy(name, at.replica()).point = present.and_then(|it| {
             Some(RedoPoint { lsn: it.redo?, fork: it.fork.clone(), base: it.base.clone() })
         });
-        match next(&mut state, name, at.replica(), import.order.cutover) {
+        let copy = state.copy(name, at.replica()).clone();
+        let next = next(&state, name, &copy);
+        state.copy(name, at.replica()).stuck_since = next.stuck_since;
+        match next.sets {
             Ok(sets) if sets.is_empty() => state.copy(name, at.replica()).activity = Activity::Idle,
             Ok(sets) => {
-                let to = Destination { pod, at, site, stem: format!("{}-import", plain(name)) };
+                let stem = format!("{}-import", plain(name));
+                let to = Destination { pod, at, site, stem, progress: &drop };
                 work.push(Pending { import, to, name, sets });
             }
             Err(problem) => state.copy(name, at.replica()).activity = Activity::Failed(problem),
@@ -140,7 +148,7 @@ struct Pending<'a> {
 
 impl Pending<'_> {
     fn change(&self, change: impl FnOnce(&mut CopyState)) {
-        change(self.import.state.lock().copy(self.name, self.to.at.replica()));
+        change(self.import.facts().copy(self.name, self.to.at.replica()));
     }
 
     fn set(&self, activity: Activity) {
@@ -197,7 +205,8 @@ impl Pending<'_> {
                 pod.execute(at, &report::row(self.import, self.name)).await?;
             }
             pod.say(format!("restoring {} on {} from {}", self.name, at.replica(), set.title()));
-            if let Err(error) = self.to.apply(self.statement(set), &progress).await {
+            let to = Destination { progress: &progress, stem: self.to.stem.clone(), ..self.to };
+            if let Err(error) = to.apply(self.statement(set)).await {
                 if error.is(WAS_INTERRUPTED) && self.may_begin_again() {
                     apply::discard(pod, at, self.name, "SQL Server refused to resume it").await?;
                 }
@@ -216,17 +225,18 @@ impl Pending<'_> {
 
     /// Not if a damaged file has interrupted the restore: an intact one would continue it.
     fn may_begin_again(&self) -> bool {
-        let mut state = self.import.state.lock();
-        state.copy(self.name, self.to.at.replica()).refused.is_empty()
+        let mut state = self.import.facts();
+        let copy = state.copy(self.name, self.to.at.replica()).clone();
+        refusals(&state, self.name, &copy).is_empty()
             && state.backups(self.name).for_new_copy().is_ok()
     }
 
     fn note_refusal(&self, set: &BackupSet, error: &BackupError, took: Duration) {
-        if !error.passes {
+        if !error.is_transient {
             let refused = RefusedSet {
                 problem: error.clone().problem(BackupFault::RestoreFailed),
-                until: Instant::now() + AGAIN.max(took),
-                stored: self.import.state.lock().files.stored(set),
+                until: self.import.began.elapsed() + AGAIN.max(took),
+                stored: self.import.facts().files.stored(set),
             };
             self.change(|copy| drop(copy.refused.insert(set.id.clone(), refused)));
         }
@@ -234,7 +244,7 @@ impl Pending<'_> {
 }
 
 fn about(set: &BackupSet, mut error: BackupError) -> BackupError {
-    if !error.passes && error.cause.is_none() {
+    if !error.is_transient && error.cause.is_none() {
         error.message += match set.position {
             Some(_) => ". To fix: take a new full backup, and write each backup to its own file",
             None => ". To fix: upload an intact copy of the file, or take a new full backup",

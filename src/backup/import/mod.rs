@@ -2,16 +2,14 @@
 //! arrive, and ends when the operator can cut over (docs/design/import.md).
 
 mod earlier;
-mod files;
 mod follow;
-mod next;
 mod report;
 mod scan;
 mod state;
 
 use super::{apply, error::BackupError, pod::BackupPod};
 use crate::{
-    decide::backup::chain::second,
+    decide::backup::import::{end, state::ImportObservation},
     model::{
         backup::{ImportOrder, JobOutcome, JobResult},
         import::CutoverMode,
@@ -19,7 +17,7 @@ use crate::{
     sql::backup::url,
 };
 use futures::future::{join_all, select_all};
-use state::{Activity, Import};
+use state::Import;
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
@@ -35,6 +33,8 @@ pub(super) async fn run(pod: &BackupPod, order: &ImportOrder) -> Result<JobOutco
         pod,
         order,
         credential: url::import_credential(&pod.order.store),
+        began: Instant::now(),
+        observation: ImportObservation::new(order.clone()).into(),
         state: Default::default(),
         listed: Default::default(),
         read: Default::default(),
@@ -85,33 +85,7 @@ async fn completion(import: &Import<'_>) -> JobResult {
     }
 }
 
-/// The result if the import ended now, and whether another replica may still catch up.
 fn result(import: &Import<'_>) -> Option<(JobResult, bool)> {
-    let state = &*import.state.lock();
-    let order = import.order;
-    let mut done = JobResult {
-        moment: jiff::Timestamp::MAX,
-        copies: import.pod.order.instances.iter().map(|at| at.replica().into()).collect(),
-        tail_log: true,
-        ..JobResult::default()
-    };
-    let mut is_one_late = false;
-    for name in &order.databases {
-        let last = report::last_backup(state, name, order).ok()??;
-        let end = state.furthest(name)?;
-        let (complete, others): (Vec<_>, Vec<_>) = state.copies(name).partition(|(_, copy)| {
-            matches!(copy.activity, Activity::Idle)
-                && copy.point.as_ref().is_some_and(|it| it.lsn == end.lsn && it.fork == end.fork)
-        });
-        is_one_late |= others
-            .iter()
-            .any(|(_, it)| !matches!(it.activity, Activity::Unreachable(_) | Activity::Failed(_)));
-        done.copies.retain(|replica| complete.iter().any(|(it, _)| *it == replica));
-        done.moment = done.moment.min(second(last.finished));
-        done.tail_log &= state.backups(name).tail(end).is_some();
-        done.bytes += complete.iter().map(|(_, it)| it.bytes).max()?;
-        done.seconds += complete.iter().map(|(_, it)| it.took).max()?.as_secs();
-    }
-    let synchronous = order.synchronous.iter().filter(|it| done.copies.contains(&it.to_string()));
-    (synchronous.count() >= order.needed).then_some((done, is_one_late))
+    let replicas = import.pod.order.instances.iter().map(|at| at.replica().into());
+    end::result(&import.facts(), replicas.collect())
 }

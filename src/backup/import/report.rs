@@ -1,17 +1,21 @@
-//! What an import tells the operator about a database, and whether that database is complete.
+//! What an import tells the operator about a database.
 
-use super::{
-    earlier,
-    state::{Activity, Import, ImportState},
-};
+use super::state::Import;
 use crate::{
     backup::error::BackupError,
-    decide::backup::sets::defect,
+    decide::{
+        backup::{
+            import::{
+                end::last_backup,
+                state::{Activity, ImportObservation},
+            },
+            sets::defect,
+        },
+        saved,
+    },
     model::{
         DatabaseName,
-        backup::{
-            BackupFault, BackupKind, BackupReport, HEARTBEAT, ImportOrder, ImportReport, Problem,
-        },
+        backup::{BackupFault, BackupKind, BackupReport, HEARTBEAT, ImportReport, Problem},
         backup_set::BackupSet,
         import::{CutoverMode, ImportStatus},
     },
@@ -24,56 +28,17 @@ use tokio::time::{Instant, sleep};
 
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// The backup that a database ends with, if its most advanced copy may be cut over. The error says
-/// why not, although it has all that can be read.
-pub(super) fn last_backup<'a>(
-    state: &'a ImportState,
-    name: &DatabaseName,
-    order: &ImportOrder,
-) -> Result<Option<&'a BackupSet>, Problem> {
-    let cutover = order.cutover;
-    let Some(point) = state.furthest(name).filter(|_| state.knows_all(name)) else {
-        return Ok(None);
-    };
-    let backups = state.backups(name);
-    let Some(last) = backups.last_in(point).filter(|_| backups.is_source_of(point)) else {
-        return Ok(None);
-    };
-    let is_proven = backups.tail(point).is_some();
-    // A tail proves that no earlier file was needed. Without one, any file may be the last log.
-    let since = match cutover {
-        CutoverMode::Now if !is_proven => state.horizon(name),
-        _ => Some(state.files.stored(last)),
-    };
-    if let Some(why) = state.files.unreadable(name, since) {
-        return Err(waiting_for(why));
-    }
-    // The source was restored or re-created, and no tail will ever fit the copies.
-    let is_replaced =
-        backups.foreign.iter().any(|it| it.server == last.server && it.finished > last.finished);
-    if !is_proven
-        && (last.is_tail || is_replaced || cutover == CutoverMode::Now)
-        && let Some(problem) = backups.ambiguity()
-    {
-        return Err(problem);
-    }
-    let is_last = is_proven || cutover == CutoverMode::Now && backups.beyond(point).is_none();
-    Ok((is_last && earlier::allows(state, order, last)?).then_some(last))
-}
+/// An observation with more files would not fit into a line of the log.
+const MOST_SAVED: usize = 1_000;
 
-fn waiting_for(why: String) -> Problem {
-    let message =
-        format!("{why}. To fix: if it is not still uploading, upload it again or move it away");
-    Problem { cause: BackupFault::WaitingForFile, message }
-}
-
-fn folder(import: &Import<'_>, state: &ImportState, name: &DatabaseName) -> String {
+fn folder(import: &Import<'_>, state: &ImportObservation, name: &DatabaseName) -> String {
     url(&import.pod.order.store, state.files.folders.get(name).map_or("", String::as_str))
 }
 
-fn problem(import: &Import<'_>, state: &ImportState, name: &DatabaseName) -> Option<Problem> {
-    let lasts = |error: &&BackupError| error.cause.is_some() || !error.passes;
-    if let Some(error) = state.listing_error.iter().chain(&state.reading_error).find(lasts) {
+fn problem(import: &Import<'_>, state: &ImportObservation, name: &DatabaseName) -> Option<Problem> {
+    let lasts = |error: &&BackupError| error.cause.is_some() || !error.is_transient;
+    let errors = import.state.lock();
+    if let Some(error) = errors.listing_error.iter().chain(&errors.reading_error).find(lasts) {
         return Some(error.clone().problem(BackupFault::RestoreFailed));
     }
     let failed = state.copies(name).find_map(|(replica, copy)| match &copy.activity {
@@ -81,7 +46,12 @@ fn problem(import: &Import<'_>, state: &ImportState, name: &DatabaseName) -> Opt
         _ => None,
     });
     let Some((replica, Problem { cause, message })) = failed else {
-        return last_backup(state, name, import.order).err().or_else(|| earlier::unreadable(state));
+        let what = "reading spec.backup.store, which may have newer data";
+        let unread = errors
+            .own_store_error
+            .clone()
+            .map(|error| error.during(what).problem(BackupFault::RestoreFailed));
+        return last_backup(state, name).err().or(unread);
     };
     // What is missing may be in a file that cannot be read.
     let unreadable =
@@ -100,25 +70,25 @@ fn problem(import: &Import<'_>, state: &ImportState, name: &DatabaseName) -> Opt
 
 fn progress(
     import: &Import<'_>,
-    state: &ImportState,
+    state: &ImportObservation,
     name: &DatabaseName,
     last: Option<&BackupSet>,
 ) -> String {
     let folder = folder(import, state, name);
     let mut parts = Vec::from_iter(last.map(|it| format!("restored up to {}", it.title())));
     let unread = state.unread(name);
-    if state.listed_at.is_none() {
+    if import.state.lock().listed_at.is_none() {
         parts.push(format!("listing {folder}"));
     } else if unread > 0 {
         parts.push(format!("{unread} headers are left to read"));
-        parts.extend(state.reading_error.as_ref().map(|it| it.message.clone()));
+        parts.extend(import.state.lock().reading_error.as_ref().map(|it| it.message.clone()));
     }
     parts.extend(state.copies(name).filter_map(|(replica, copy)| match &copy.activity {
         Activity::RestoringData(progress) => Some(format!("{replica} has {progress}")),
         Activity::Unreachable(why) => Some(format!("waiting for {replica} ({why:.150})")),
         _ => None,
     }));
-    if matches!(last_backup(state, name, import.order), Ok(Some(_))) {
+    if matches!(last_backup(state, name), Ok(Some(_))) {
         parts.push(format!(
             "the cutover begins when {} synchronous replicas have all databases",
             import.order.needed
@@ -132,7 +102,7 @@ fn progress(
 /// The batch that writes the report. A report marks a copy as Quorate's, so none is written beside
 /// somebody else's database.
 pub(super) fn row(import: &Import<'_>, name: &DatabaseName) -> String {
-    let state = &*import.state.lock();
+    let state = &*import.facts();
     let backups = state.backups(name);
     let furthest = state.furthest(name);
     let last = furthest.and_then(|point| backups.last_in(point));
@@ -181,8 +151,10 @@ pub(super) async fn keep_writing(import: &Import<'_>) -> Infallible {
     let pod = import.pod;
     let mut written = String::new();
     let mut written_at = Instant::now();
+    let mut causes = Vec::new();
     loop {
         sleep(PAUSE).await;
+        log_observation(import, &mut causes);
         let batch = rows(import);
         if batch != written || written_at.elapsed() >= HEARTBEAT / 2 {
             join_all(pod.order.instances.iter().map(|at| pod.mention(at, &batch))).await;
@@ -190,4 +162,15 @@ pub(super) async fn keep_writing(import: &Import<'_>) -> Infallible {
             written_at = Instant::now();
         }
     }
+}
+
+/// Writes the observation for `quorate explain` when the causes of the problems have changed.
+fn log_observation(import: &Import<'_>, causes: &mut Vec<BackupFault>) {
+    let state = import.facts();
+    let problems = import.order.databases.iter().filter_map(|name| problem(import, &state, name));
+    let now: Vec<_> = problems.map(|problem| problem.cause).collect();
+    if now != *causes && !now.is_empty() && state.files.count() <= MOST_SAVED {
+        import.pod.say(format!("observation: {}", saved::write(&*state)));
+    }
+    *causes = now;
 }

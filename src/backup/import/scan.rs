@@ -2,12 +2,13 @@
 
 use super::state::Import;
 use crate::{
-    backup::{apply::NOT_ALIGNED, error::BackupError, folder::HEADER, pod::supported},
+    backup::{error::BackupError, folder::HEADER, pod::supported},
     decide::backup::receipt::StoredObject,
     model::backup::{BackupFault, BackupKind, SqlAddress},
     sql::{
         Answer,
         backup::{
+            apply::NOT_ALIGNED,
             header, restore,
             url::{LONGEST_URL, Media},
         },
@@ -49,7 +50,7 @@ async fn list_all(import: &Import<'_>) -> Result<(), BackupError> {
     let mut objects = Vec::new();
     for name in &import.order.databases {
         let own = format!("{name}/");
-        let is_elsewhere = import.state.lock().needs_whole_path(name);
+        let is_elsewhere = import.facts().needs_whole_path(name);
         let found =
             if is_elsewhere { vec![] } else { list(import, &own, None, usize::MAX).await? };
         folders.insert(name.clone(), if found.is_empty() { String::new() } else { own });
@@ -58,10 +59,10 @@ async fn list_all(import: &Import<'_>) -> Result<(), BackupError> {
     if folders.values().any(String::is_empty) {
         objects = list(import, "", None, usize::MAX).await?;
     }
-    let mut state = import.state.lock();
+    let mut state = import.facts();
     state.files.folders = folders;
     state.files.replace(objects);
-    state.listed_at = Some(began);
+    import.state.lock().listed_at = Some(began);
     Ok(())
 }
 
@@ -69,6 +70,7 @@ pub(super) async fn keep_listing(import: &Import<'_>) -> Infallible {
     loop {
         let began = Instant::now();
         let error = list_all(import).await.err();
+        import.facts().is_listed = error.is_none();
         import.state.lock().listing_error = error;
         import.listed.notify_one();
         import.restored.notify_one();
@@ -83,7 +85,7 @@ pub(super) async fn keep_looking_ahead(import: &Import<'_>) -> Infallible {
         sleep(PAUSE).await;
         for name in &import.order.databases {
             let last = || {
-                let state = import.state.lock();
+                let state = import.facts();
                 let point = state.furthest(name).filter(|_| state.files.count() > PAGE)?;
                 let backups = state.backups(name);
                 // Full backups often have a folder of their own.
@@ -96,7 +98,7 @@ pub(super) async fn keep_looking_ahead(import: &Import<'_>) -> Infallible {
             if let Some((folder, last)) = last()
                 && let Ok(found) = list(import, &folder, Some(&last), PAGE).await
             {
-                import.state.lock().files.add(found);
+                import.facts().files.add(found);
                 import.listed.notify_one();
             }
         }
@@ -105,10 +107,10 @@ pub(super) async fn keep_looking_ahead(import: &Import<'_>) -> Infallible {
 
 /// The newest files first, so that a long backlog delays no new log.
 fn due(import: &Import<'_>) -> Vec<(Timestamp, String)> {
-    let state = import.state.lock();
+    let state = import.facts();
     let names = import.order.databases.iter();
     let all: BTreeSet<_> =
-        names.flat_map(|it| state.files.to_read(it, state.horizon(it))).collect();
+        names.flat_map(|it| state.files.to_read(it, state.horizon(it), state.now)).collect();
     all.into_iter().rev().take(PAGE / 2).map(|(_, stored, name)| (stored, name.clone())).collect()
 }
 
@@ -166,7 +168,7 @@ async fn read(
         let sets = match header(import, at, &name).await {
             Ok(answer) => header::read(&answer, &name),
             Err(error)
-                if error.passes && *failures < TRIES
+                if error.is_transient && *failures < TRIES
                     || error.cause == Some(BackupFault::StoreNotTrusted) =>
             {
                 *failures += 1;
@@ -177,7 +179,7 @@ async fn read(
         *failures = 0;
         // A full backup may make the older files needless.
         let has_full = sets.iter().flatten().any(|it| it.kind == BackupKind::Full);
-        import.state.lock().files.set_header(&name, stored, sets);
+        import.facts().files.set_header(&name, stored, sets, import.began.elapsed());
         if began.elapsed() > PAUSE || has_full {
             break;
         }

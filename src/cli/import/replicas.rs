@@ -88,9 +88,11 @@ impl DataReplicas {
     }
 
     pub async fn run(&self, replica: &ReplicaName, batch: &str) -> Result<Answer, String> {
-        let answer =
-            Box::pin(self.servers.run(&self.target(replica, "short"), batch, PATIENCE)).await;
-        answer.map_err(|error| explained(replica.as_str(), &error))
+        self.send(replica, batch).await.map_err(|error| explained(replica.as_str(), &error))
+    }
+
+    pub async fn send(&self, replica: &ReplicaName, batch: &str) -> Result<Answer, Error> {
+        Box::pin(self.servers.run(&self.target(replica, "short"), batch, PATIENCE)).await
     }
 
     /// Runs a batch on the primary for as long as that answers and keeps its role. With `what`, it

@@ -12,9 +12,11 @@ use crate::{
     decide::backup::upload::{UNFINISHED, choose},
     model::{DatabaseName, backup_set::BackupSet},
     sql::{
+        Error,
         backup::{
+            apply::RestoreSession,
             header,
-            restore::{RestoreStatement, read_files},
+            restore::{DatabaseFile, RestoreStatement, read_files},
             upload::read_log_bytes,
             url::Media,
         },
@@ -25,9 +27,6 @@ use crate::{
     },
 };
 use tokio::time::{sleep, timeout};
-
-/// The server option for contained databases is off.
-const NOT_CONTAINED: i32 = 12_824;
 
 pub(super) struct FileRestore<'a> {
     pub session: &'a KubeSession,
@@ -84,12 +83,13 @@ impl FileRestore<'_> {
         let found = replicas.destinations(&self.files.stem).await?;
         let name = wanted.into.as_ref().or(sets.first().map(|set| &set.database));
         let name = checks::free_name(object, &found, name.map_or("", String::as_str))?;
-        let mut batches = Vec::new();
+        let mut checked = Vec::new();
         for set in &sets {
-            batches.push(self.checked(set, &unfinished, &uploaded, &found).await?);
+            checked.push(self.checked(set, &unfinished, &uploaded, &found).await?);
         }
-        for (set, batch) in sets.iter().zip(batches) {
-            self.apply(set, &batch).await?;
+        for (set, (statement, files)) in sets.iter().zip(checked) {
+            let session = CheckedBackup { replicas, set, files };
+            session.apply(statement).await.map_err(|error| explained(&set.title(), &error))?;
         }
         // If this connection was lost, the files went with it.
         let _ = uploaded.remove().await;
@@ -126,14 +126,14 @@ impl FileRestore<'_> {
         choose(stripes, self.wanted.database.as_deref())
     }
 
-    /// The batch that restores a backup, if every replica can take it.
-    async fn checked(
+    /// The statement that restores a backup, and its files, if every replica can take it.
+    async fn checked<'a>(
         &self,
         set: &BackupSet,
-        database: &DatabaseName,
+        database: &'a DatabaseName,
         uploaded: &Uploaded,
         found: &ImportSites,
-    ) -> Result<String, String> {
+    ) -> Result<(RestoreStatement<'a>, Vec<DatabaseFile>), String> {
         checks::version(found, set)?;
         let paths = set.files.values().filter_map(|file| uploaded.paths.get(file).cloned());
         let mut statement =
@@ -145,19 +145,41 @@ impl FileRestore<'_> {
             found.get(&self.replicas.primary).ok_or("the spec no longer has the primary")?;
         let files = read_files(&answer, &primary.site, &self.files.stem)?;
         checks::files(found, &files, read_log_bytes(&answer, &files)?)?;
-        Ok(statement.unguarded(&files, false))
+        Ok((statement, files))
+    }
+}
+
+struct CheckedBackup<'a> {
+    replicas: &'a DataReplicas,
+    set: &'a BackupSet,
+    files: Vec<DatabaseFile>,
+}
+
+impl RestoreSession for CheckedBackup<'_> {
+    type Error = Error;
+
+    fn number(error: &Error) -> Option<i32> {
+        error.number()
     }
 
-    async fn apply(&self, set: &BackupSet, batch: &str) -> Result<(), String> {
-        let what = format!("restoring {}", in_words(set));
-        let mut answer = self.replicas.long(Some(&what), batch).await;
-        if answer.as_ref().is_err_and(|error| error.number() == Some(NOT_CONTAINED)) {
-            print_progress("turning on contained database authentication, which it needs");
-            for replica in self.replicas.names() {
-                self.replicas.run(replica, ALLOW_CONTAINED).await?;
-            }
-            answer = self.replicas.long(Some(&what), batch).await;
+    async fn files(&self, _: &mut RestoreStatement<'_>) -> Result<Vec<DatabaseFile>, Error> {
+        Ok(self.files.clone())
+    }
+
+    async fn restore(
+        &self,
+        backup: &RestoreStatement<'_>,
+        files: &[DatabaseFile],
+    ) -> Result<(), Error> {
+        let what = format!("restoring {}", in_words(self.set));
+        self.replicas.long(Some(&what), &backup.unguarded(files, false)).await.map(drop)
+    }
+
+    async fn allow_contained(&self) -> Result<(), Error> {
+        print_progress("turning on contained database authentication, which it needs");
+        for replica in self.replicas.names() {
+            self.replicas.send(replica, ALLOW_CONTAINED).await?;
         }
-        answer.map(drop).map_err(|error| explained(&set.title(), &error))
+        Ok(())
     }
 }

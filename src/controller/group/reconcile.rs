@@ -23,9 +23,9 @@ async fn reconcile(
     let observed = Box::pin(observe(shared, key, state)).await?;
     let plan = decide(&observed.observation);
     schedule::leave_idle_for(&plan, state)?;
-    let executed = execute(shared, observed, plan, wakeup, state).await;
+    let executed = Box::pin(execute(shared, observed, plan, wakeup, state)).await;
     report(shared, &executed, state).await;
-    Ok(schedule::after(shared, executed, wakeup, state).await)
+    Ok(Box::pin(schedule::after(shared, executed, wakeup, state)).await)
 }
 
 /// Reconciles the group until it is deleted.

@@ -7,10 +7,11 @@ use crate::model::{
     backup::{BackupFault, BackupKind, Problem},
     backup_set::BackupSet,
 };
+use serde::{Deserialize, Serialize};
 use std::{cmp::Reverse, collections::BTreeSet};
 
 /// Where a RESTORING copy stands.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RedoPoint {
     pub lsn: Lsn,
     pub fork: String,

@@ -4,6 +4,7 @@ mod format_1;
 
 use super::{
     Observation,
+    backup::import::state::ImportObservation,
     observation::{Probe, Work},
     upgrade::UpgradeObservation,
 };
@@ -16,6 +17,7 @@ use serde_json::{Map, Value};
 pub enum Saved {
     Group(Observation),
     Upgrade(UpgradeObservation),
+    Import(ImportObservation),
 }
 
 /// Why a text cannot be read, in words that follow its name.
@@ -36,7 +38,7 @@ impl From<serde_json::Error> for Error {
     }
 }
 
-/// The observation of a group or an upgrade as JSON.
+/// The observation of a group, an upgrade or an import as JSON.
 pub fn write(observation: &impl Serialize) -> String {
     format::versioned(observation).to_string()
 }
@@ -46,9 +48,12 @@ pub fn read(json: &str) -> Result<(Saved, Format), Error> {
     let fields: Map<String, Value> = serde_json::from_str(json)?;
     let format = format_of(&fields)?;
     format.check().map_err(|_| Error::Newer(format))?;
-    // Only upgrades have this field. Parsing the text again gives errors a line and a column.
+    // Only upgrades and imports have these fields. Parsing the text again gives errors a line and a column.
     if fields.contains_key("production") {
         return Ok((Saved::Upgrade(serde_json::from_str(json)?), format));
+    }
+    if fields.contains_key("files") {
+        return Ok((Saved::Import(serde_json::from_str(json)?), format));
     }
     let mut group = match format {
         Format::FIRST => serde_json::from_str(&format_1::convert(fields.into()).to_string())?,

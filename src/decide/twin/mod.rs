@@ -35,7 +35,7 @@ use super::{
 use crate::{
     decide,
     model::{
-        Fence, FenceState, LoginName, Role, backup,
+        Fence, Role, backup,
         twin::{LOGIN, TwinRecord, TwinState},
     },
 };

@@ -152,9 +152,10 @@ pub fn synchronize(view: &UpgradeView<'_>, window: ReadOnlyWindow) -> Plan {
         return view
             .wait(Reason::Synchronizing, format!("databases still behind on the stage: {behind}"));
     }
-    if let Some(waits) =
-        twins::lacks(view, Mark::Barrier).or_else(|| stage_fence::lacks(view, StageState::Closed))
-    {
+    if let Some(waits) = twins::lacks(view, Mark::Barrier) {
+        return view.wait(Reason::Synchronizing, waits);
+    }
+    if let Some(waits) = stage_fence::lacks(view, StageState::Closed) {
         return view.wait(Reason::Synchronizing, waits);
     }
     let last = |name: &DatabaseName| Some((name.clone(), on_production.last_commit(name)?));

@@ -350,8 +350,8 @@ fn late(view: &UpgradeView<'_>) -> Option<String> {
             "the stage has left the upgrade; delete this RollingUpgrade and reapply it".into(),
         );
     }
-    if let Some(what) = behind(view).or_else(|| twins::late(view)).or_else(|| logins::differ(view))
-    {
+    let lag = behind(view).map(|lag| lag.to_string());
+    if let Some(what) = lag.or_else(|| twins::late(view)).or_else(|| logins::differ(view)) {
         return Some(what);
     }
     let (primary, own) = view.production.primary()?;

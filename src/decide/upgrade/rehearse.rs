@@ -16,7 +16,7 @@ use super::{
 use crate::{
     decide::{
         distributed::RESTORING,
-        proof::{Proof, Successor, superseded},
+        proof::{KeptCopy, Proof, Successor, superseded},
     },
     model::{
         DatabaseName, ReplicaName,
@@ -88,7 +88,7 @@ fn begin(view: &UpgradeView<'_>) -> Plan {
         return waits(format!("AvailabilityGroup {} is not ready: {}", stage.name, stage.message));
     }
     if let Some(why) = prepare::behind(view) {
-        return waits(why);
+        return waits(why.to_string());
     }
     let Some((lent, _)) = stage.answering().filter(|(_, facts)| !facts.leads()).last() else {
         return waits("no stage secondary is reachable".into());
@@ -130,7 +130,7 @@ impl RehearsalRun<'_> {
         Plan::write(Record { rehearsal, ..self.view.record.clone() }, Reason::Rehearsing, message)
     }
 
-    fn wait(&self, message: impl Into<String>) -> Plan {
+    fn wait(&self, message: impl ToString) -> Plan {
         self.view.wait(Reason::Rehearsing, message)
     }
 
@@ -315,7 +315,7 @@ impl RehearsalRun<'_> {
         }
         let behind = prepare::behind(view);
         if release.is_some() || behind.is_some() {
-            let what = behind.unwrap_or_else(|| format!("reattaching {lent}"));
+            let what = behind.map_or_else(|| format!("reattaching {lent}"), |lag| lag.to_string());
             return with_outcome(
                 self.wait(format!("resynchronizing the stage: {what}")).wave(release),
             );
@@ -365,7 +365,7 @@ fn drops(
     lent: &ReplicaName,
     databases: &BTreeSet<DatabaseName>,
     all: bool,
-    judge: impl Fn(&LinkProbe, &DatabaseName) -> Result<Proof, String>,
+    judge: impl Fn(&LinkProbe, &DatabaseName) -> Result<Proof, KeptCopy>,
 ) -> Vec<Action> {
     let Some(facts) = stage.facts.get(lent) else { return Vec::new() };
     let is_out = |name: &&DatabaseName| {

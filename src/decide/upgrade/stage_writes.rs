@@ -33,7 +33,7 @@ fn written(view: &UpgradeView<'_>) -> Result<Option<String>, String> {
         return Ok(access.written.clone());
     }
     if let Some(why) = stage_fence::lacks(view, StageState::ReadOnly) {
-        return Err(why);
+        return Err(why.to_string());
     }
     let facts = view.stage.primary_facts().ok_or("its primary is unreachable")?;
     let mut found = Vec::new();

@@ -5,7 +5,7 @@ use super::{
     stage_writes, view::UpgradeView,
 };
 use crate::{
-    decide::proof::{Proof, Successor, superseded},
+    decide::proof::{KeptCopy, Proof, Successor, superseded},
     model::{DatabaseName, position::find},
 };
 
@@ -15,7 +15,7 @@ pub fn proof(
     record: &Record,
     copy: &LinkProbe,
     database: &DatabaseName,
-) -> Result<Proof, String> {
+) -> Result<Proof, KeptCopy> {
     let successor = successor(observation, record, database);
     let mut proof = superseded(copy.position(database), &observation.production.group, successor)?;
     if record.has_opened_stage() && record.discards(&observation.desired) {

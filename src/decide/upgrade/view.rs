@@ -83,15 +83,15 @@ impl<'a> UpgradeView<'a> {
     }
 
     /// Stays in the same step.
-    pub fn wait(&self, reason: Reason, message: impl Into<String>) -> Plan {
-        let plan = Plan::new(reason, message);
+    pub fn wait(&self, reason: Reason, message: impl ToString) -> Plan {
+        let plan = Plan::new(reason, message.to_string());
         let is_urgent =
             self.record.step.is_read_only() || self.record.step == UpgradeStep::RollingBack;
         if is_urgent { plan.recheck(quick_pause(self.observation)) } else { plan }
     }
 
     /// Waits for an instance, or for Kubernetes, to respond.
-    pub fn unreachable(&self, message: impl Into<String>) -> Plan {
+    pub fn unreachable(&self, message: impl ToString) -> Plan {
         self.wait(Reason::Unreachable, message)
     }
 

@@ -5,6 +5,7 @@
 //! backup. None catches errors: CATCH sees of a BACKUP or RESTORE only that it failed
 //! (3013), and not why.
 
+pub(crate) mod apply;
 pub(super) mod cells;
 pub mod header;
 pub mod printed;

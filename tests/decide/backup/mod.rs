@@ -2,6 +2,7 @@
 
 mod chain;
 mod due;
+mod import;
 mod lines;
 mod receipts;
 mod retire;

@@ -8,7 +8,7 @@ use quorate_policy::{
 /// Reads "F1-2 L1-3 T3-4": full, differential, log or tail, with their LSNs, in the order of time.
 /// After a slash: `half` of its stripes, `damaged`, of an `other` server's database, of an
 /// `earlier` one, or its recovery forks. Differential backups are based on the first of all.
-fn sets(text: &str) -> Vec<BackupSet> {
+pub fn sets(text: &str) -> Vec<BackupSet> {
     let set = |(word, index): (&str, i64)| {
         let (name, flaw) = word.split_once('/').unwrap_or((word, ""));
         let (first, last) = name[1..].split_once('-').unwrap();

@@ -45,6 +45,7 @@ fn each_is_explained_with_the_reason_that_its_release_gave_and_can_be_saved_agai
             let again = match &read {
                 Saved::Group(group) => saved::write(group),
                 Saved::Upgrade(upgrade) => saved::write(upgrade),
+                Saved::Import(import) => saved::write(import),
             };
             assert_eq!(saved::read(&again).unwrap(), (read, Format::CURRENT), "{path}");
         }

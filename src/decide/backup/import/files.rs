@@ -5,8 +5,8 @@ use crate::{
     model::{DatabaseName, backup_set::BackupSet, name::is_same},
 };
 use jiff::{SignedDuration, Timestamp};
+use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, time::Duration};
-use tokio::time::Instant;
 
 /// A file that was stored before a full backup began cannot follow it. This allows for the length
 /// of that backup, and for the time zone, which a header does not name.
@@ -18,13 +18,16 @@ const READ_AGAIN: Duration = Duration::from_secs(60);
 const NOTES: [&str; 11] =
     ["txt", "md", "json", "xml", "csv", "sql", "md5", "sha256", "keep", "ini", "ds_store"];
 
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 enum Content {
     Unread,
     /// The ids of its backups of the wanted databases, and the name of another database in it.
     Read(Vec<String>, Option<String>),
-    Unreadable(String, Instant),
+    /// Why, and when that was found.
+    Unreadable(String, Duration),
 }
 
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct ListedFile {
     bytes: u64,
     stored: Timestamp,
@@ -33,8 +36,8 @@ struct ListedFile {
     listing: u64,
 }
 
-#[derive(Default)]
-pub(super) struct SourceFiles {
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct SourceFiles {
     /// For each database: "" or "name/".
     pub folders: BTreeMap<DatabaseName, String>,
     files: BTreeMap<String, ListedFile>,
@@ -43,6 +46,13 @@ pub(super) struct SourceFiles {
     duplicates: BTreeMap<String, Vec<String>>,
     /// How many whole listings have ended.
     pub listings: u64,
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("{name} cannot be read ({why})")]
+pub struct UnreadableFile<'a> {
+    name: &'a str,
+    why: &'a str,
 }
 
 impl SourceFiles {
@@ -106,11 +116,12 @@ impl SourceFiles {
         name: &str,
         stored: Timestamp,
         header: Result<Vec<BackupSet>, String>,
+        now: Duration,
     ) {
         let Some(file) = self.files.get_mut(name).filter(|it| it.stored == stored) else { return };
         let sets = match header {
             Ok(sets) => sets,
-            Err(why) => return file.content = Content::Unreadable(why, Instant::now()),
+            Err(why) => return file.content = Content::Unreadable(why, now),
         };
         let is_wanted =
             |set: &BackupSet| self.folders.keys().any(|it| is_same(it.as_str(), &set.database));
@@ -168,29 +179,34 @@ impl SourceFiles {
         &self,
         database: &DatabaseName,
         since: Option<Timestamp>,
+        now: Duration,
     ) -> impl Iterator<Item = (bool, Timestamp, &String)> {
-        self.of(database, since).filter_map(|(name, file)| match &file.content {
+        self.of(database, since).filter_map(move |(name, file)| match &file.content {
             Content::Unread => Some((true, file.stored, name)),
-            Content::Unreadable(_, at) if at.elapsed() >= READ_AGAIN && !is_note(name) => {
+            Content::Unreadable(_, at) if now >= *at + READ_AGAIN && !is_note(name) => {
                 Some((false, file.stored, name))
             }
             _ => None,
         })
     }
 
-    /// A sentence about the newest file that may be a backup and cannot be read.
-    pub fn unreadable(&self, database: &DatabaseName, since: Option<Timestamp>) -> Option<String> {
+    /// The newest file that may be a backup and cannot be read.
+    pub fn unreadable(
+        &self,
+        database: &DatabaseName,
+        since: Option<Timestamp>,
+    ) -> Option<UnreadableFile<'_>> {
         let all = self.of(database, since).filter_map(|(name, file)| match &file.content {
             Content::Unreadable(why, _) if !is_note(name) => Some((file.stored, name, why)),
             _ => None,
         });
-        all.max().map(|(_, name, why)| format!("{name} cannot be read ({why})"))
+        all.max().map(|(_, name, why)| UnreadableFile { name, why })
     }
 
     /// Files without a backup of a wanted database, each with the reason.
     pub fn unused(&self, database: &DatabaseName) -> impl Iterator<Item = String> {
         self.of(database, None).filter_map(|(name, file)| match &file.content {
-            Content::Unreadable(why, _) => Some(format!("{name} cannot be read ({why})")),
+            Content::Unreadable(why, _) => Some(UnreadableFile { name, why }.to_string()),
             Content::Read(ids, Some(other)) if ids.is_empty() => {
                 Some(format!("{name} is of database {other}"))
             }

@@ -1,4 +1,10 @@
 //! `spec.importFrom` until its cutover: the order for the Job, and what the Job's reports mean.
+//! The other files have the rules that the Job follows.
+
+pub mod end;
+pub mod files;
+pub mod next;
+pub mod state;
 
 use super::{jobs, reason::Reason};
 use crate::{
