@@ -8,7 +8,10 @@ use crate::{
     },
 };
 use serde_json::json;
-use std::{sync::atomic::Ordering, time::Duration};
+use std::{
+    sync::{Arc, Mutex, atomic::Ordering},
+    time::Duration,
+};
 
 #[tokio::test(start_paused = true)]
 async fn one_manifest_becomes_a_group_that_is_ready_and_then_at_rest() {
@@ -177,4 +180,33 @@ async fn a_secret_with_the_name_of_the_earlier_passwords_holds_up_no_other() {
     let is_named = |it: &Stage| it.message("Ready").contains("orders-operator-history");
     stage.until("it is named", seconds(120), is_named).await;
     assert!(stage.plane.api.find("secrets", "shop", "orders-tls-history").is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_leader_reads_little_of_a_group_unless_its_objects_were_edited_meanwhile() {
+    let stage = Stage::ready(Setup::new(8_701)).await;
+    stage.rests().await;
+    stage.stop("operator").await;
+    stage.start("operator");
+    let reads = Arc::new(Mutex::new(Vec::new()));
+    let noted = reads.clone();
+    stage.link("operator").expect(u32::MAX, Act::Answer(500), move |request| {
+        if request.verb == Verb::Get && request.namespace == "shop" {
+            noted.lock().unwrap().push(format!("{} {}", request.plural, request.name));
+        }
+        false
+    });
+    stage.pass(seconds(25)).await;
+    let reads = reads.lock().unwrap().clone();
+    assert!((1..=10).contains(&reads.len()), "{reads:#?}");
+
+    for plural in ["services", "poddisruptionbudgets"] {
+        stage.stop("operator").await;
+        let name = stage.names_of(plural, "orders").pop().unwrap();
+        stage.plane.api.remove("person", plural, "shop", &name, None);
+        stage.start("operator");
+        let is_back = |it: &Stage| it.plane.api.find(plural, "shop", &name).is_some();
+        stage.until("it is back", seconds(5), is_back).await;
+        stage.pass(seconds(5)).await;
+    }
 }

@@ -81,6 +81,8 @@ pub struct Read {
     pub certificate: Option<String>,
     /// The names and versions of the Secrets that the spec names.
     pub named: Vec<(String, String)>,
+    /// The history of passwords and certificates was just read, and needs no change.
+    pub is_history_stored: bool,
 }
 
 impl Read {
@@ -203,7 +205,7 @@ pub async fn read(kube: &Kube, group: &Group, known: Option<&Access>, wall: Time
             (known.and_then(|known| known.sa.clone()), "none".into())
         }
     };
-    let trust = read.trust(kube, group, earlier, wall).await;
+    let trust = read.trust(kube, group, earlier.clone(), wall).await;
     let mut version = format!("sa {}; operator {ours_at}", with_key(&sa_at, sa_key));
     let mut logins = BTreeMap::new();
     let resource_version =
@@ -227,6 +229,8 @@ pub async fn read(kube: &Kube, group: &Group, known: Option<&Access>, wall: Time
         (trust.present(), password(&ours, "look"), password(&ours, "act"))
     {
         let own = OwnPasswords { look, act, admin: password(&ours, "admin") };
+        read.is_history_stored =
+            known.is_none() && trust == earlier && known_passwords.first() == Some(&own);
         read.access = Some(Access {
             authorities,
             trust,
@@ -256,15 +260,19 @@ async fn remembered(kube: &Kube, group: &Group) -> Result<Trust, Error> {
             trust.forget(|held| resources::is_copied_authority(group, &held.authorities));
             Ok(trust)
         }
-        // The Secret belongs to another owner. [`publish`] reports that.
+        // The Secret belongs to another owner. [`store_trust`] reports that.
         Err(Error::NameTaken(_)) => Ok(Trust::default()),
         // The Secret may exist. An operator that went on without it would overwrite it.
         Err(error) => Err(error),
     }
 }
 
-/// Publishes for clients which authorities signed the certificates that the pods serve. Also stores
-/// the last certificates for other operators.
+/// Stores the certificates for other operators.
+pub async fn store_trust(kube: &Kube, group: &Group, trust: &Trust) -> Result<(), Error> {
+    kube.apply(&resources::tls_history(group, &serde_json::to_string(trust)?)).await
+}
+
+/// Publishes for clients which authorities signed the certificates that the pods serve.
 pub async fn publish(
     kube: &Kube,
     group: &Group,
@@ -272,8 +280,7 @@ pub async fn publish(
     pods: &WatchedPods,
 ) -> Result<(), Error> {
     let trust = &access.trust;
-    let history = serde_json::to_string(trust).unwrap_or_default();
-    kube.apply(&resources::tls_history(group, &history)).await?;
+
     if group.pods.tls_secret.is_none() {
         kube.apply(&resources::published_authority(group, &trust.authorities(pods))).await?;
     }

@@ -50,6 +50,10 @@ pub struct Credentials {
     error: Option<String>,
     /// Why a pod could not start with them.
     unusable: Option<String>,
+    /// One that Quorate generates itself is missing.
+    pub lacks_own_secret: bool,
+    /// Whether an earlier process has stored the history of passwords and certificates as it is now.
+    is_history_stored: bool,
     /// The Secrets that the spec named for pods at that time.
     checked: ((String, String), Option<String>),
     /// The version of a good TLS Secret, and when it was first read, in seconds since 1970.
@@ -88,12 +92,14 @@ impl Credentials {
             self.read = Some((Instant::now(), group.generation));
             return false;
         }
-        let Read { access, wrong, unusable, gone, certificate, named } =
+        let Read { access, wrong, unusable, gone, certificate, named, is_history_stored } =
             access::read(&shared.kube, group, self.access.as_deref(), shared.wall()).await;
         self.read = Some((Instant::now(), group.generation));
         self.read_all = Some(Instant::now());
         self.turn = Some(shared.routine_reads.next_turn(self.turn));
         self.named = named;
+        self.lacks_own_secret = gone;
+        self.is_history_stored = is_history_stored;
         self.unusable = unusable;
         self.checked = (group.pods.admin_secret.clone(), group.pods.tls_secret.clone());
         if self.certificate.as_ref().map(|(version, _)| version) != certificate.as_ref() {
@@ -200,8 +206,12 @@ impl Credentials {
             self.access.as_ref().filter(|_| !group.paused && self.published != authorities)
         {
             self.published = authorities;
-            let error = passwords::store(kube, group, access.all_own()).await.err();
-            failures.work("storing its passwords", error.map(|error| error.to_string()));
+            if !self.is_history_stored {
+                let of_passwords = passwords::store(kube, group, access.all_own()).await;
+                let of_trust = access::store_trust(kube, group, &access.trust).await;
+                let error = of_passwords.and(of_trust).err().map(|error| error.to_string());
+                failures.work("storing its earlier passwords and certificates", error);
+            }
             let error = access::publish(kube, group, access, &snapshot.pods).await.err();
             failures.work("publishing its CA bundle", error.map(|error| error.to_string()));
         }

@@ -174,6 +174,11 @@ impl Actor<'_> {
             failures.applied(None);
             return None;
         }
+        let status = self.writes.object.status.as_ref();
+        let stored = status
+            .and_then(|it| it.objects_checksum.as_ref())
+            .filter(|_| !credentials.lacks_own_secret);
+        applied.take_over(self.shared, self.observation, stored, spec.group());
         if has_drifted || applied.is_due(self.observation) {
             // Pods that are created may have to get the settings that all of them had last.
             if !update.has_recalled() {

@@ -32,9 +32,29 @@ pub struct Applied {
     refusal: Option<Plan>,
     /// A sentence about a claim that does not have its size yet.
     growing: Option<String>,
+    /// [`objects::checksum`] before the last attempt, if that has left nothing to do.
+    pub checksum: Option<String>,
 }
 
 impl Applied {
+    /// A process that has applied nothing yet takes over from the last one, if the status shows that
+    /// nothing has changed since. That saves some 25 reads.
+    pub fn take_over(
+        &mut self,
+        shared: &Shared,
+        observation: &Observation,
+        stored: Option<&String>,
+        spec: Option<&Arc<Group>>,
+    ) {
+        let is_new = self.fingerprint.is_none() && self.group.is_none();
+
+        if is_new && stored.is_some() && objects::checksum(shared, observation).as_ref() == stored {
+            self.fingerprint = Some(objects::fingerprint(observation));
+            self.group = spec.cloned();
+            self.checksum = stored.cloned();
+        }
+    }
+
     /// A changed spec is applied at once. What was refused is repeated after pauses that grow.
     pub fn is_due(&self, observation: &Observation) -> bool {
         // A webhook may take seconds to refuse an object once more, and clients wait for each pass
@@ -78,6 +98,7 @@ impl Applied {
     ) -> Option<String> {
         let wanted = Some(objects::fingerprint(observation));
         let tried = self.tries.filter(|_| self.fingerprint == wanted);
+        let checksum = objects::checksum(shared, observation);
         let mut undone = Vec::new();
         let outcome = objects::apply(
             &shared.kube,
@@ -100,6 +121,7 @@ impl Applied {
         self.tries = (refused.is_some() || growing.is_some())
             .then(|| tried.map_or_else(Tries::first, Tries::again));
         self.growing.clone_from(&growing);
+        self.checksum = checksum.filter(|_| self.tries.is_none());
         let error =
             refused.or(growing.filter(|_| self.tries.is_some_and(|tries| tries.lasting() > GROWS)));
         if error.is_none() {

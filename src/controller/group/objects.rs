@@ -5,13 +5,14 @@ use crate::{
     controller::{
         connect::tls::{CA, KEY},
         runtime::keys::{Keys, Random},
+        shared::Shared,
     },
     decide::{Observation, backup::recoverable::paused, desired},
     k8s::{Data, Error, Kube, manager, text},
     model::{Group, ReplicaName, name::hash},
     resources::{self, Authority},
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::{collections::BTreeSet, time::Duration};
 
 /// Volumes that do not have their size yet, in sentences: what prevents one from growing,
@@ -212,4 +213,22 @@ pub fn fingerprint(observation: &Observation) -> String {
         "{}/{}/{members}/{former}/{backups:?}/{authorities}/{annotations}",
         group.uid, group.generation
     )
+}
+
+/// The same in every process that would apply the same objects, as long as nobody has edited them.
+/// `None`: the watches cannot tell.
+pub fn checksum(shared: &Shared, observation: &Observation) -> Option<String> {
+    let group = &*desired::for_objects(observation);
+    let live = shared.stores.versions_of(&(group.namespace.clone(), group.name.to_string()))?;
+    // Another version of Quorate may make other objects of the same spec.
+    let wanted = json!([
+        env!("CARGO_PKG_VERSION"),
+        fingerprint(observation),
+        resources::services(group),
+        resources::disruption_budget(group),
+        resources::network_policy(group, &shared.namespace),
+        rollout::stateful_sets(observation, group),
+        group.backups.backup.as_ref().map(|it| resources::backup::deployment(group, it, true)),
+    ]);
+    Some(hash(&format!("{wanted}{live}")))
 }

@@ -38,7 +38,7 @@ pub async fn report(shared: &Shared, executed: &Executed, state: &mut State) {
     let before = state.last_status.get().or(writes.object.status.as_ref());
     let last = changed_primary(shared, observation, routed.as_ref(), &writes.object, before);
     let changed = last.as_ref().map(|last| last.kind.clone());
-    let status = status::status(
+    let mut status = status::status(
         &writes.object,
         observation,
         &report,
@@ -47,6 +47,7 @@ pub async fn report(shared: &Shared, executed: &Executed, state: &mut State) {
         before,
         shared.wall(),
     );
+    status.objects_checksum.clone_from(&state.applied.checksum);
     let samples = metrics::samples(&status, observation, shared.wall());
     shared.health.metrics.group(
         &observation.group.namespace,

@@ -21,7 +21,11 @@ use crate::{
 use cache::{Cache, WatchedChange, Writer};
 use claim::WatchedClaim;
 use errors::{Unwatched, api};
-use futures::{StreamExt, future::BoxFuture, stream::BoxStream};
+use futures::{
+    StreamExt,
+    future::{BoxFuture, join3},
+    stream::BoxStream,
+};
 
 use k8s_openapi::api::{
     apps::v1::{Deployment, StatefulSet},
@@ -67,8 +71,8 @@ const LIST_SOONEST: Duration = Duration::from_secs(5);
 /// It doubles up to this time.
 const LIST_LATEST: Duration = Duration::from_secs(40);
 
-/// How long the start waits for the lists of nodes and claims.
-const NODES: Duration = Duration::from_secs(2);
+/// How long the start waits for the lists without which a failover works.
+const OTHER_LISTS: Duration = Duration::from_secs(2);
 
 /// The objects that the watches have observed.
 pub struct Stores {
@@ -82,6 +86,8 @@ pub struct Stores {
     pub services: Cache<WatchedService>,
     /// Volume claims of groups.
     pub claims: Cache<WatchedClaim>,
+    /// Their StatefulSets, disruption budgets, NetworkPolicies and Deployments.
+    owned: [Cache<Owned>; 4],
     pub failovers: Cache<DeserializeGuard<Failover>>,
     pub backups: Cache<DeserializeGuard<Backup>>,
     pub nodes: Cache<Node>,
@@ -119,14 +125,13 @@ pub fn start(
         WatchedClaim::new,
         on_claim(wakeups),
     );
-    watches.namespaced::<Meta<StatefulSet>, _>(&ours, Owned::new, on_owned(wakeups, |it| it));
-    watches.namespaced::<Meta<PodDisruptionBudget>, _>(
-        &ours,
-        Owned::new,
-        on_owned(wakeups, |it| it),
-    );
-    watches.namespaced::<Meta<NetworkPolicy>, _>(&ours, Owned::new, on_owned(wakeups, |it| it));
-    watches.namespaced::<Meta<Deployment>, _>(&ours, Owned::new, on_owned(wakeups, |it| it));
+    let drift = || on_owned(wakeups, |it: &Owned| it);
+    let owned = [
+        watches.namespaced::<Meta<StatefulSet>, _>(&ours, Owned::new, drift()),
+        watches.namespaced::<Meta<PodDisruptionBudget>, _>(&ours, Owned::new, drift()),
+        watches.namespaced::<Meta<NetworkPolicy>, _>(&ours, Owned::new, drift()),
+        watches.namespaced::<Meta<Deployment>, _>(&ours, Owned::new, drift()),
+    ];
     let failovers = watches.namespaced(
         &any,
         stripped,
@@ -158,6 +163,7 @@ pub fn start(
         pods,
         services,
         claims,
+        owned,
         failovers,
         backups,
         nodes,
@@ -173,10 +179,22 @@ impl Stores {
             && self.pods.is_listed().await
             && self.services.is_listed().await
             && self.failovers.is_listed().await;
-        let _ =
-            timeout(NODES, async { tokio::join!(self.nodes.is_listed(), self.claims.is_listed()) })
-                .await;
+        let owned = futures::future::join_all(self.owned.iter().map(Cache::is_listed));
+        let _ = timeout(OTHER_LISTS, join3(self.nodes.is_listed(), self.claims.is_listed(), owned))
+            .await;
         all
+    }
+
+    /// A text that changes when an object that the operator applies for a group is edited or
+    /// deleted. `None`: not all kinds were listed.
+    pub fn versions_of(&self, group: &Key) -> Option<String> {
+        let is_ours = |it: &Owned| it.group.as_ref() == Some(group);
+        let services = self.services.within(&group.0, |it| is_ours(&it.owned));
+        let others: Vec<_> =
+            self.owned.iter().flat_map(|all| all.within(&group.0, is_ours)).collect();
+        let all =
+            services.iter().map(|it| &it.owned.version).chain(others.iter().map(|it| &it.version));
+        self.owned.iter().all(Cache::was_listed).then(|| format!("{:?}", all.collect::<Vec<_>>()))
     }
 
     /// Makes every watch begin with a list again.

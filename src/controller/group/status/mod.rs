@@ -130,6 +130,7 @@ pub fn status(
         session_timeout_set: session_timeout::remembered(observation)
             .and_then(|seconds| seconds.try_into().ok()),
         last_valid_spec: spec.last_valid().cloned(),
+        objects_checksum: None,
         warnings: [
             invalid.into_iter().collect(),
             warnings(observation, report, before),
