@@ -93,7 +93,7 @@ questions! { QUESTIONS;
         "`src/decide/maintain/membership.rs`, `seeding_again`" => seeding_begins_again;
     "Is the copy of an idle database SYNCHRONIZED again within a minute after its instance \
      restarted?" yes,
-        "`idle_stays_synchronizing`; `docs/reference/limits.md`: else writes wait for a person \
+        "`idle_stays_synchronizing`; `docs/guides/failover.md`: else writes wait for a person \
          when that happens to all secondaries" => idle_copy_returns;
     "Does Quorate know every commit of a database that is idle for 16 minutes, and then fails \
      over, as SQL Server's own?" yes,
@@ -113,7 +113,7 @@ questions! { QUESTIONS;
     "Does the sequence number stay while rows are written?" yes,
         "`src/decide/failover/gate.rs`: else answers of one instant cannot be compared" => numbers_under_load;
     "Does a copy belong to the login that said GRANT CREATE ANY DATABASE?" yes,
-        "`docs/reference/limits.md`: else nobody has to change the owner after a failover" => owner_of_copies;
+        "`docs/guides/everyday.md`: else nobody has to change the owner after a failover" => owner_of_copies;
     "Does a secondary whose endpoint was stopped say within 15 s that it is not connected?" yes,
         "`src/decide/timing.rs`, `STILL_CONNECTED`: else it is taken OFFLINE as well" => disconnected_after_stop;
     "Does a secondary that was taken OFFLINE still mark its databases failover-ready?" either,

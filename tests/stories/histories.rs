@@ -100,7 +100,7 @@ fn setup(seed: u64, random: &mut Random) -> Setup {
     if engine.connects_after.1 == SLOW {
         engine.catches_up_in = Duration::ZERO;
     }
-    // In this known case a user has to act (docs/reference/limits.md). An idle copy synchronizes
+    // In this known case a user has to act (docs/guides/failover.md). An idle copy synchronizes
     // only when new log is written, but nothing writes log while too few replicas are synchronized
     // for a commit.
     engine.idle_stays_synchronizing &= shape != 1 && quorum == 1;

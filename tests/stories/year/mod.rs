@@ -294,7 +294,7 @@ impl<'a> Year<'a> {
 }
 
 fn setup(seed: u64, random: &mut Random) -> Setup {
-    // The first two are limits (docs/guides/snapshots.md, docs/reference/limits.md), and the third
+    // The first two are limits (docs/guides/snapshots.md, docs/guides/failover.md), and the third
     // only takes time.
     let engine = Switches {
         returns_by_itself: None,
