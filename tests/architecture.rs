@@ -21,10 +21,10 @@ fn sources(folder: &str) -> Vec<(PathBuf, String)> {
                 folders.push(path);
             } else if path.extension().is_some_and(|extension| extension == "rs") {
                 let text = fs::read_to_string(&path).unwrap();
-                found.push((
-                    path.strip_prefix(env!("CARGO_MANIFEST_DIR")).unwrap().to_path_buf(),
-                    text,
-                ));
+                // The modules of the policy's crate count as those of `src`, which exports them.
+                let path = path.strip_prefix(env!("CARGO_MANIFEST_DIR")).unwrap();
+                let inner = path.strip_prefix("src/policy").ok().filter(|it| it.iter().count() > 1);
+                found.push((inner.map_or(path.into(), |it| Path::new("src").join(it)), text));
             }
         }
     }
@@ -44,7 +44,7 @@ fn nowhere(words: &[&str], texts: &[(PathBuf, String)], apart: impl Fn(&str) -> 
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
-/// The module to which a file of `src` belongs: `decide` for `src/decide/failover/gate.rs`.
+/// The module to which a file of `src` belongs: `decide` for `src/policy/decide/failover/gate.rs`.
 fn module(path: &Path) -> String {
     let second = path.components().nth(1).unwrap().as_os_str().to_string_lossy().into_owned();
     second.trim_end_matches(".rs").to_string()

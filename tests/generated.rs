@@ -82,7 +82,11 @@ fn the_words_of_a_status_are_in_the_documentation() {
         row::<UpgradeStep>("step"),
         row::<Approval>("approvals[].step"),
     ];
-    table("docs/design/product.md", "the enums of src/model and src/decide", &rows.concat());
+    table(
+        "docs/design/product.md",
+        "the enums of src/policy/model and src/policy/decide",
+        &rows.concat(),
+    );
 }
 
 #[test]
@@ -100,14 +104,14 @@ fn the_tables_of_roles_are_in_the_documentation() {
             cells.map(|may| if may { "yes" } else { "no" }).join(" | ")
         );
     }
-    table("docs/design/roles.md", "src/model/group_role.rs", &may);
+    table("docs/design/roles.md", "src/policy/model/group_role.rs", &may);
     let mut changes = "| From | To | Because |\n|---|---|---|\n".to_string();
     for (cause, from, to) in CHANGES {
         let names: Vec<_> = from.iter().map(ToString::to_string).collect();
         let from = if from == GroupRole::VARIANTS { "any".into() } else { names.join(", ") };
         changes += &format!("| {from} | {to} | {cause} |\n");
     }
-    table("docs/design/roles.md", "src/decide/role.rs", &changes);
+    table("docs/design/roles.md", "src/policy/decide/role.rs", &changes);
 }
 
 #[test]

@@ -4,7 +4,5 @@
 /// Makes cargo build each clone for itself, as in `src/lib.rs`.
 const _: Option<&str> = option_env!("QUORATE_TREE");
 
-#[path = "../decide/mod.rs"]
 pub mod decide;
-#[path = "../model/mod.rs"]
 pub mod model;

@@ -1,4 +1,4 @@
-//! Who may be promoted (`src/decide/failover/gate.rs`). Where the rule is a table, the tests cover
+//! Who may be promoted (`src/policy/decide/failover/gate.rs`). Where the rule is a table, the tests cover
 //! every case.
 
 use super::world::name;

@@ -11,14 +11,14 @@ use tokio::time::{Instant, sleep};
 
 questions! { ABOUT_BACKUPS;
     "Does a differential backup after a failover rest on the full backup of the old primary?" yes,
-        "`differential_base_survives`; `src/decide/backup/due.rs`: else a full backup follows \
+        "`differential_base_survives`; `src/policy/decide/backup/due.rs`: else a full backup follows \
          each failover" => base_after_failover;
     "Does the log backup of a primary that is cut off have commits that its successor lacks?" either,
-        "`backs_up_unacknowledged`; `src/decide/backup/chain.rs`: the newer epoch leads on" => log_of_isolated_primary;
+        "`backs_up_unacknowledged`; `src/policy/decide/backup/chain.rs`: the newer epoch leads on" => log_of_isolated_primary;
     "Does the first log backup after a failover begin a recovery fork?" either,
-        "`failover_forks`; `src/decide/backup/chain.rs`: either is provided for" => fork_after_failover;
+        "`failover_forks`; `src/policy/decide/backup/chain.rs`: either is provided for" => fork_after_failover;
     "Does a seeding survive log backups?" yes,
-        "`log_backup_breaks_seeding`; `src/decide/backup/due.rs`: else they wait after the first \
+        "`log_backup_breaks_seeding`; `src/policy/decide/backup/due.rs`: else they wait after the first \
          failure" => seeding_beside_log_backups;
     "Does OFFLINE end a running backup, and not wait for it?" yes,
         "`backup_delays_offline`; else a switchover has to end the sessions of `quorate_backup` \

@@ -25,7 +25,7 @@ questions! { ABOUT_IMPORTS;
     "Is a restored database added under another name than it was backed up with?" yes,
         "`kubectl quorate import` renames it last" => renamed_is_added;
     "Does a replica join its group while it restores another database?" yes,
-        "`start_early` in `src/decide/backup/restore.rs`; else the restore has to wait for the joins"
+        "`start_early` in `src/policy/decide/backup/restore.rs`; else the restore has to wait for the joins"
             => joins_during_restore;
 }
 

@@ -15,7 +15,7 @@ use tokio::time::sleep;
 questions! { ABOUT_LINKS;
     "Does the leading side of a distributed group show one row for each database, the other \
      side's?" yes,
-        "`src/decide/upgrade/observation.rs`: else a staged upgrade never finds both sides level" => rows_of_a_link;
+        "`src/policy/decide/upgrade/observation.rs`: else a staged upgrade never finds both sides level" => rows_of_a_link;
     "Is the other side of a distributed group promoted by FORCE_FAILOVER_ALLOW_DATA_LOSS?" yes,
         "`src/sql/statement/distributed/link.rs`, `promote`" => link_taken_over;
     "Does that ask for the session key that says who manages the group?" either,
@@ -24,7 +24,7 @@ questions! { ABOUT_LINKS;
         "`secondaries_of_forwarders_leave`; `src/sql/statement/distributed/lent.rs`: else there \
          are no rehearsals" => copy_is_lent;
     "Is it seeded again after that copy was dropped, and does it say for how long?" yes,
-        "`src/decide/upgrade/rehearse.rs`, `give_back` and `rate`" => copy_returns;
+        "`src/policy/decide/upgrade/rehearse.rs`, `give_back` and `rate`" => copy_returns;
 }
 
 /// Waits until an instance has the database in a group. `again` is run before each look.

@@ -51,30 +51,30 @@ pub(crate) use questions;
 
 questions! { QUESTIONS;
     "Do all copies of the configuration show the same sequence number at rest?" yes,
-        "`src/decide/failover/gate.rs`: the highest number is elected" => numbers_at_rest;
+        "`src/policy/decide/failover/gate.rs`: the highest number is elected" => numbers_at_rest;
     "Is a secondary promoted by FAILOVER while its mirroring endpoint and that of the other \
      secondary are stopped?" yes,
-        "`failover_needs_endpoint`, `failover`; `src/decide/failover/promote.rs`: else its \
+        "`failover_needs_endpoint`, `failover`; `src/policy/decide/failover/promote.rs`: else its \
          endpoint is started first" => failover_when_cut_off;
     "Does a secondary follow a new primary after SET (ROLE = SECONDARY), without OFFLINE before?" yes,
-        "`src/decide/maintain/rejoin.rs`: followers of a primary that has ended" => follows_without_offline;
+        "`src/policy/decide/maintain/rejoin.rs`: followers of a primary that has ended" => follows_without_offline;
     "Does a secondary that lost its primary say whom it followed?" either,
-        "`src/decide/maintain/rejoin.rs`, `remembers`: either is provided for" => names_a_lost_primary;
+        "`src/policy/decide/maintain/rejoin.rs`, `remembers`: either is provided for" => names_a_lost_primary;
     "Is a secondary that was taken OFFLINE refused by FAILOVER?" yes,
-        "`offline_secondary_fails_over`; `src/decide/failover/promote.rs`: else its pod is \
+        "`offline_secondary_fails_over`; `src/policy/decide/failover/promote.rs`: else its pod is \
          restarted for nothing" => failover_after_offline;
     "Is OFFLINE accepted on a replica that is RESOLVING?" yes,
-        "`src/decide/maintain/rejoin.rs`, `recover`" => offline_twice;
+        "`src/policy/decide/maintain/rejoin.rs`, `recover`" => offline_twice;
     "Is SET (ROLE = SECONDARY) accepted within 15 s after OFFLINE?" yes,
-        "`set_role_after_offline`; `src/decide/maintain/rejoin.rs`" => follows_after_offline;
+        "`set_role_after_offline`; `src/policy/decide/maintain/rejoin.rs`" => follows_after_offline;
     "Is 41142 the error of a FAILOVER that is refused because not all is synchronized?" yes,
-        "`src/decide/failover/promote.rs`, `NOT_READY`" => refused_failover;
+        "`src/policy/decide/failover/promote.rs`, `NOT_READY`" => refused_failover;
     "May the login that acts stop and start an endpoint?" yes,
         "`src/sql/statement/setup.rs`: else the endpoint's owner does it" => acting_login_turns_endpoints;
     "Do all copies show the same sequence number 5 s after a database was suspended and resumed?" yes,
-        "`src/decide/diagnose.rs`, `followers_of`: else a follower counts later" => numbers_after_a_suspension;
+        "`src/policy/decide/diagnose.rs`, `followers_of`: else a follower counts later" => numbers_after_a_suspension;
     "Does an established connection survive DENY CONNECT?" yes,
-        "`deny_cuts_connections`; `src/decide/maintain/rejoin.rs`, `admission`" => deny_and_connection;
+        "`deny_cuts_connections`; `src/policy/decide/maintain/rejoin.rs`, `admission`" => deny_and_connection;
     "Does a replica stay away from a partner that it denies and whose certificate it dropped, \
      when its endpoint starts again?" yes,
         "`checks_outbound`, `told_replicas_call`; `src/sql/statement/role.rs`, `admission`" => denied_partner;
@@ -90,7 +90,7 @@ questions! { QUESTIONS;
     "Does a login see a permission on the server as soon as it is granted?" yes,
         "`src/sql/script/wait.rs`: else the script of an upgrade never begins" => own_permission_is_seen;
     "Does a seeding that was refused begin again after GRANT, MANUAL and AUTOMATIC?" yes,
-        "`src/decide/maintain/membership.rs`, `seeding_again`" => seeding_begins_again;
+        "`src/policy/decide/maintain/membership.rs`, `seeding_again`" => seeding_begins_again;
     "Is the copy of an idle database SYNCHRONIZED again within a minute after its instance \
      restarted?" yes,
         "`idle_stays_synchronizing`; `docs/guides/failover.md`: else writes wait for a person \
@@ -101,34 +101,34 @@ questions! { QUESTIONS;
          `LateCommit`" => idle_commits;
     "Does the log of a new primary show an earlier last commit with its time, and a client's \
      write after it?" yes,
-        "`src/sql/distributed/log.rs`: a write past the fence; `src/decide/twin/lag.rs`: what \
+        "`src/sql/distributed/log.rs`: a write past the fence; `src/policy/decide/twin/lag.rs`: what \
          only a former leader has" => write_is_found;
     "Does DENY CONNECT alone keep a partner away, when the endpoint starts again?" either,
         "`checks_outbound`; `src/sql/statement/role.rs`: either is provided for, by dropping its \
          certificate" => denied_only;
     "Is a secondary promoted whose endpoint is started first, without the certificate of its old \
      primary?" yes,
-        "`src/decide/failover/promote.rs`, `start_endpoint_first`: what is done where the second \
+        "`src/policy/decide/failover/promote.rs`, `start_endpoint_first`: what is done where the second \
          question has the other answer" => failover_with_endpoint_first;
     "Does the sequence number stay while rows are written?" yes,
-        "`src/decide/failover/gate.rs`: else answers of one instant cannot be compared" => numbers_under_load;
+        "`src/policy/decide/failover/gate.rs`: else answers of one instant cannot be compared" => numbers_under_load;
     "Does a copy belong to the login that said GRANT CREATE ANY DATABASE?" yes,
         "`docs/guides/everyday.md`: else nobody has to change the owner after a failover" => owner_of_copies;
     "Does a secondary whose endpoint was stopped say within 15 s that it is not connected?" yes,
-        "`src/decide/timing.rs`, `STILL_CONNECTED`: else it is taken OFFLINE as well" => disconnected_after_stop;
+        "`src/policy/decide/timing.rs`, `STILL_CONNECTED`: else it is taken OFFLINE as well" => disconnected_after_stop;
     "Does a secondary that was taken OFFLINE still mark its databases failover-ready?" either,
-        "`src/decide/failover/gate.rs`, `ready`: either is provided for" => ready_after_offline;
+        "`src/policy/decide/failover/gate.rs`, `ready`: either is provided for" => ready_after_offline;
     "Is a primary with a long transaction OFFLINE within 60 s, and its successor PRIMARY within \
      10 s?" yes,
-        "`src/decide/timing.rs`, `ROLE_CHANGE`; `role_delay`, `failover_takes`" => long_transaction;
+        "`src/policy/decide/timing.rs`, `ROLE_CHANGE`; `role_delay`, `failover_takes`" => long_transaction;
     "Does a primary whose instance restarts come back as RESOLVING?" yes,
         "`restarts_as_primary`; `docs/reference/limits.md`: else acknowledged commits can be lost" => restarted_primary;
     "Is a former primary that was back within seconds synchronized again within 60 s after it was \
      told to follow?" yes,
-        "`stuck_41104`; `src/decide/maintain/rejoin.rs`, `recover`; `docs/guides/failover.md`: \
+        "`stuck_41104`; `src/policy/decide/maintain/rejoin.rs`, `recover`; `docs/guides/failover.md`: \
          the old primary comes back" => former_primary_returns;
     "Is a configuration-only replica taken OFFLINE, and does it follow again?" yes,
-        "`src/decide/maintain/rejoin.rs`: it counts in elections and follows the next primary as \
+        "`src/policy/decide/maintain/rejoin.rs`: it counts in elections and follows the next primary as \
          others do" => offline_without_data;
     "Is the subject of a certificate the text that it was made with?" yes,
         "`src/sql/statement/name.rs`, `rotation_of`: else certificates are re-created in every \
@@ -138,18 +138,18 @@ questions! { QUESTIONS;
     "Does the login that looks see a database that is RESTORING?" yes,
         "`src/sql/probe.rs`: else a copy that is being made counts as missing" => restoring_is_seen;
     "Does the login that looks see how much space the volume of master has left?" yes,
-        "`free_bytes`; `src/decide/rollout/image.rs`: else an update begins on a full volume" => volume_is_seen;
+        "`free_bytes`; `src/policy/decide/rollout/image.rs`: else an update begins on a full volume" => volume_is_seen;
     "Does a primary redirect a client with ApplicationIntent=ReadOnly that came by no listener?" either,
         "`docs/reference/limits.md`: if so, one connection string could serve writers and readers" => readers_are_redirected;
     "Does an instance take an elliptic-curve key for TLS?" yes,
         "`spec.tls.secretName`; Quorate's own keys are RSA" => elliptic_curve;
     "Does Express say IsHadrEnabled = 1?" either,
-        "`src/decide/maintain/requirements.rs`: either is provided for, where it holds no data" => express_has_groups;
+        "`src/policy/decide/maintain/requirements.rs`: either is provided for, where it holds no data" => express_has_groups;
     "Does a secondary follow the new primary if SET (ROLE = SECONDARY) came during the promotion, \
      at the latest after a second one?" yes,
-        "`src/decide/failover/promote.rs`, `follow_early`: the second one costs up to a second" => follows_early;
+        "`src/policy/decide/failover/promote.rs`, `follow_early`: the second one costs up to a second" => follows_early;
     "Does a secondary show its last commit, and the recovery fork of its primary?" yes,
-        "`src/decide/proof.rs`: else a person has to allow each new copy of a follower" => copies_show_their_position;
+        "`src/policy/decide/proof.rs`: else a person has to allow each new copy of a follower" => copies_show_their_position;
 }
 
 pub fn answer(as_assumed: bool, text: impl Into<String>) -> Found {

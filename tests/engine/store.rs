@@ -31,10 +31,10 @@ questions! { ABOUT_STORES;
         "`src/sql/backup/take.rs`: else only the random part of its name protects a backup" => nothing_is_overwritten;
     "Does STOPAT find the moments just before and just after a failover in the log backup of the \
      new primary?" yes,
-        "`clock_ahead`, `zone_ahead`; `src/decide/backup/chain.rs`: a moment is as exact as the \
+        "`clock_ahead`, `zone_ahead`; `src/policy/decide/backup/chain.rs`: a moment is as exact as the \
          clocks of both primaries" => moments_near_a_failover;
     "Does a copy that was restored from backups join a distributed group, and continue from there?" yes,
-        "`src/decide/twin/copies.rs`: else a follower cannot have `restoreFrom`" => restored_copy_joins;
+        "`src/policy/decide/twin/copies.rs`: else a follower cannot have `restoreFrom`" => restored_copy_joins;
     "Does a copy whose distributed group was dropped take a log backup, and join a new one?" either,
         "`dropped_copies_join_links`; else a follower waits for ten minutes after a long cut, and \
          then restores its copies again" => dropped_copy_joins;

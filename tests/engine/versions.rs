@@ -12,10 +12,10 @@ use tokio::time::sleep;
 
 questions! { ABOUT_BUILDS;
     "Does a secondary of an older build get no log from its primary?" either,
-        "`older_builds_suspend`; `src/decide/maintain/databases.rs`, `is_too_old`: either is \
+        "`older_builds_suspend`; `src/policy/decide/maintain/databases.rs`, `is_too_old`: either is \
          provided for" => older_secondary;
     "Is a secondary of an older build refused by FAILOVER?" either,
-        "`older_builds_refused`; `src/decide/failover/promote.rs`: the next candidate is tried" => older_candidate;
+        "`older_builds_refused`; `src/policy/decide/failover/promote.rs`: the next candidate is tried" => older_candidate;
 }
 
 const COPY: &str =

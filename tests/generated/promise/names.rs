@@ -214,5 +214,5 @@ fn every_deprecated_name_is_in_the_documentation() {
                 .map(|(name, deprecated)| format!("| {kind} | `{deprecated}` | `{name}` |\n")),
         );
     }
-    crate::table("docs/reference/compatibility.md", "src/decide/deprecated.rs", &rows);
+    crate::table("docs/reference/compatibility.md", "src/policy/decide/deprecated.rs", &rows);
 }
