@@ -129,8 +129,8 @@ pub(super) fn with_dropped(
         (Ok(JobOutcome::Done(done)), dropped) => {
             Ok(JobOutcome::Done(JobResult { dropped, ..done }))
         }
-        (Err(trouble), Some(dropped)) => {
-            Err(BackupError { message: format!("{}; {dropped}", trouble.message), ..trouble })
+        (Err(error), Some(dropped)) => {
+            Err(BackupError { message: format!("{}; {dropped}", error.message), ..trouble })
         }
         (ended, _) => ended,
     }

@@ -130,24 +130,23 @@ impl<'a> DatabaseLoops<'a> {
                         continue;
                     }
                 }
-                Err(trouble) => {
-                    self.folder.pod.say(&trouble.message);
+                Err(error) => {
+                    self.folder.pod.say(&error.message);
                     failures = failures.saturating_add(1);
                     // An error that only a person can end, such as a damaged page, or a store that
                     // is full at the end of each upload.
                     let is_costly = is_heavy
-                        && !trouble.is_transient
-                        && (trouble.cause.is_none() || began.elapsed() > MINUTE);
+                        && !error.is_transient
+                        && (error.cause.is_none() || began.elapsed() > MINUTE);
                     let pause = due::pause(failures, is_costly);
                     self.known.lock().listed = None;
-                    if failures > 1 && !trouble.is(&[BUSY]) {
-                        let otherwise = if trouble.is_transient {
+                    if failures > 1 && !error.is(&[BUSY]) {
+                        let otherwise = if error.is_transient {
                             BackupFault::LogBackupLate
                         } else {
                             BackupFault::BackupFailed
                         };
-                        *failure(&mut self.known.lock().failures) =
-                            Some(trouble.problem(otherwise));
+                        *failure(&mut self.known.lock().failures) = Some(error.problem(otherwise));
                         self.shared.wake.notify_one();
                     }
                     sleep(pause).await;
@@ -259,7 +258,7 @@ impl<'a> DatabaseLoops<'a> {
         drop(self.refresh(&probed.0.at).await?);
         if let Some(kind) = due(&probed) {
             match self.take(&probed.0, &probed.1, kind).await {
-                Err(trouble) if trouble.is(&[NO_BASE]) => {
+                Err(error) if error.is(&[NO_BASE]) => {
                     self.take(&probed.0, &probed.1, BackupKind::Full).await
                 }
                 taken => taken,
@@ -352,20 +351,18 @@ impl<'a> DatabaseLoops<'a> {
         sleep(MINUTE).await;
         let mut failures = 0_u32;
         loop {
-            let trouble = self.retire().await.err();
-            let is_refused = trouble
+            let error = self.retire().await.err();
+            let is_refused = error
                 .as_ref()
-                .is_some_and(|trouble| trouble.cause == Some(BackupFault::RetentionFailed));
-            let pause = if trouble.is_some() && !is_refused { 5 * MINUTE } else { TIDY };
+                .is_some_and(|error| error.cause == Some(BackupFault::RetentionFailed));
+            let pause = if error.is_some() && !is_refused { 5 * MINUTE } else { TIDY };
             // A store that fails altogether is reported with the log backups. A single other
             // failure is not reported.
-            let is_own = trouble.is_some() && self.known.lock().failures.log.is_none();
+            let is_own = error.is_some() && self.known.lock().failures.log.is_none();
             failures = if is_own { failures.saturating_add(1) } else { 0 };
-            let problem = trouble.filter(|_| is_refused || failures > 1).map(|trouble| {
-                let message = format!(
-                    "cannot delete old backups of {}: {}",
-                    self.folder.name, trouble.message
-                );
+            let problem = error.filter(|_| is_refused || failures > 1).map(|error| {
+                let message =
+                    format!("cannot delete old backups of {}: {}", self.folder.name, error.message);
                 Problem { cause: BackupFault::RetentionFailed, message }
             });
             self.known.lock().failures.retention = problem;

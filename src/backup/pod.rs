@@ -237,7 +237,7 @@ impl BackupPod {
         for (at, answer) in self.order.instances.iter().zip(join_all(asked).await) {
             match answer {
                 Ok(primary) => primaries.extend(primary.map(|primary| (at, primary))),
-                Err(trouble) => why = format!("{why}; {}: {}", at.host, trouble.message),
+                Err(error) => why = format!("{why}; {}: {}", at.host, error.message),
             }
         }
         primaries
@@ -300,10 +300,10 @@ impl BackupPod {
         loop {
             let began = Instant::now();
             match Box::pin(attempt()).await {
-                Err(trouble) if trouble.is_transient && waited < patience => {
-                    if reported != trouble.message {
-                        self.say(format!("retrying: {}", trouble.message));
-                        reported = trouble.message;
+                Err(error) if error.is_transient && waited < patience => {
+                    if reported != error.message {
+                        self.say(format!("retrying: {}", error.message));
+                        reported = error.message;
                     }
                     // Hours of work before a failover do not use up the patience.
                     waited += PAUSE + began.elapsed().min(PATIENCE / 5);

@@ -183,7 +183,7 @@ impl<'a> Replay<'a> {
     /// older than the backups.
     pub async fn needs(&self, at: &SqlAddress, site: &Site) -> Result<u64, BackupError> {
         let Some(last) = self.plan.steps.last() else { return Ok(0) };
-        let during = |trouble: BackupError| trouble.during(self.title(last));
+        let during = |error: BackupError| error.during(self.title(last));
         let (major, certificates) = self.requirements().await?;
         keys::require(self.pod, at, &Vec::from_iter(certificates)).await.map_err(during)?;
         apply::check_version(site, &self.name, major)?;
@@ -279,17 +279,17 @@ impl<'a> Replay<'a> {
             match self.apply(at, site, step, &progress).await {
                 // The moment lies within the time that the log backup before took, and was found in
                 // that one.
-                Err(trouble) if may_have_stopped && trouble.is(TOO_LATE) => break,
-                Err(trouble) if trouble.is(&[ROLLED_BEYOND]) => {
+                Err(error) if may_have_stopped && error.is(TOO_LATE) => break,
+                Err(error) if error.is(&[ROLLED_BEYOND]) => {
                     let remedy = "a primary's clock was ahead. To fix: choose an earlier or later \
                                   point in time, or none";
                     return Err(BackupError {
-                        message: format!("{}: {remedy}", trouble.message),
+                        message: format!("{}: {remedy}", error.message),
                         ..trouble
                     }
                     .during(self.title(step)));
                 }
-                applied => applied.map_err(|trouble| trouble.during(self.title(step)))?,
+                applied => applied.map_err(|error| error.during(self.title(step)))?,
             }
             may_have_stopped = step.stops;
         }

@@ -223,10 +223,10 @@ impl<'a> RestoreWork<'a> {
             }
             Ok::<_, BackupError>(())
         };
-        if let Err(trouble) = all.await {
+        if let Err(error) = all.await {
             self.pod.say(format!(
                 "cannot clean up half-restored copies on {}: {}",
-                at.host, trouble.message
+                at.host, error.message
             ));
         }
     }
@@ -293,8 +293,8 @@ impl<'a> RestoreWork<'a> {
             match pod.execute(at, &set_owner(name, &pod.order.login)).await {
                 // It may be read-only. The instance names the login that restored it as its owner
                 // anyway.
-                Err(trouble) if !trouble.is_transient => {
-                    pod.say(format!("setting the owner of {name}: {}", trouble.message))
+                Err(error) if !error.is_transient => {
+                    pod.say(format!("setting the owner of {name}: {}", error.message))
                 }
                 answer => drop(answer?),
             }
@@ -357,7 +357,7 @@ impl<'a> RestoreWork<'a> {
                 let answer = pod.send(&pod.target(at, "restore")?, &batch, ENDLESS).await;
                 let answer = answer
                     .map(drop)
-                    .map_err(|trouble| trouble.during(format!("recovery of {}", replay.name)));
+                    .map_err(|error| error.during(format!("recovery of {}", replay.name)));
                 self.or_from_scratch(at, replay, *done, answer).await?;
                 pod.say(format!("{} is restored as of {}", replay.name, replay.plan.moment));
             }
@@ -391,10 +391,8 @@ impl<'a> RestoreWork<'a> {
         ended: Result<(), BackupError>,
     ) -> Result<(), BackupError> {
         match ended {
-            Err(trouble)
-                if (done > 0 || replay.goes_on)
-                    && !trouble.is_transient
-                    && trouble.cause.is_none() =>
+            Err(error)
+                if (done > 0 || replay.goes_on) && !error.is_transient && error.cause.is_none() =>
             {
                 apply::discard(self.pod, at, &replay.name, "SQL Server refused to resume it")
                     .await?;

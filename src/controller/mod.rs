@@ -193,9 +193,9 @@ async fn run_upgrade(shared: Arc<Shared>, wakeups: Wakeups, key: Key) {
     }
 }
 
-/// Limits a panic to the object that caused it. That includes the panic about a pass that does not
-/// end. The status of the object reports it, and this function returns true when the loop may start
-/// again.
+/// Limits a panic to the object that caused it. That includes the panic about a reconcile that does
+/// not end. The status of the object reports it, and this function returns true when the loop may
+/// start again.
 async fn contained(
     key: &Key,
     work: impl Future<Output = ()>,

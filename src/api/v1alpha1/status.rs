@@ -67,7 +67,8 @@ pub struct AvailabilityGroupStatus {
     pub last_valid_spec: Option<String>,
     /// Session timeout set by the operator, which reverts it when the spec has none.
     pub session_timeout_set: Option<i32>,
-    /// Checksum of the group's objects when they last matched the spec. Saves reads after a restart.
+    /// Checksum of the group's objects when they last matched the spec. Saves reads after a
+    /// restart.
     pub objects_checksum: Option<String>,
     /// Internal state of the latest election of a primary.
     pub election: Option<Election>,

@@ -1,5 +1,5 @@
 //! Observes the backups and restores of a group: the reports of their pods on the primary, and
-//! their Jobs. No pass waits for that.
+//! their Jobs. No reconcile waits for that.
 
 pub mod status;
 

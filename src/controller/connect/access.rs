@@ -18,8 +18,8 @@ use futures::future::try_join;
 use jiff::Timestamp;
 use std::{collections::BTreeMap, time::Duration};
 
-/// How often the operator reads Secrets. A group at rest has a pass about every 30 s, and each of
-/// them has to find that due.
+/// How often the operator reads Secrets. An idle group has a reconcile about every 30 s, and each
+/// of them has to find that due.
 pub const SECRETS: Duration = Duration::from_secs(28);
 
 /// Reads a Secret, and a text that identifies its version. If something is wrong with it, the

@@ -21,15 +21,15 @@ use tokio::time::Instant;
 
 /// How often the operator reads the Secrets while something is wrong with them.
 const WRONG_SECRETS: Duration = Duration::from_secs(5);
-/// An election waits for Secrets only if they are older than any that a group at rest can have.
+/// An election waits for Secrets only if they are older than any that an idle group can have.
 const WHILE_ELECTING: Duration = Duration::from_mins(20);
 
 /// How soon a change of a Secret has to be noticed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Urgency {
-    AtRest,
+    Idle,
     Working,
-    /// Clients wait for each pass.
+    /// Clients wait for each reconcile.
     Electing,
     LoginRefused,
 }
@@ -40,7 +40,7 @@ pub struct Credentials {
     access: Option<Arc<Access>>,
     /// When they were read, and for which generation of the spec. `None`: they have to be read.
     read: Option<(Instant, i64)>,
-    /// Until then, a group at rest leaves out the Secrets that Quorate generates.
+    /// Until then, an idle group leaves out the Secrets that Quorate generates.
     turn: Option<Instant>,
     /// When those were read.
     read_all: Option<Instant>,
@@ -52,7 +52,8 @@ pub struct Credentials {
     unusable: Option<String>,
     /// One that Quorate generates itself is missing.
     pub lacks_own_secret: bool,
-    /// Whether an earlier process has stored the history of passwords and certificates as it is now.
+    /// Whether an earlier process has stored the history of passwords and certificates as it is
+    /// now.
     is_history_stored: bool,
     /// The Secrets that the spec named for pods at that time.
     checked: ((String, String), Option<String>),
@@ -72,7 +73,7 @@ impl Credentials {
     /// to be re-created.
     pub async fn refresh(&mut self, shared: &Shared, group: &Group, urgency: Urgency) -> bool {
         let is_wrong = self.error.is_some() || self.unusable.is_some();
-        let is_routine = urgency == Urgency::AtRest && !is_wrong;
+        let is_routine = urgency == Urgency::Idle && !is_wrong;
         let read = self.read.filter(|(_, generation)| *generation == group.generation);
         let age = read
             .and_then(|(at, _)| if is_routine { Some(at) } else { self.read_all })
@@ -130,7 +131,7 @@ impl Credentials {
         true
     }
 
-    /// Makes the next pass read the Secrets.
+    /// Makes the next reconcile read the Secrets.
     pub fn expire(&mut self) {
         self.read = None;
     }
@@ -190,9 +191,9 @@ impl Credentials {
         }
     }
 
-    /// The part of a group's own pass, which an upgrade leaves out: reports what is wrong with the
-    /// Secrets, publishes the certificates after each time that they were read, and reads those of
-    /// the mirroring endpoints.
+    /// The part of a group's own reconcile, which an upgrade leaves out: reports what is wrong with
+    /// the Secrets, publishes the certificates after each time that they were read, and reads those
+    /// of the mirroring endpoints.
     pub async fn maintain(
         &mut self,
         kube: &Kube,

@@ -1,4 +1,4 @@
-//! The third stage of a pass: applies the objects of a group, and takes the steps of its plan.
+//! The third stage of a reconcile: applies the objects of a group, and takes the steps of its plan.
 //! [`execute`] runs the waves.
 
 use super::{in_flight::shows_early, observe::Observed, rollout, state::State, writes::KubeWriter};
@@ -31,8 +31,8 @@ use crate::{
 use futures::future::join_all;
 use std::{collections::BTreeSet, time::Duration};
 
-/// How long a pass waits for FAILOVER. It is short, because the passes that follow probe the role
-/// meanwhile.
+/// How long a reconcile waits for FAILOVER. It is short, because the reconciles that follow probe
+/// the role meanwhile.
 const FAILOVER_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// Whether a step that keeps failing may be tried less and less often. No role and no route to
@@ -343,7 +343,7 @@ impl Actor<'_> {
     }
 }
 
-/// Takes the answers of batches that ran longer than the pass that sent them.
+/// Takes the answers of batches that ran longer than the reconcile that sent them.
 pub async fn collect(shared: &Shared, state: &mut State) {
     for (step, answer) in late_answers(&mut state.in_flight.running).await {
         let ended = answered(&step, answer, state);

@@ -37,8 +37,8 @@ pub struct Applied {
 }
 
 impl Applied {
-    /// A process that has applied nothing yet takes over from the last one, if the status shows that
-    /// nothing has changed since. That saves some 25 reads.
+    /// A process that has applied nothing yet takes over from the last one, if the status shows
+    /// that nothing has changed since. That saves some 25 reads.
     pub fn take_over(
         &mut self,
         shared: &Shared,
@@ -57,8 +57,8 @@ impl Applied {
 
     /// A changed spec is applied at once. What was refused is repeated after pauses that grow.
     pub fn is_due(&self, observation: &Observation) -> bool {
-        // A webhook may take seconds to refuse an object once more, and clients wait for each pass
-        // of an election.
+        // A webhook may take seconds to refuse an object once more, and clients wait for each
+        // reconcile of an election.
         let is_electing = observation
             .record
             .as_ref()
@@ -78,7 +78,7 @@ impl Applied {
         self.tries.is_some_and(Tries::is_due)
     }
 
-    /// Makes the next pass apply the objects.
+    /// Makes the next reconcile apply the objects.
     pub fn expire(&mut self) {
         self.fingerprint = None;
     }

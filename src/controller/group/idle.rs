@@ -1,4 +1,4 @@
-//! A group is at rest while nothing is wrong and nothing is done. A short probe of its primary then
+//! A group is idle while nothing is wrong and nothing is done. A short probe of its primary then
 //! keeps watch.
 
 use crate::{
@@ -21,24 +21,24 @@ use futures::FutureExt as _;
 use std::{pin::pin, time::Duration};
 use tokio::time::{Instant, sleep_until, timeout};
 
-/// How often a pass runs for a group at rest.
-const AT_REST: Duration = Duration::from_secs(30);
+/// How often a reconcile runs for an idle group.
+const CALM: Duration = Duration::from_secs(30);
 /// The same, while a failover would not succeed, some work fails, or the group takes part in an
 /// upgrade. A timeout may change the status then, and the short probe does not show that.
 const WATCHFUL: Duration = Duration::from_secs(10);
 
-/// What is watched while a group is at rest.
+/// What is watched while a group is idle.
 pub struct Idle {
     instances: Instances,
     primary: ReplicaName,
     /// What the short probe answers while nothing changes.
     expected: [i64; 4],
-    /// The longest time until the next pass.
+    /// The longest time until the next reconcile.
     longest: Duration,
 }
 
 impl Idle {
-    /// `None`: the group is not at rest after this pass.
+    /// `None`: the group is not idle after this reconcile.
     pub fn after(
         observation: &Observation,
         plan: &Plan,
@@ -46,25 +46,20 @@ impl Idle {
         instances: Instances,
         may_fail_over: bool,
     ) -> Option<Self> {
-        let is_at_rest =
+        let is_idle =
             plan.reason.is_idle() && !done.changed && !done.failed && plan.waves.is_empty();
         // A stage has to notice soon if its upgrade is deleted.
         let is_fenced =
             observation.upgrade.as_ref().is_some_and(|upgrade| upgrade.stage_fence.is_some());
         let primary =
-            observation.record.as_ref().filter(|_| is_at_rest && !is_fenced)?.primary().clone();
+            observation.record.as_ref().filter(|_| is_idle && !is_fenced)?.primary().clone();
         let is_calm =
             may_fail_over && observation.failing.is_empty() && observation.upgrade.is_none();
         let expected = probe::watched(observation.facts(&primary)?)?;
-        Some(Self {
-            instances,
-            primary,
-            expected,
-            longest: if is_calm { AT_REST } else { WATCHFUL },
-        })
+        Some(Self { instances, primary, expected, longest: if is_calm { CALM } else { WATCHFUL } })
     }
 
-    /// Whether the primary still is as the last pass found it, as far as one small query shows
+    /// Whether the primary still is as the last reconcile found it, as far as one small query shows
     /// that. A busy one may not answer in time.
     async fn is_unchanged(&self) -> bool {
         let batch = query(probe::watch_batch(&self.instances.group.name));
@@ -72,8 +67,8 @@ impl Idle {
         matches!(answer, Ok(Ok(answer)) if probe::is_unchanged(&answer, self.expected))
     }
 
-    /// Probes the primary after each `pause`, until a pass is due and has its turn. `None`:
-    /// something has changed. `has_work` says whether work in the background needs a pass.
+    /// Probes the primary after each `pause`, until a reconcile is due and has its turn. `None`:
+    /// something has changed. `has_work` says whether work in the background needs a reconcile.
     pub async fn wait<'a>(
         &self,
         pause: Duration,

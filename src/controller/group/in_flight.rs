@@ -1,5 +1,5 @@
 //! The statements that this process has sent to the instances of a group, and what their answers
-//! mean for the next passes.
+//! mean for the next reconciles.
 
 use crate::{
     controller::execute::RunningStep,
@@ -55,7 +55,7 @@ pub const fn shows_early(step: &Step) -> bool {
 
 #[derive(Default)]
 pub struct InFlight {
-    /// Batches that run longer than the pass that sent them.
+    /// Batches that run longer than the reconcile that sent them.
     pub running: Vec<RunningStep<Step>>,
     /// Steps whose effect shows later than their statement returns, and when the statement
     /// returned.

@@ -145,7 +145,7 @@ async fn connect(
     let snapshot = Snapshot::new(&shared.stores, &group);
     let urgency = match state.pace.reason() {
         _ if state.probes.is_login_refused() => Urgency::LoginRefused,
-        Some(reason) if reason.is_idle() => Urgency::AtRest,
+        Some(reason) if reason.is_idle() => Urgency::Idle,
         Some(reason) if reason.has(Effect::Electing) => Urgency::Electing,
         _ => Urgency::Working,
     };

@@ -1,5 +1,5 @@
-//! The last stage of a pass: reports to users what it observed, in the status and by events for its
-//! changes.
+//! The last stage of a reconcile: reports to users what it observed, in the status and by events
+//! for its changes.
 
 use super::{
     act::Executed,
@@ -27,7 +27,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::{Resource, ResourceExt as _};
 use std::time::Duration;
 
-/// While a role changes, clients wait for each pass. A status with the same reason is then
+/// While a role changes, clients wait for each reconcile. A status with the same reason is then
 /// written only after this time.
 const STATUS_PAUSE: Duration = Duration::from_secs(1);
 
@@ -128,7 +128,8 @@ pub async fn too_new(shared: &Shared, object: &Guarded, too_new: TooNew, errors:
     show(shared, object, &stalled(Reason::NewerFormat, ""));
 }
 
-/// Reports a panic. The rest of the status may be outdated, because no pass checks it any more.
+/// Reports a panic. The rest of the status may be outdated, because no reconcile checks it any
+/// more.
 pub async fn fault(shared: &Shared, key: &Key, why: &str) {
     let Ok(Some(object)) = shared.kube.group(&key.0, &key.1).await else { return };
     refused(shared, &object, Reason::OperatorFault, why, &mut ErrorEvents::default()).await;

@@ -73,7 +73,8 @@ pub async fn after(
     Duration::ZERO
 }
 
-/// Waits for the next reconcile. While the group is idle, what only a reconcile reads is compressed.
+/// Waits for the next reconcile. While the group is idle, what only a reconcile reads is
+/// compressed.
 pub async fn wait<'a>(
     shared: &'a Shared,
     pause: Duration,

@@ -37,7 +37,7 @@ struct ReplicaTimers {
     /// Also in seconds since 1970.
     silent: Option<(Instant, i64)>,
     rejoining: Option<Instant>,
-    /// How long it had been rejoining in the last pass.
+    /// How long it had been rejoining in the last reconcile.
     rejoined_for: Duration,
     incomplete: Option<Instant>,
     unhealthy: Option<Instant>,

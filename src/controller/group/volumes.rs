@@ -30,8 +30,8 @@ pub async fn check_stop(
     Ok(())
 }
 
-/// The claims come last, because the next pass asks only them whether this is done. Before them
-/// come the StatefulSets, whose controller would set the owners back.
+/// The claims come last, because the next reconcile asks only them whether this is done. Before
+/// them come the StatefulSets, whose controller would set the owners back.
 pub async fn set_owners(kube: &Kube, observation: &Observation) -> Result<(), Error> {
     let group = &observation.group;
     for name in resources::generated_secrets(group) {

@@ -40,7 +40,7 @@ pub struct KubeWriter {
     requests: Vec<Failover>,
     /// The `Backup` objects that are not finished.
     backups: Vec<Backup>,
-    /// Wall clock of this pass.
+    /// Wall clock of this reconcile.
     wall: Timestamp,
 }
 

@@ -28,7 +28,8 @@ use futures::future::join_all;
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::Instant;
 
-/// How long a pass waits for the routine reads. That saves the pass that would take the answers.
+/// How long a reconcile waits for the routine reads. That saves the reconcile that would take the
+/// answers.
 const WAIT: Duration = Duration::from_millis(100);
 /// A change that follows from an answer is sent within this time.
 const SETTLES: Duration = Duration::from_secs(1);

@@ -36,7 +36,7 @@ type HealthResult = Option<Result<Diagnosis, String>>;
 struct DiagnosticRun {
     _task: Task<()>,
     outcome: watch::Sender<HealthResult>,
-    /// The outcome that the last pass has seen.
+    /// The outcome that the last reconcile has seen.
     seen: HealthResult,
     instances: watch::Sender<Arc<Instances>>,
     /// The UID of the pod, and how often its container has restarted.
@@ -48,7 +48,7 @@ struct DiagnosticRun {
 pub struct Diagnostics(BTreeMap<ReplicaName, Box<DiagnosticRun>>);
 
 impl Reader for Diagnostics {
-    /// Whether an outcome has changed since the last pass, and not for the better.
+    /// Whether an outcome has changed since the last reconcile, and not for the better.
     fn is_due(&self) -> bool {
         self.0.values().any(|check| {
             ![&check.seen, &Some(Ok(Diagnosis::Clean))].contains(&&*check.outcome.borrow())

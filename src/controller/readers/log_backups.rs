@@ -28,7 +28,8 @@ impl Reader for LogBackups {
         const TITLE: &str = "reading its log backup history";
         match observation.settled_primary() {
             None => failures.work(TITLE, None),
-            // The status would change every few minutes. Condition Recoverable reports them instead.
+            // The status would change every few minutes. Condition Recoverable reports them
+            // instead.
             Some(_) if observation.backup_spec().is_some() => {
                 *self = Self { known: Some(BTreeMap::new()), ..Self::default() };
                 failures.work(TITLE, None);

@@ -19,7 +19,7 @@ use kube::ResourceExt as _;
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// The time between two comparisons while a group is not at rest.
+/// The time between two comparisons while a group is not idle.
 const EVERY: Duration = Duration::from_secs(30);
 /// An event that has not arrived after this time counts as lost.
 const LOST: Duration = Duration::from_secs(5);

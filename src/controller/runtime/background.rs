@@ -1,4 +1,5 @@
-//! Work in the background. A pass waits a moment for it, and goes on without it if it takes longer.
+//! Work in the background. A reconcile waits a moment for it, and goes on without it if it takes
+//! longer.
 
 use std::time::Duration;
 use tokio::{
@@ -7,9 +8,9 @@ use tokio::{
 };
 use tracing::Instrument as _;
 
-/// How long a pass waits for work that it does not need at once.
+/// How long a reconcile waits for work that it does not need at once.
 pub const PENDING: Duration = Duration::from_millis(1);
-/// How long it waits for a query whose answer would otherwise need another pass.
+/// How long it waits for a query whose answer would otherwise need another reconcile.
 pub const BRIEF: Duration = Duration::from_millis(150);
 /// How often the operator reads what changes rarely. It may notice a minute late that a backup is
 /// overdue after a day.
@@ -99,14 +100,14 @@ impl<T: Send + 'static> Background<T> {
         self.at.is_none_or(|at| at.elapsed() >= age)
     }
 
-    /// Whether the next pass has an answer to take, or has to repeat a query that is older than
-    /// `every`.
+    /// Whether the next reconcile has an answer to take, or has to repeat a query that is older
+    /// than `every`.
     pub fn is_due(&self, every: Duration) -> bool {
         self.is_running() || self.at.is_some_and(|at| at.elapsed() >= every)
     }
 
     /// Starts a new query when the last one is older than `every`, and takes the answer once it is
-    /// there. No pass waits for it. If a query gives no answer, the previous one stays.
+    /// there. No reconcile waits for it. If a query gives no answer, the previous one stays.
     pub async fn ask<F>(&mut self, every: Duration, question: impl FnOnce() -> F)
     where
         F: Future<Output = Option<T>> + Send + 'static,
@@ -114,8 +115,8 @@ impl<T: Send + 'static> Background<T> {
         self.ask_and_wait(every, PENDING, question).await;
     }
 
-    /// The same, but the pass that starts the query waits up to `timeout`. That saves the pass that
-    /// would take the answer.
+    /// The same, but the reconcile that starts the query waits up to `timeout`. That saves the
+    /// reconcile that would take the answer.
     pub async fn ask_and_wait<F>(
         &mut self,
         every: Duration,

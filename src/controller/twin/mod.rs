@@ -43,7 +43,7 @@ const CARDS: (Duration, Duration) = (Duration::from_secs(30), Duration::from_sec
 const READING_CARDS: &str = "reading its twin's card, or publishing its own";
 const READING_LINK: &str = "reading its distributed AG or writing the twin heartbeat";
 
-/// What is known of a twin between passes.
+/// What is known of a twin between reconciles.
 #[derive(Default)]
 pub struct TwinObserver {
     given: Given,

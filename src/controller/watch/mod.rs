@@ -1,5 +1,5 @@
-//! Watches that fill the stores and wake up the loops. They decide nothing: a pass reads what it
-//! needs.
+//! Watches that fill the stores and wake up the loops. They decide nothing: a reconcile reads what
+//! it needs.
 
 pub mod cache;
 pub mod claim;
@@ -91,8 +91,8 @@ pub struct Stores {
     pub failovers: Cache<DeserializeGuard<Failover>>,
     pub backups: Cache<DeserializeGuard<Backup>>,
     pub nodes: Cache<Node>,
-    /// Staged upgrades, without their content. A pass reads the upgrade on which it works, so that
-    /// what one tenant writes there cannot hide the upgrades of others.
+    /// Staged upgrades, without their content. A reconcile reads the upgrade on which it works, so
+    /// that what one tenant writes there cannot hide the upgrades of others.
     pub upgrades: Cache<Meta<RollingUpgrade>>,
 }
 

@@ -30,7 +30,7 @@ const LONGEST_STEP: Duration = Duration::from_mins(10);
 const PRIMARY_STARTS: Duration = Duration::from_mins(2);
 /// How long hibernation waits for the jobs of the primary to be disabled.
 const JOBS_STOP: Duration = Duration::from_secs(30);
-/// The time between two passes while no pod runs.
+/// The time between two reconciles while no pod runs.
 const STOPPED: Duration = Duration::from_secs(30);
 
 /// `awake` is the plan for a group whose pods should run.

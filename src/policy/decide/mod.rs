@@ -40,7 +40,7 @@ pub use reason::Reason;
 use rollout::replace;
 pub use step::Step;
 
-/// The whole policy: from what one pass observed to what the operator does about it.
+/// The whole policy: from what one reconcile observed to what the operator does about it.
 pub fn decide(observation: &Observation) -> Plan {
     if let Some(plan) = migration::leave_untouched(observation) {
         return plan;

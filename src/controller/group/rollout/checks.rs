@@ -77,8 +77,8 @@ impl<S: Subject> Checks<S> {
         }
     }
 
-    /// Asks for answers that are still missing, and deletes the Jobs for earlier specs. No pass
-    /// waits for that.
+    /// Asks for answers that are still missing, and deletes the Jobs for earlier specs. No
+    /// reconcile waits for that.
     async fn ask(&mut self, kube: &Kube, group: &Group) {
         if self.of != S::of(group) {
             let old = std::mem::take(&mut self.known)

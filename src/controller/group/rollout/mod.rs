@@ -1,4 +1,4 @@
-//! What a pass has to know about the update of a group's pods.
+//! What a reconcile has to know about the update of a group's pods.
 
 pub mod checks;
 pub mod image;
@@ -32,7 +32,7 @@ pub struct Rollout {
     has_recalled: bool,
     /// Attempts to write the present ones into the annotation. `None`: they are there.
     unsaved: Option<Tries>,
-    /// Whether the StatefulSet of each mode had the settled settings after the last pass.
+    /// Whether the StatefulSet of each mode had the settled settings after the last reconcile.
     had_former: BTreeMap<Mode, bool>,
 }
 
@@ -46,8 +46,8 @@ impl Rollout {
         self.has_recalled
     }
 
-    /// What is known of the update before this pass decides, but for the time that the group has
-    /// been in order.
+    /// What is known of the update before this reconcile decides, but for the time that the group
+    /// has been in order.
     pub fn facts(&self, object: &AvailabilityGroup, group: &Group, wall: Timestamp) -> UpdateFacts {
         let reported = object.status.as_ref().and_then(|status| status.update.as_ref());
         let failed = reported.and_then(|reported| {

@@ -1,4 +1,4 @@
-//! Translates the report of a pass into the status that users see.
+//! Translates the report of a reconcile into the status that users see.
 
 pub mod events;
 pub mod metrics;

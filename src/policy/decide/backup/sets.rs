@@ -153,7 +153,8 @@ impl<'a> SourceBackups<'a> {
     }
 
     /// The backups that a copy lacks, without those whose ids SQL Server has `refused`. A
-    /// differential backup follows the full one, bridges a gap, or ends a chain that gets no more logs.
+    /// differential backup follows the full one, bridges a gap, or ends a chain that gets no more
+    /// logs.
     pub fn after(
         &self,
         copy: &RedoPoint,

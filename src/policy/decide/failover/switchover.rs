@@ -16,7 +16,8 @@ use crate::{
 use std::ops::ControlFlow::{self, Break, Continue};
 
 /// Handles a `Failover` object, or a primary that has to go. It breaks with the plan that opens an
-/// election. Otherwise the pass continues, with the answer to a request that needs no election.
+/// election. Otherwise the reconcile continues, with the answer to a request that needs no
+/// election.
 pub fn plan_if_due(view: &View<'_>) -> ControlFlow<Plan, Option<Step>> {
     match &view.observation.request {
         Some(request) => serve(view, request),

@@ -25,8 +25,8 @@ pub fn wanted(view: &View<'_>) -> u32 {
 }
 
 /// The number of synchronized secondaries that have the sequence number of the primary. A new
-/// commit quorum may rely on them. The answers in one pass are not from the same moment, and one
-/// may still show an older number.
+/// commit quorum may rely on them. The answers in one reconcile are not from the same moment, and
+/// one may still show an older number.
 fn synchronized_followers(view: &View<'_>) -> u32 {
     let Some(own) = view.primary() else { return 0 };
     let up_to_date =

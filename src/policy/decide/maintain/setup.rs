@@ -151,8 +151,8 @@ pub fn older_certificates(view: &View<'_>) -> Option<String> {
 }
 
 /// Sets up instances again that refuse a login of the operator, or on which the login lacks a
-/// right. The login was changed, or the instance is new. This happens in every pass, whatever else
-/// the plan does.
+/// right. The login was changed, or the instance is new. This happens in every reconcile, whatever
+/// else the plan does.
 pub fn restore_access(observation: &Observation, plan: Plan) -> Plan {
     let refuses = |replica: &Replica| match &replica.probe {
         Probe::LoginRefused => true,

@@ -25,8 +25,8 @@ use crate::model::{ReplicaName, condition::ConditionType, managed::ObjectKind};
 use std::collections::BTreeMap;
 use strum::VariantArray as _;
 
-/// Most changes of one kind for one instance in one pass. They share a connection, and each has a
-/// deadline.
+/// Most changes of one kind for one instance in one reconcile. They share a connection, and each
+/// has a deadline.
 pub const AT_ONCE: usize = 50;
 
 struct KindRules {

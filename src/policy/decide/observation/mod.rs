@@ -1,4 +1,5 @@
-//! Everything that one pass observed. The comments of the fields are the glossary of the project.
+//! Everything that one reconcile observed. The comments of the fields are the glossary of the
+//! project.
 //!
 //! An observation can be saved. `quorate explain` then repeats the decision that was made from it.
 
@@ -42,7 +43,7 @@ use std::{
 };
 use twin::TwinFacts;
 
-/// Everything that one pass observed of a group.
+/// Everything that one reconcile observed of a group.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Observation {
     /// The wall clock, in milliseconds since 1970. It serves for messages, for the end of a fence
@@ -52,9 +53,9 @@ pub struct Observation {
     pub group: Group,
     /// When the object was created.
     pub created: Option<jiff::Timestamp>,
-    /// The record of role changes (`status.election`). Before a pass changes anything, it reads the
-    /// record from the API server and not from a cache. `None`: the record was never written, or it
-    /// was lost.
+    /// The record of role changes (`status.election`). Before a reconcile changes anything, it
+    /// reads the record from the API server and not from a cache. `None`: the record was never
+    /// written, or it was lost.
     pub record: Option<Election>,
     /// Databases that were in the group at some time (`status.databases`). The operator never
     /// creates one of them again.

@@ -48,7 +48,8 @@ pub fn read(json: &str) -> Result<(Saved, Format), Error> {
     let fields: Map<String, Value> = serde_json::from_str(json)?;
     let format = format_of(&fields)?;
     format.check().map_err(|_| Error::Newer(format))?;
-    // Only upgrades and imports have these fields. Parsing the text again gives errors a line and a column.
+    // Only upgrades and imports have these fields. Parsing the text again gives errors a line and a
+    // column.
     if fields.contains_key("production") {
         return Ok((Saved::Upgrade(serde_json::from_str(json)?), format));
     }

@@ -17,12 +17,12 @@ use crate::{
 };
 use std::collections::BTreeMap;
 
-/// Number of passes in a row that have to observe the same (docs/design/upgrades.md, steps 6 and
-/// 7).
+/// Number of reconciles in a row that have to observe the same (docs/design/upgrades.md, steps 6
+/// and 7).
 const PASSES: u32 = 3;
 
 /// Whether the fence is closed on production's primary and no foreign session is left there.
-/// [`UpgradeObservation::quiesced_passes`] counts the passes in which this is so.
+/// [`UpgradeObservation::quiesced_passes`] counts the reconciles in which this is so.
 pub fn is_quiesced(observation: &UpgradeObservation) -> bool {
     let Some(view) = UpgradeView::of(observation) else { return false };
     let primary = view.production.primary().map(|(name, _)| name.as_str());
@@ -31,7 +31,7 @@ pub fn is_quiesced(observation: &UpgradeObservation) -> bool {
 }
 
 /// Whether every database is in sync on both sides, with the barrier in it.
-/// [`UpgradeObservation::in_sync_passes`] counts the passes in which this is so.
+/// [`UpgradeObservation::in_sync_passes`] counts the reconciles in which this is so.
 pub fn is_in_sync(observation: &UpgradeObservation) -> bool {
     let Some(view) = UpgradeView::of(observation) else { return false };
     let Some(on_production) = view.production.primary_facts() else { return false };

@@ -260,8 +260,8 @@ pub fn without_pods(endpoint: &Endpoint) -> Option<String> {
     })
 }
 
-/// Waits for the approval `Start`, for days if necessary, and checks in each pass that everything
-/// is still prepared.
+/// Waits for the approval `Start`, for days if necessary, and checks in each reconcile that
+/// everything is still prepared.
 pub fn ready(view: &UpgradeView<'_>) -> Plan {
     let started = (view.observation.job != ScriptJobState::Absent).then_some(Action::ForgetScript);
     if let Some(plan) = held_back(view).or_else(|| changed(view)) {

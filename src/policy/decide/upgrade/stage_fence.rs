@@ -51,7 +51,7 @@ fn wanted(view: &UpgradeView<'_>) -> Option<StageState> {
     }
 }
 
-/// What every pass adds to its plan: the claim, or the end of sessions that are older than a
+/// What every reconcile adds to its plan: the claim, or the end of sessions that are older than a
 /// trigger.
 pub fn upkeep(view: &UpgradeView<'_>) -> Vec<Action> {
     if let Some(claim) = claim(view, wanted(view)) {

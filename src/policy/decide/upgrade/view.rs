@@ -20,7 +20,7 @@ use std::{
     time::Duration,
 };
 
-/// Time between two passes while production is read-only.
+/// Time between two reconciles while production is read-only.
 pub const SOON: Duration = Duration::from_millis(250);
 /// The same during the first seconds of a step, in which most steps end.
 pub const QUICK: Duration = Duration::from_millis(40);
@@ -240,7 +240,7 @@ pub fn write_mark(
     sql(group, name, LinkStep::WriteMark { database: database.clone(), mark, value: value.into() })
 }
 
-/// The pause between two passes that production's writers wait for.
+/// The pause between two reconciles that production's writers wait for.
 pub fn quick_pause(observation: &UpgradeObservation) -> Duration {
     if observation.lasting < FIRST_SECONDS { QUICK } else { SOON }
 }

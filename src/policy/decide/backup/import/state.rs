@@ -122,7 +122,8 @@ impl ImportObservation {
             .count()
     }
 
-    /// Whether the folder with a database's name is not enough, because its full backup is not there.
+    /// Whether the folder with a database's name is not enough, because its full backup is not
+    /// there.
     pub fn needs_whole_path(&self, database: &DatabaseName) -> bool {
         let has_full = self.backups(database).own().iter().any(|it| it.kind == BackupKind::Full);
         match self.files.folders.get(database) {
