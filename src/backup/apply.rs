@@ -130,7 +130,7 @@ pub(super) fn with_dropped(
             Ok(JobOutcome::Done(JobResult { dropped, ..done }))
         }
         (Err(error), Some(dropped)) => {
-            Err(BackupError { message: format!("{}; {dropped}", error.message), ..trouble })
+            Err(BackupError { message: format!("{}; {dropped}", error.message), ..error })
         }
         (ended, _) => ended,
     }

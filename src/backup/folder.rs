@@ -111,18 +111,17 @@ impl<'a> Folder<'a> {
                     ));
                     return Ok((Receipt::new(files, &header), header));
                 }
-                Err(trouble)
-                    if trouble
-                        .is_too_large(pod.order.store.provider, bytes / u64::from(stripes))
+                Err(error)
+                    if error.is_too_large(pod.order.store.provider, bytes / u64::from(stripes))
                         && stripes < MOST_STRIPES =>
                 {
                     stripes = MOST_STRIPES.min(stripes * 2)
                 }
                 // Without the name of the file, the next try fails with the same words.
-                Err(trouble) => {
+                Err(error) => {
                     return Err(BackupError {
-                        message: trouble.message.replace(&files.stem, ".."),
-                        ..trouble
+                        message: error.message.replace(&files.stem, ".."),
+                        ..error
                     }
                     .during(what));
                 }
@@ -196,9 +195,9 @@ impl<'a> Folder<'a> {
                 }
                 // A file that can never be read must not stop all later backups. Each listing tries
                 // it again.
-                Err(trouble) => pod.say(format!(
+                Err(error) => pod.say(format!(
                     "cannot write a backup manifest for {}/{}: {}",
-                    self.path, files.stem, trouble.message
+                    self.path, files.stem, error.message
                 )),
             }
         }

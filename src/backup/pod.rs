@@ -32,7 +32,7 @@ pub(super) const ENDLESS: Duration = Duration::from_hours(30 * 24);
 const WATCH: Duration = Duration::from_secs(10);
 /// A long statement is given up when the instance has not shown it for so long.
 const UNOBSERVED: Duration = Duration::from_mins(2);
-/// How long a Job waits for troubles to pass, and the pause between its tries.
+/// How long a Job waits for errors to pass, and the pause between its tries.
 const PATIENCE: Duration = Duration::from_mins(5);
 const PAUSE: Duration = Duration::from_secs(3);
 
@@ -282,7 +282,7 @@ impl BackupPod {
         }
     }
 
-    /// Tries a part of a Job again while its trouble may pass.
+    /// Tries a part of a Job again while its error may pass.
     pub async fn patiently<T, F: Future<Output = Result<T, BackupError>>>(
         &self,
         attempt: impl Fn() -> F,

@@ -285,7 +285,7 @@ impl<'a> Replay<'a> {
                                   point in time, or none";
                     return Err(BackupError {
                         message: format!("{}: {remedy}", error.message),
-                        ..trouble
+                        ..error
                     }
                     .during(self.title(step)));
                 }

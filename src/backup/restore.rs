@@ -397,7 +397,7 @@ impl<'a> RestoreWork<'a> {
                 apply::discard(self.pod, at, &replay.name, "SQL Server refused to resume it")
                     .await?;
                 // Log backups alone make no database. The next Job has another plan.
-                Err(BackupError { is_transient: !replay.goes_on, ..trouble })
+                Err(BackupError { is_transient: !replay.goes_on, ..error })
             }
             ended => ended,
         }

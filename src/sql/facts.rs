@@ -2,6 +2,7 @@
 //! or a sentence that says what is wrong.
 
 use super::{
+    cells::Cells,
     hex,
     statement::{
         fence,
@@ -17,12 +18,12 @@ use crate::{
         },
     },
     model::{
-        DatabaseName, LoginName, Mode, ReplicaName, Role, SecondaryConnections, SequenceNumber,
+        DatabaseName, LoginName, ReplicaName, Role, SecondaryConnections, SequenceNumber,
         format::Format, group::ENDPOINT_PORT, name::hash, upgrade::FenceFacts,
     },
 };
-use std::{collections::BTreeMap, time::Duration};
-use tiberius::{ColumnData, Row};
+use std::collections::BTreeMap;
+use tiberius::Row;
 
 /// `operational_state` while a FAILOVER is running.
 const PENDING_FAILOVER: i64 = 0;
@@ -119,14 +120,12 @@ fn read_server(rows: &[Row]) -> Result<Server, String> {
         version: short("product_version")?,
         edition: short("edition")?,
         collation: short("collation")?,
-        allows_contained: row.number("allows_contained")? == Some(1),
-        is_sa_enabled: row.number("sa_enabled")? == Some(1),
-        hadr_enabled: row.number("hadr_enabled")? == Some(1),
+        allows_contained: row.is_set("allows_contained")?,
+        is_sa_enabled: row.is_set("sa_enabled")?,
+        hadr_enabled: row.is_set("hadr_enabled")?,
         uptime,
         started: row.millisecond("utc_now")?.ok_or("GETUTCDATE() is NULL")? - uptime,
-        backup_for: row
-            .number("backup_for")?
-            .map(|seconds| Duration::from_secs(u64::try_from(seconds).unwrap_or(0))),
+        backup_for: row.duration("backup_for")?,
     })
 }
 
@@ -189,7 +188,7 @@ fn read_setup(
         let encoded = row.bytes("encoded")?.map(|bytes| hex(&bytes));
         if own.contains(&name) {
             // If there are two certificates, partners have to know the one that the endpoint uses.
-            if setup.certificate.is_none() || row.number("in_use")? == Some(1) {
+            if setup.certificate.is_none() || row.is_set("in_use")? {
                 setup.certificate = encoded;
                 setup.rotation =
                     name::rotation_of(replica, &row.text("subject")?.unwrap_or_default());
@@ -239,21 +238,19 @@ fn read_state(row: &Cells<'_>) -> Result<GroupFacts, String> {
     let role = row.role()?;
     let pending = row.number("operational_state")? == Some(PENDING_FAILOVER);
     let commit_quorum = row.number("commit_quorum")?.unwrap_or(0);
-    let waiting = row.number("commit_pending")?;
+    let waiting = row.duration("commit_pending")?;
     Ok(GroupFacts {
         // A member for which SQL Server shows no role yet counts as RESOLVING.
         role: role.unwrap_or(Role::Resolving),
         pending_failover: pending && role == Some(Role::Resolving),
-        basic: row.number("basic")? == Some(1),
+        basic: row.is_set("basic")?,
         number: SequenceNumber(row.number("sequence_number")?.unwrap_or(0)),
         commit_quorum: u32::try_from(commit_quorum)
             .map_err(|_| format!("commit quorum {commit_quorum}"))?,
-        connected: role == Some(Role::Secondary) && row.number("connected_state")? == Some(1),
+        connected: role == Some(Role::Secondary) && row.is_set("connected_state")?,
         primary: row.name("primary_replica")?,
         commit_pending: waiting.is_some(),
-        commit_pending_for: Duration::from_secs(
-            waiting.and_then(|seconds| u64::try_from(seconds).ok()).unwrap_or(0),
-        ),
+        commit_pending_for: waiting.unwrap_or_default(),
         copied_from: row.text("other_url")?.as_deref().and_then(namespace_in),
         members: BTreeMap::new(),
         databases: BTreeMap::new(),
@@ -280,9 +277,9 @@ fn read_members(rows: &[Row]) -> Result<BTreeMap<ReplicaName, Member>, String> {
     for row in rows.iter().map(Cells) {
         let Some(name) = row.name::<ReplicaName>("replica_server_name")? else { continue };
         let mode = row.mode(name.as_str())?;
-        let connected = row.number("connected_state")? == Some(1);
+        let connected = row.is_set("connected_state")?;
         // Configuration-only replicas hold no data to be seeded.
-        let seeded_by_hand = mode.holds_data() && row.number("seeding_mode")? == Some(1);
+        let seeded_by_hand = mode.holds_data() && row.is_set("seeding_mode")?;
         let connections = row.number("connections")?.filter(|_| mode.holds_data());
         let connections = connections.and_then(SecondaryConnections::from_number);
         let session_timeout =
@@ -316,7 +313,7 @@ fn read_group_databases(
             database.id = row.text("id")?.filter(|guid| guid.len() == 36);
             database.local = state;
             database.state = row.text("database_state_desc")?;
-            database.suspended = row.number("suspended")? == Some(1);
+            database.suspended = row.is_set("suspended")?;
             let reason = row.number("suspend_reason")?.filter(|_| database.suspended);
             database.left_behind = reason == Some(FROM_PARTNER);
             database.suspended_by_server = reason.is_some_and(|reason| reason > FROM_PARTNER);
@@ -345,9 +342,9 @@ fn read_databases(rows: &[Row]) -> Result<BTreeMap<DatabaseName, Box<DatabaseFac
         let Some(name) = row.name("name")? else { continue };
         let facts = DatabaseFacts {
             state: row.text("state_desc")?.unwrap_or_default(),
-            full_recovery: row.number("recovery_model")? == Some(1),
-            in_group: row.number("in_group")? == Some(1),
-            replicates: row.number("replicates")? == Some(1),
+            full_recovery: row.is_set("recovery_model")?,
+            in_group: row.is_set("in_group")?,
+            replicates: row.is_set("replicates")?,
             is_contained: row.number("containment")? > Some(0),
             delays_durability: row.number("delayed_durability")? > Some(0),
             users: None,
@@ -382,98 +379,4 @@ fn partner_of(text: &str) -> Option<ReplicaName> {
 /// Upper-case hex, the form in which SIDs are written.
 pub fn upper_hex(bytes: &[u8]) -> String {
     hex(bytes).to_ascii_uppercase()
-}
-
-/// Longest text that is accepted from an instance, in bytes. The record of elections has a few KiB.
-const LONGEST_TEXT: usize = 64 * 1024;
-/// Largest certificate in bytes. One with an RSA key of 4096 bits has 2 KiB.
-const LARGEST_CERTIFICATE: usize = 8 * 1024;
-
-/// Reads the cells of a row by column name, whatever width the instance chose for its types.
-pub struct Cells<'a>(pub &'a Row);
-
-impl Cells<'_> {
-    pub(super) fn cell(&self, column: &str) -> Result<&ColumnData<'static>, String> {
-        let cell =
-            self.0.cells().find(|(description, _)| description.name().eq_ignore_ascii_case(column));
-        cell.map(|(_, data)| data).ok_or_else(|| format!("no column {column}"))
-    }
-
-    fn wrong(column: &str, cell: &ColumnData<'_>) -> String {
-        let kind = format!("{cell:?}");
-        format!("column {column} is {}", kind.split('(').next().unwrap_or_default())
-    }
-
-    /// Any integer or bit.
-    pub fn number(&self, column: &str) -> Result<Option<i64>, String> {
-        match self.cell(column)? {
-            ColumnData::Bit(value) => Ok(value.map(i64::from)),
-            ColumnData::U8(value) => Ok(value.map(i64::from)),
-            ColumnData::I16(value) => Ok(value.map(i64::from)),
-            ColumnData::I32(value) => Ok(value.map(i64::from)),
-            ColumnData::I64(value) => Ok(*value),
-            cell => Err(Self::wrong(column, cell)),
-        }
-    }
-
-    /// The name of a group, a replica, a database or a login. `None`: NULL, or a text that cannot
-    /// be a name.
-    pub fn name<N: TryFrom<String>>(&self, column: &str) -> Result<Option<N>, String> {
-        Ok(self.text(column)?.and_then(|text| text.try_into().ok()))
-    }
-
-    /// The column `role` of a replica.
-    pub fn role(&self) -> Result<Option<Role>, String> {
-        Ok(self
-            .number("role")?
-            .and_then(|number| u8::try_from(number).ok())
-            .and_then(Role::from_repr))
-    }
-
-    /// The column `availability_mode` of this member of a group.
-    pub fn mode(&self, member: &str) -> Result<Mode, String> {
-        let number = self.number("availability_mode")?;
-        let mode = number.and_then(|number| u8::try_from(number).ok()).and_then(Mode::from_number);
-        mode.ok_or_else(|| format!("availability mode {number:?} of {member}"))
-    }
-
-    /// Any character type.
-    pub fn text(&self, column: &str) -> Result<Option<String>, String> {
-        match self.cell(column)? {
-            ColumnData::String(Some(value)) if value.len() > LONGEST_TEXT => {
-                Err(format!("column {column} is too long"))
-            }
-            ColumnData::String(value) => Ok(value.as_ref().map(ToString::to_string)),
-            cell => Err(Self::wrong(column, cell)),
-        }
-    }
-
-    /// A datetime in seconds since 1970, by the clock that it was read from.
-    pub fn second(&self, column: &str) -> Result<Option<i64>, String> {
-        Ok(self.millisecond(column)?.map(|millisecond| millisecond.div_euclid(1_000)))
-    }
-
-    /// A datetime in milliseconds since 1970, by the clock that it was read from.
-    pub fn millisecond(&self, column: &str) -> Result<Option<i64>, String> {
-        /// Days from 1900-01-01 to 1970-01-01.
-        const FROM_1900: i64 = 25_567;
-        match self.cell(column)? {
-            ColumnData::DateTime(value) => Ok(value.map(|value| {
-                (i64::from(value.days()) - FROM_1900) * 86_400_000
-                    + i64::from(value.seconds_fragments()) * 10 / 3
-            })),
-            cell => Err(Self::wrong(column, cell)),
-        }
-    }
-
-    /// Any binary type. Certificates, SIDs and password hashes are read this way.
-    pub fn bytes(&self, column: &str) -> Result<Option<Vec<u8>>, String> {
-        match self.cell(column)? {
-            ColumnData::Binary(Some(value)) if value.len() > LARGEST_CERTIFICATE => {
-                Err(format!("column {column} is too long"))
-            }
-            ColumnData::Binary(value) => Ok(value.as_ref().map(|bytes| bytes.to_vec())),
-            cell => Err(Self::wrong(column, cell)),
-        }
-    }
 }

@@ -5,6 +5,7 @@
 pub mod assess;
 pub mod backup;
 mod catalog;
+mod cells;
 pub mod connect;
 pub mod distributed;
 pub mod error;

@@ -7,7 +7,8 @@
 
 use super::{
     Error, catalog,
-    facts::{self, Cells},
+    cells::Cells,
+    facts::{self},
     statement::{backup_login::IS_COMPLETE, clone::other_url, name, role::has_column},
 };
 use crate::{

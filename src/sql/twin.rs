@@ -2,8 +2,9 @@
 
 use super::{
     Error, Secret,
+    cells::Cells,
     distributed::{LinkQuery, read::read_logins},
-    facts::{AHEAD, Cells, ahead, upper_hex},
+    facts::{AHEAD, ahead, upper_hex},
     hex, is_hex,
 };
 use crate::{

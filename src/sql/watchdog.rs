@@ -1,7 +1,7 @@
 //! Ends the sessions of clients on a stage whose time is over. Its trigger refuses only new ones,
 //! and no operator may be running then (docs/design/upgrades.md, "The stage's fence").
 
-use super::{Dial, Secret, Servers, Target, facts::Cells, password_on, statement};
+use super::{Dial, Secret, Servers, Target, cells::Cells, password_on, statement};
 use crate::model::service::SQL_PORT;
 use futures::future::join_all;
 use std::{sync::Arc, time::Duration};

@@ -144,7 +144,7 @@ impl BackupReader {
         let changed = self.jobs.values().map(|(_, at)| *at).fold(since, Instant::max);
         // After a tail-log backup or a disaster, clients wait until the end of the Job is noticed.
         let job = self.jobs.get(&JobKind::Restore);
-        let runs = matches!(job, Some((Some((_, JobState::Runs(why))), _)) if why.is_empty());
+        let runs = matches!(job, Some((Some((_, state)), _)) if state.is_running());
         self.pause = if observation.is_importing() || runs && restore::is_new(observation) {
             SOON.0
         } else if is_calm {
@@ -236,9 +236,9 @@ async fn read(
         let found = |(view, mut annotations): (_, BTreeMap<_, _>)| {
             let state = state(view)?;
             // Without its ID it is replaced, and gets the image that this operator names.
-            let waits = matches!(&state, JobState::Runs(why) if !why.is_empty());
+
             let is_outdated =
-                waits && annotations.get(OWN_IMAGE) != Some(&group.pods.prepare_image);
+                state.is_waiting() && annotations.get(OWN_IMAGE) != Some(&group.pods.prepare_image);
             Some((annotations.remove(ID).filter(|_| !is_outdated).unwrap_or_default(), state))
         };
         jobs.push((kind, answer.map(found)));

@@ -84,7 +84,7 @@ pub struct UpgradeActor<'a> {
 }
 
 /// Takes the answers of statements that have ended. Only their errors are stored, because the
-/// next pass observes what they did.
+/// next reconcile observes what they did.
 pub async fn collect(shared: &Shared, object: &RollingUpgrade, state: &mut UpgradeState) {
     for (step, answer) in late_answers(&mut state.running).await {
         after_statement(shared, object, state, &step, &answer);

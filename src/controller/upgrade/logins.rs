@@ -28,7 +28,7 @@ pub struct Logins {
 }
 
 impl Logins {
-    /// Makes the next pass read them.
+    /// Makes the next reconcile read them.
     pub fn expire(&mut self) {
         self.read_at = None;
     }

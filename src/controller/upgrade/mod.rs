@@ -1,4 +1,4 @@
-//! The loop of one staged upgrade. Start reading at [`pass`].
+//! The loop of one staged upgrade. Start reading at [`reconcile`].
 
 mod act;
 mod finalizer;
@@ -32,8 +32,12 @@ use state::UpgradeState;
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// Observes, decides, executes and reports. Returns the time until the next pass.
-async fn pass(shared: &Shared, key: &Key, state: &mut UpgradeState) -> Result<Duration, Undecided> {
+/// Observes, decides, executes and reports. Returns the time until the next reconcile.
+async fn reconcile(
+    shared: &Shared,
+    key: &Key,
+    state: &mut UpgradeState,
+) -> Result<Duration, Undecided> {
     let mut object = object(shared, key, state).await?;
     let (record, desired, spec_error) = match spec::read(&object) {
         Ok(read) => read,
@@ -73,10 +77,10 @@ async fn pass(shared: &Shared, key: &Key, state: &mut UpgradeState) -> Result<Du
     Ok(state.pace.after(&plan, &done))
 }
 
-/// Runs passes until the upgrade is deleted.
+/// Runs reconciles until the upgrade is deleted.
 pub async fn run(shared: &Shared, key: &Key, wakeup: &Wakeup) {
     let mut state = UpgradeState::default();
-    while let Some(pause) = limited(Box::pin(pass(shared, key, &mut state))).await {
+    while let Some(pause) = limited(Box::pin(reconcile(shared, key, &mut state))).await {
         // The loop does not run more often than this, even if it is woken up.
         sleep(pause.min(SHORTEST)).await;
         wakeup.within(pause).await;

@@ -1,4 +1,4 @@
-//! Builds the observation of a pass over an upgrade.
+//! Builds the observation of a reconcile over an upgrade.
 
 use super::{logins::Logins, slot::SlotObserver};
 use crate::{
@@ -60,7 +60,7 @@ struct Surroundings {
     script_files: Option<model::ScriptStatus>,
 }
 
-/// The observation of a pass, and access to the instances.
+/// The observation of a reconcile, and access to the instances.
 pub struct ObservedUpgrade {
     pub observation: UpgradeObservation,
     /// The instances of the groups that exist.
@@ -222,7 +222,7 @@ impl Observer {
             .find_map(|slot| slot.too_new.clone())
     }
 
-    /// Reads the Services and the script. It does so in every pass of a step that depends on them,
+    /// Reads the Services and the script. It does so in every reconcile of a step that depends on them,
     /// and every few seconds in others. `copies` are those of `spec.geo` that admit the upgrade.
     async fn surroundings(
         &mut self,
@@ -301,7 +301,7 @@ impl Observer {
         answers
     }
 
-    /// Makes the next pass read the Services and the script.
+    /// Makes the next reconcile read the Services and the script.
     pub fn expire(&mut self) {
         self.surroundings = None;
     }

@@ -1,4 +1,4 @@
-//! Reports to users what a pass over an upgrade observed.
+//! Reports to users what a reconcile over an upgrade observed.
 
 use super::{spec, state::UpgradeState, status};
 use crate::{
@@ -16,7 +16,7 @@ use crate::{
     model::condition::ConditionType,
 };
 
-/// Writes status, event, metrics and log. `object` has the status from before this pass, and the
+/// Writes status, event, metrics and log. `object` has the status from before this reconcile, and the
 /// record from after it.
 pub async fn report(
     shared: &Shared,

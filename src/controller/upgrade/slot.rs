@@ -32,7 +32,7 @@ use std::{
     time::Duration,
 };
 
-/// How long a pass waits for a replica that was silent at the last probe. The probe itself
+/// How long a reconcile waits for a replica that was silent at the last probe. The probe itself
 /// continues.
 const AGAIN: Duration = Duration::from_millis(150);
 

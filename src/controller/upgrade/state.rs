@@ -16,7 +16,7 @@ pub struct UpgradeState {
     /// UID of the object to which this state belongs.
     pub uid: Option<String>,
     pub observer: Observer,
-    /// Batches that run longer than the pass that sent them.
+    /// Batches that run longer than the reconcile that sent them.
     pub running: Vec<RunningStep<Action>>,
     pub failures: Failures,
     pub last_status: Option<RollingUpgradeStatus>,

@@ -7,9 +7,8 @@ pub use topic::Topic;
 
 use super::{
     Answer, Dial, Error, Target,
-    backup::cells::{rows, shown},
+    cells::{Cells, rows, shown},
     connect::{self, Session},
-    facts::Cells,
     limits::Budget,
     managed::{job, login},
 };
@@ -159,7 +158,7 @@ fn read_server(answer: &Answer) -> Result<SourceServer, String> {
         version: row.word("version")?,
         edition: row.word("edition")?,
         collation: row.word("collation_name")?,
-        is_sysadmin: row.number("is_sysadmin")? == Some(1),
+        is_sysadmin: row.is_set("is_sysadmin")?,
         utc_offset: minutes.try_into().unwrap_or_default(),
         databases: rows(answer, 1).map(|it| read_database(&it)).collect::<Result<_, _>>()?,
         answers: BTreeMap::new(),
@@ -167,18 +166,17 @@ fn read_server(answer: &Answer) -> Result<SourceServer, String> {
 }
 
 fn read_database(row: &Cells<'_>) -> Result<SourceDatabase, String> {
-    let is_set = |column| row.number(column).map(|it| it == Some(1));
     Ok(SourceDatabase {
         name: row.word("name")?,
         state: row.word("state_desc")?,
         recovery: row.word("recovery_model_desc")?,
-        is_trustworthy: is_set("is_trustworthy_on")?,
-        is_published: is_set("is_published")?,
-        is_merge_published: is_set("is_merge_published")?,
-        is_read_only: is_set("is_read_only")?,
-        has_cdc: is_set("is_cdc_enabled")?,
-        has_broker: is_set("is_broker_enabled")?,
-        has_chaining: is_set("is_db_chaining_on")?,
+        is_trustworthy: row.is_set("is_trustworthy_on")?,
+        is_published: row.is_set("is_published")?,
+        is_merge_published: row.is_set("is_merge_published")?,
+        is_read_only: row.is_set("is_read_only")?,
+        has_cdc: row.is_set("is_cdc_enabled")?,
+        has_broker: row.is_set("is_broker_enabled")?,
+        has_chaining: row.is_set("is_db_chaining_on")?,
     })
 }
 

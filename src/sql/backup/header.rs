@@ -1,14 +1,12 @@
 //! What a file of unknown origin holds (SQL Server docs, "RESTORE LABELONLY" and "RESTORE
 //! HEADERONLY"). Both statements read a single stripe.
 
-use super::{
-    cells::{row, rows},
-    url::Media,
-};
+use super::url::Media;
 use crate::{
     model::{backup::BackupKind, backup_set::BackupSet},
     sql::{
         Answer,
+        cells::{row, rows},
         facts::{AHEAD, ahead},
     },
 };

@@ -6,7 +6,7 @@
 //! (3013), and not why.
 
 pub(crate) mod apply;
-pub(super) mod cells;
+
 pub mod header;
 pub mod printed;
 pub mod probe;

@@ -211,8 +211,7 @@ fn backups(PrintedDatabase { name, stem, moment, backups, .. }: &PrintedDatabase
     for PrintedBackup { kind, media, last, stop } in backups {
         let mut options = media.own_options();
         options.push("NORECOVERY".into());
-        options
-            .extend(stop.map(|at| format!("STOPAT = N'{}'", at.strftime("%Y-%m-%dT%H:%M:%S%.3f"))));
+        options.extend(stop.map(super::restore::stop_at));
         let what = if *kind == BackupKind::Log { "LOG" } else { "DATABASE" };
         let from = media.devices();
         text += &format!(

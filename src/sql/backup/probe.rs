@@ -1,13 +1,15 @@
 //! What a pod asks an instance before it acts, and while a long statement runs.
 
-use super::cells::{row, rows};
 use crate::{
     decide::backup::{
         due::{BackupHistory, Pressure, Primary},
         receipt::{EPOCHS, LIFE, short},
     },
     model::{DatabaseName, GroupName, Lsn, version},
-    sql::Answer,
+    sql::{
+        Answer,
+        cells::{row, rows},
+    },
 };
 use std::{collections::BTreeMap, time::Duration};
 

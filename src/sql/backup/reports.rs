@@ -1,9 +1,8 @@
 //! The rows of `master.dbo.quorate_backup`, as the pods write them.
 
-use super::cells::rows;
 use crate::{
     model::{DatabaseName, backup::BackupReport, name::literal},
-    sql::{Answer, statement::backup_login::mark},
+    sql::{Answer, cells::rows, statement::backup_login::mark},
 };
 use std::collections::BTreeMap;
 

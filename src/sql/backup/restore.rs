@@ -1,15 +1,13 @@
 //! RESTORE, and the checks of a drill. A batch that changes a database first checks that it is a
 //! half-restored one of Quorate.
 
-use super::{
-    cells::{row, rows, shown},
-    url::Media,
-};
+use super::url::Media;
 use crate::{
     decide::backup::receipt::short,
     model::{DatabaseName, Lsn, backup::BackupKind, name::literal, version},
     sql::{
         Answer,
+        cells::{row, rows, shown},
         error::guard::TAKEN,
         facts::upper_hex,
         statement::{self, AS_OWNER, backup_login::mark},
@@ -176,10 +174,10 @@ impl<'a> RestoreStatement<'a> {
         let moved = |file: &DatabaseFile| {
             format!("MOVE {} TO {}", literal(&file.logical), literal(&file.path))
         };
-        let stop = |at: Timestamp| format!("STOPAT = N'{}'", at.strftime("%Y-%m-%dT%H:%M:%S%.3f"));
+
         let mut options: Vec<_> = files.iter().map(moved).collect();
         options.extend(replaces.then(|| "REPLACE".into()));
-        options.extend(self.stop.map(stop));
+        options.extend(self.stop.map(stop_at));
         options.extend(self.restarts.then(|| "RESTART".into()));
         options.push("NORECOVERY".into());
         format!(
@@ -226,4 +224,8 @@ pub fn read_value(answer: &Answer) -> Result<String, String> {
         .and_then(|row| row.cells().next())
         .ok_or("no row returned")?;
     Ok(shown(cell)?.unwrap_or_else(|| "NULL".into()))
+}
+
+pub(super) fn stop_at(moment: Timestamp) -> String {
+    format!("STOPAT = N'{}'", moment.strftime("%Y-%m-%dT%H:%M:%S%.3f"))
 }

@@ -1,6 +1,6 @@
 //! BACKUP, and the two ways to learn what a backup holds: from msdb, and from its own header.
 
-use super::{cells::row, url::Media};
+use super::url::Media;
 use crate::{
     decide::backup::receipt::Header,
     model::{
@@ -10,8 +10,9 @@ use crate::{
     },
     sql::{
         Answer,
+        cells::{Cells, row},
         error::guard::{NEWER_EPOCH, NOT_WRITABLE},
-        facts::{AHEAD, Cells, ahead},
+        facts::{AHEAD, ahead},
     },
 };
 use jiff::{SignedDuration, Timestamp};

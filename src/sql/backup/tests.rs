@@ -161,7 +161,9 @@ fn the_credential_of_a_restore_never_takes_the_place_of_that_for_backups() {
 fn decimals_are_shown_as_sql_server_shows_them() {
     for (value, scale, text) in [(12, 0, "12"), (1250, 2, "12.50"), (-5, 2, "-0.05")] {
         assert_eq!(
-            cells::shown(&ColumnData::Numeric(Some(Numeric::new_with_scale(value, scale)))),
+            crate::sql::cells::shown(&ColumnData::Numeric(Some(Numeric::new_with_scale(
+                value, scale
+            )))),
             Ok(Some(text.into()))
         );
     }

@@ -1,12 +1,14 @@
 //! What `kubectl quorate import` asks the instances.
 
-use super::{
-    cells::{row, rows},
-    restore::{DatabaseFile, SITE, Site, read_site},
-};
+use super::restore::{DatabaseFile, SITE, Site, read_site};
 use crate::{
     model::{DatabaseName, GroupName, name::literal},
-    sql::{Answer, facts::upper_hex, statement::upload::other_sessions},
+    sql::{
+        Answer,
+        cells::{row, rows},
+        facts::upper_hex,
+        statement::upload::other_sessions,
+    },
 };
 
 /// An instance that is to get a database.

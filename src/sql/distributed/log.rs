@@ -4,7 +4,7 @@
 use crate::{
     decide::distributed::{LogFacts, Writes},
     model::{DatabaseName, Lsn, name::literal},
-    sql::{catalog, facts::Cells},
+    sql::{catalog, cells::Cells},
 };
 use jiff::{civil::DateTime, tz::Offset};
 use tiberius::Row;

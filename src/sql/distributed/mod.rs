@@ -7,7 +7,7 @@ pub(super) mod read;
 
 pub use query::LinkQuery;
 
-use super::{backup::cells::shown, statement::managed::login::carried};
+use super::{cells::shown, statement::managed::login::carried};
 use tiberius::Row;
 
 /// The first column of the first row of the first result set, as text. NULL and an answer without

@@ -8,12 +8,13 @@ use crate::{
     model::{DatabaseName, GroupName, LoginName, Lsn, ReplicaName, Role, managed::LoginFacts},
     sql::{
         catalog,
-        facts::{Cells, read_fence, upper_hex},
+        cells::Cells,
+        facts::{read_fence, upper_hex},
         hex,
         statement::name::LINK,
     },
 };
-use std::{collections::BTreeMap, time::Duration};
+use std::collections::BTreeMap;
 use tiberius::Row;
 
 /// Number of result sets before those with the marks of databases.
@@ -58,7 +59,7 @@ fn read_server(rows: &[Row]) -> Result<LinkedServer, String> {
         version: row.text("product_version")?.unwrap_or_default(),
         edition: row.text("edition")?.unwrap_or_default(),
         engine_edition: row.number("engine_edition")?.unwrap_or_default(),
-        allows_contained: row.number("allows_contained")? == Some(1),
+        allows_contained: row.is_set("allows_contained")?,
         uptime: row.number("uptime")?,
         certificate: None,
     })
@@ -78,7 +79,7 @@ fn read_trust(facts: &mut LinkProbe, certificates: &[Row], trusted: &[Row]) -> R
     for row in certificates.iter().map(Cells) {
         let Some(name) = row.text("name")? else { continue };
         let encoded = row.bytes("encoded")?.map(|bytes| hex(&bytes));
-        if row.number("in_use")? == Some(1) {
+        if row.is_set("in_use")? {
             facts.server.certificate = encoded;
         } else if let Some(partner) = name.strip_prefix(LINK) {
             facts.trusted.entry(partner.into()).or_default().certificate = encoded;
@@ -92,8 +93,8 @@ fn read_groups(facts: &mut LinkProbe, own: &GroupName, rows: &[Row]) -> Result<(
         let Some(name) = row.name::<GroupName>("name")? else { continue };
         // A member for which SQL Server shows no role yet counts as RESOLVING.
         let role = row.role()?.unwrap_or(Role::Resolving);
-        let connected = row.number("connected_state")? == Some(1);
-        if row.number("is_distributed")? == Some(1) {
+        let connected = row.is_set("connected_state")?;
+        if row.is_set("is_distributed")? {
             let link =
                 LinkFacts { role, connected, members: BTreeMap::new(), databases: BTreeMap::new() };
             facts.links.insert(name, link);
@@ -133,14 +134,14 @@ fn read_copies(facts: &mut LinkProbe, own: &GroupName, rows: &[Row]) -> Result<(
     for row in rows.iter().map(Cells) {
         let Some(group) = row.name::<GroupName>("group_name")? else { continue };
         let Some(database) = row.name::<DatabaseName>("database_name")? else { continue };
-        let local = row.number("is_local")? == Some(1);
+        let local = row.is_set("is_local")?;
         let copy = CopyFacts {
             state: row.text("synchronization_state_desc")?.unwrap_or_default(),
             hardened: lsn(&row, "hardened")?,
             committed: lsn(&row, "committed")?,
             send_queue: row.number("log_send_queue_size")?.unwrap_or(0),
             redo_queue: row.number("redo_queue_size")?.unwrap_or(0),
-            suspended: row.number("suspended")? == Some(1),
+            suspended: row.is_set("suspended")?,
             suspend_reason: row.text("suspend_reason_desc")?,
         };
         if let Some(link) = facts.links.get_mut(&group) {
@@ -169,8 +170,8 @@ fn read_databases(rows: &[Row]) -> Result<BTreeMap<DatabaseName, LinkedDatabase>
         let facts = LinkedDatabase {
             state: row.text("state_desc")?.unwrap_or_default(),
             writable: row.text("updateability")?.as_deref() == Some("READ_WRITE"),
-            full_recovery: row.number("recovery_model")? == Some(1),
-            log_chain: row.number("log_chain")? == Some(1),
+            full_recovery: row.is_set("recovery_model")?,
+            log_chain: row.is_set("log_chain")?,
             group: row.name("group_name")?,
             bytes: row.number("pages")?.map(|pages| pages.saturating_mul(8_192)),
             fork: row.text("fork")?.filter(|guid| guid.len() == 36),
@@ -224,7 +225,7 @@ fn read_seedings(rows: &[Row], transfers: &[Row]) -> Result<Vec<Seeding>, String
     let seeding = |row: Cells<'_>| {
         let database = row.text("database_name")?;
         let partner = row.text("partner")?;
-        let source = row.number("is_source")? == Some(1);
+        let source = row.is_set("is_source")?;
         let fits =
             |transfer: &&Transfer| transfer.source == source && transfer.database == database;
         let with = |transfer: &&Transfer| {
@@ -254,9 +255,7 @@ fn read_sessions(rows: &[Row]) -> Result<BTreeMap<i64, ClientSession>, String> {
     let mut sessions = BTreeMap::new();
     for row in rows.iter().map(Cells) {
         let id = row.number("session_id")?.ok_or("a session without an ID")?;
-        let oldest = row
-            .number("oldest")?
-            .map(|seconds| Duration::from_secs(u64::try_from(seconds).unwrap_or(0)));
+        let oldest = row.duration("oldest")?;
         let session = ClientSession {
             since: row.text("since")?.unwrap_or_default(),
             login: row.text("original_login_name")?.unwrap_or_default(),
@@ -278,10 +277,10 @@ pub(in crate::sql) fn read_logins(rows: &[Row]) -> Result<BTreeMap<LoginName, Lo
         let Some(name) = row.name("name")? else { continue };
         let facts = LoginFacts {
             sid: upper_hex(&row.bytes("sid")?.unwrap_or_default()),
-            disabled: row.number("disabled")? == Some(1),
+            disabled: row.is_set("disabled")?,
             default_database: row.text("default_database_name")?,
-            check_policy: row.number("check_policy")? == Some(1),
-            check_expiration: row.number("check_expiration")? == Some(1),
+            check_policy: row.is_set("check_policy")?,
+            check_expiration: row.is_set("check_expiration")?,
         };
         logins.insert(name, facts);
     }

@@ -4,8 +4,8 @@ use crate::{
     model::managed::{CERTIFICATE_KEYS, FoundCertificate, FoundKeys, GivenCertificate, Hidden},
     sql::{
         Answer,
-        backup::cells::rows,
-        facts::{Cells, upper_hex},
+        cells::{Cells, rows},
+        facts::upper_hex,
     },
     text,
 };

@@ -4,8 +4,7 @@ use crate::{
     model::managed::{AgentJob, AgentJobs, Hidden},
     sql::{
         Answer,
-        backup::cells::{rows, shown},
-        facts::Cells,
+        cells::{Cells, rows, shown},
         statement::managed::job::{JOB, JobDefinition, Parameters, SCHEDULE, STEP},
     },
 };
@@ -70,10 +69,10 @@ pub fn read(answer: &Answer) -> Result<AgentJobs, String> {
                 .map(|it| parameters(it, &SCHEDULE))
                 .collect::<Result<_, _>>()?,
             has_server: row.number("servers")? > Some(0),
-            is_of_sa: row.number("is_of_sa")? == Some(1),
+            is_of_sa: row.is_set("is_of_sa")?,
         };
         let job = AgentJob {
-            is_enabled: row.number("enabled")? == Some(1),
+            is_enabled: row.is_set("enabled")?,
             is_held: held.contains_key(&id),
             definition: match obstacle(&row, &steps)? {
                 Some(why) => Err(why.into()),

@@ -6,8 +6,7 @@ use crate::{
         managed::{Hidden, Membership, Permission, PermissionState, Principals, Securable},
     },
     sql::{
-        distributed::read::read_logins,
-        facts::{Cells, upper_hex},
+        cells::Cells, distributed::read::read_logins, facts::upper_hex,
         statement::managed::login::carried,
     },
 };
@@ -63,7 +62,7 @@ pub fn read(answer: &[Vec<Row>]) -> Result<Principals, String> {
                 if ["U", "G", "E", "X"].contains(&kind) && !is_built_in {
                     principals.directory.insert(name.clone(), ["E", "X"].contains(&kind));
                 }
-                principals.others.insert(name, cells.number("disabled")? == Some(1));
+                principals.others.insert(name, cells.is_set("disabled")?);
             }
         }
     }

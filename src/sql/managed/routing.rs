@@ -2,7 +2,7 @@
 
 use crate::{
     model::{GroupName, ReplicaName, managed::FoundRouting},
-    sql::{Answer, backup::cells::rows},
+    sql::{Answer, cells::rows},
 };
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -2,7 +2,7 @@
 
 use crate::{
     model::managed::{FoundSettings, ServerOption},
-    sql::{Answer, backup::cells::rows},
+    sql::{Answer, cells::rows},
 };
 
 pub(super) const QUERY: &str = "\

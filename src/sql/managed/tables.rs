@@ -2,7 +2,7 @@
 
 use crate::{
     model::managed::{Hidden, ObjectKind, StoredSnapshot},
-    sql::{Answer, backup::cells::rows, statement::managed::tables::decode},
+    sql::{Answer, cells::rows, statement::managed::tables::decode},
 };
 use std::collections::BTreeMap;
 

@@ -37,7 +37,7 @@ pub fn in_words(observation: &Observation, job: &Job) -> String {
     let name = format!("Job {}-{}", observation.group.name, job.kind);
     match facts(observation, job).map(|there| &there.state) {
         None => format!("{name} is starting"),
-        Some(JobState::Runs(why)) if why.is_empty() => format!("{name} is running"),
+        Some(state) if state.is_running() => format!("{name} is running"),
         Some(JobState::Runs(why)) => format!("the pod of {name} is not running yet: {why}"),
         Some(JobState::Ended(_)) => format!("{name} has ended"),
     }
@@ -45,9 +45,7 @@ pub fn in_words(observation: &Observation, job: &Job) -> String {
 
 /// The next step towards the wanted Job. There is none as long as the present one was not read.
 pub fn step(observation: &Observation, kind: JobKind, wanted: Option<Job>) -> Option<Step> {
-    let is_stuck = |job: &JobFacts| {
-        job.lasting >= STUCK && matches!(&job.state, JobState::Runs(why) if !why.is_empty())
-    };
+    let is_stuck = |job: &JobFacts| job.lasting >= STUCK && job.state.is_waiting();
     match (observation.backups.jobs.get(&kind)?, wanted) {
         (Some(there), Some(wanted)) if there.id == wanted.id && !is_stuck(there) => None,
         (Some(_), _) => Some(Step::DeleteJob(kind)),

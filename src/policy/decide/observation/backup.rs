@@ -84,6 +84,17 @@ pub enum JobState {
     Ended(JobOutcome),
 }
 
+impl JobState {
+    pub fn is_running(&self) -> bool {
+        matches!(self, Self::Runs(why) if why.is_empty())
+    }
+
+    /// Its pod does not run yet.
+    pub fn is_waiting(&self) -> bool {
+        matches!(self, Self::Runs(_)) && !self.is_running()
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct BackupRequest {
     pub name: String,

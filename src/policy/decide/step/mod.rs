@@ -33,7 +33,7 @@ use twin::TwinStep;
     Clone, Debug, PartialEq, Serialize, Deserialize, strum::IntoStaticStr, strum::VariantNames,
 )]
 pub enum Step {
-    /// Write the record. The API server refuses it if the object has changed since this pass read
+    /// Write the record. The API server refuses it if the object has changed since this reconcile read
     /// it.
     Record(Box<Election>),
     /// Set up an instance: the operator's table and logins, the master key, the certificate and the
@@ -227,7 +227,7 @@ pub enum Step {
     /// A step for the twin of the group.
     Twin { replica: ReplicaName, step: Box<TwinStep> },
     /// Write which upgrade the group takes part in. `None`: none. The API server refuses it if the
-    /// object has changed since this pass read it.
+    /// object has changed since this reconcile read it.
     SetUpgrade(Option<Box<ActiveUpgrade>>),
     /// The same for the progress of hibernation.
     SetHibernation(Option<Hibernation>),
