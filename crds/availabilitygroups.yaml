@@ -5680,6 +5680,11 @@ spec:
                 items:
                   type: string
                 type: array
+              objectsChecksum:
+                description: |-
+                  Checksum of the group's objects when they last matched the spec. Saves reads after a
+                  restart.
+                type: string
               observedGeneration:
                 description: |-
                   Generation of the spec that this status describes. -1: the operator has not read the object
