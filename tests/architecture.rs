@@ -44,7 +44,7 @@ fn nowhere(words: &[&str], texts: &[(PathBuf, String)], apart: impl Fn(&str) -> 
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
-/// The module to which a file of `src` belongs: `decide` for `src/decide/failover/gate.rs`.
+/// The module to which a file of `src` belongs: `decide` for `src/policy/decide/failover/gate.rs`.
 fn module(path: &Path) -> String {
     let second = path.components().nth(1).unwrap().as_os_str().to_string_lossy().into_owned();
     second.trim_end_matches(".rs").to_string()

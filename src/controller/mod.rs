@@ -25,7 +25,7 @@ use crate::{
     telemetry::Health,
 };
 use futures::FutureExt;
-use group::{orphans, publish, reconcile};
+use group::{orphans, reconcile, stalled};
 use jiff::Timestamp;
 use kube::Client;
 use runtime::{
@@ -172,7 +172,7 @@ async fn lead(options: Options, mut permits: Permits) {
 
 async fn run_group(shared: Arc<Shared>, wakeups: Wakeups, key: Key) {
     let wakeup = wakeups.wakeup(&key);
-    let report = async |why: String| publish::fault(&shared, &key, &why).await;
+    let report = async |why: String| stalled::fault(&shared, &key, &why).await;
     let has_panicked =
         contained(&key, Box::pin(reconcile::run(&shared, &key, &wakeup)), report).await;
     wakeups.remove(&key);

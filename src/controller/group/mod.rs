@@ -1,6 +1,7 @@
 //! The loop of one group. Start at [`reconcile`], which calls [`observe`], [`act`] and [`publish`].
 
 pub mod act;
+pub mod answers;
 pub mod apply;
 pub mod deleted;
 pub mod idle;
@@ -15,6 +16,7 @@ pub mod replicas;
 pub mod rollout;
 pub mod schedule;
 pub mod spec;
+pub mod stalled;
 pub mod state;
 pub mod status;
 pub mod timers;

@@ -1,7 +1,7 @@
 //! The first stage of a reconcile: builds the observation from the object, the watches, the probes
 //! and the readers.
 
-use super::{act, deleted, publish, replicas, rollout, state::State, status::stored};
+use super::{answers, deleted, replicas, rollout, stalled, state::State, status::stored};
 use crate::{
     api::{AvailabilityGroup, Failover, v1alpha1::FailoverRequestMode},
     controller::{
@@ -38,7 +38,7 @@ pub struct Observed {
 
 pub async fn observe(shared: &Shared, key: &Key, state: &mut State) -> Result<Observed, Undecided> {
     let watched = watched_object(shared, key, state).await?;
-    act::collect(shared, state).await;
+    answers::collect(shared, state).await;
     let (mut instances, mut snapshot) = connect(shared, &watched, state).await?;
     // Unless the group is idle, its plan has to follow from the object as it is now.
     let live = OptionFuture::from(state.idle.is_none().then(|| shared.kube.group(&key.0, &key.1)));
@@ -76,12 +76,12 @@ async fn watched_object(
     };
     if let Some(too_new) = shared.stores.groups.get(&key.0, &key.1).and_then(|group| group.too_new)
     {
-        publish::too_new(shared, &guarded, too_new, &mut state.errors).await;
+        stalled::too_new(shared, &guarded, too_new, &mut state.errors).await;
         return Err(Undecided::Retry(AGAIN));
     }
     match &guarded.0 {
         Ok(_) => state.errors.readable(),
-        Err(error) => publish::unreadable(shared, &guarded, &error.error, &mut state.errors).await,
+        Err(error) => stalled::unreadable(shared, &guarded, &error.error, &mut state.errors).await,
     }
     let may = |object: &AvailabilityGroup| {
         object.metadata.deletion_timestamp.is_none() && shared.permits.permit().is_some()
@@ -119,7 +119,7 @@ async fn spec(
 ) -> Option<Arc<Group>> {
     state.spec.read(shared, object);
     let Some(group) = state.spec.group() else {
-        publish::refused(
+        stalled::refused(
             shared,
             object,
             Reason::InvalidSpec,

@@ -1,0 +1,61 @@
+//! Reports why nothing is done for a group.
+
+use super::status::{self, metrics};
+use crate::{
+    api::{AvailabilityGroup, condition::stalled},
+    controller::{
+        runtime::wakeups::Key,
+        shared::{ErrorEvents, Shared, UNWRITTEN},
+        watch::objects::Guarded,
+    },
+    decide::Reason,
+    model::format::TooNew,
+};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use kube::{Resource, ResourceExt as _};
+
+/// Writes a status that says why nothing is done.
+pub async fn refused(
+    shared: &Shared,
+    object: &AvailabilityGroup,
+    reason: Reason,
+    why: &str,
+    errors: &mut ErrorEvents,
+) {
+    let status = status::refused(object, reason, why, shared.wall());
+    show(shared, object, &status.conditions);
+    if let Err(error) = shared.kube.status(object, &status).await {
+        errors.failed(shared, object, UNWRITTEN, &error);
+    }
+}
+
+/// Reports that an object does not fit its type.
+pub async fn unreadable(shared: &Shared, object: &Guarded, why: &str, errors: &mut ErrorEvents) {
+    errors.unreadable(shared, object, why).await;
+    show(shared, object, &stalled(Reason::InvalidSpec, ""));
+}
+
+/// Reports that a newer Quorate has written the status.
+pub async fn too_new(shared: &Shared, object: &Guarded, too_new: TooNew, errors: &mut ErrorEvents) {
+    errors.too_new(shared, object, too_new).await;
+    show(shared, object, &stalled(Reason::NewerFormat, ""));
+}
+
+/// Reports a panic. The rest of the status may be outdated, because no reconcile checks it any
+/// more.
+pub async fn fault(shared: &Shared, key: &Key, why: &str) {
+    let Ok(Some(object)) = shared.kube.group(&key.0, &key.1).await else { return };
+    refused(shared, &object, Reason::OperatorFault, why, &mut ErrorEvents::default()).await;
+    shared.announce(&object, true, Reason::OperatorFault, why);
+}
+
+/// Shows in the metrics that nothing is done for a group.
+fn show(shared: &Shared, object: &impl Resource, conditions: &[Condition]) {
+    let namespace = object.namespace().unwrap_or_default();
+    let name = object.name_any();
+    shared.health.metrics.group(
+        &namespace,
+        &name,
+        metrics::of_conditions(conditions, shared.wall()),
+    );
+}
