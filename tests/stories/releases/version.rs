@@ -96,11 +96,13 @@ fn formats_only_grow_and_each_is_documented() {
         needs <= super::LAST as i32 + 1,
         "the last release could not work with format {number}"
     );
-    let page = include_str!("../../../docs/design/formats.md");
+    let formats = include_str!("../../../docs/design/formats.md");
+    let releases = include_str!("../../../docs/reference/compatibility.md");
     for format in 1..=number {
+        assert!(formats.contains(&format!("\n| {format} | ")), "formats.md lacks format {format}");
         assert!(
-            page.contains(&format!("\n| {format} | `")),
-            "the table lacks the commit of format {format}"
+            releases.contains(&format!("` | {format} |\n")),
+            "compatibility.md lacks the commit of format {format}"
         );
     }
     // Formats 1 and 2 have recordings, and no inventory.
