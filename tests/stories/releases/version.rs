@@ -99,11 +99,8 @@ fn formats_only_grow_and_each_is_documented() {
     let formats = include_str!("../../../docs/design/formats.md");
     let releases = include_str!("../../../docs/reference/compatibility.md");
     for format in 1..=number {
-        assert!(formats.contains(&format!("\n| {format} | ")), "formats.md lacks format {format}");
-        assert!(
-            releases.contains(&format!("` | {format} |\n")),
-            "compatibility.md lacks the commit of format {format}"
-        );
+        assert!(formats.contains(&format!("\n| {format} | ")), "the table lacks format {format}");
+        assert!(releases.contains(&format!("` | {format} |\n")), "no commit has format {format}");
     }
     // Formats 1 and 2 have recordings, and no inventory.
     for format in 3..=number {
