@@ -8,10 +8,13 @@ use http_body_util::BodyExt as _;
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::TokioIo;
 use standin::sim::SimNet;
-use std::collections::HashMap;
-use std::sync::{
-    Arc, Mutex,
-    atomic::{AtomicU64, Ordering},
+use std::{
+    collections::HashMap,
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Instant,
 };
 use tokio::{
     io::{AsyncBufReadExt as _, BufReader, copy_bidirectional},
@@ -29,6 +32,8 @@ pub struct Doors {
     pub instances: u16,
     pub reads: Arc<AtomicU64>,
     pub writes: Arc<AtomicU64>,
+    /// When the Lease was written.
+    pub renewals: Arc<Mutex<Vec<Instant>>>,
 }
 
 pub async fn open(server: &ApiServer, net: &SimNet) -> Doors {
@@ -38,22 +43,35 @@ pub async fn open(server: &ApiServer, net: &SimNet) -> Doors {
         instances: ports.local_addr().unwrap().port(),
         reads: Arc::default(),
         writes: Arc::default(),
+        renewals: Arc::default(),
     };
     let (api, reads, writes) = (server.clone(), doors.reads.clone(), doors.writes.clone());
+    let renewals = doors.renewals.clone();
     let serve = async move {
         let listener = TcpListener::from_std(listener).unwrap();
         loop {
             let (stream, _) = listener.accept().await.unwrap();
             stream.set_nodelay(true).unwrap();
             let (api, reads, writes) = (api.clone(), reads.clone(), writes.clone());
+            let renewals = renewals.clone();
             let service = service_fn(move |request: http::Request<Incoming>| {
                 let count = if request.method() == http::Method::GET { &reads } else { &writes };
                 count.fetch_add(1, Ordering::Relaxed);
                 let (api, link) = (api.clone(), api.link("operator"));
+                let renewals = renewals.clone();
+                let is_renewal = request.method() == http::Method::PUT
+                    && request.uri().path().contains("/leases/");
                 async move {
                     let (head, body) = request.into_parts();
                     let body = body.collect().await?.to_bytes().to_vec().into();
-                    serve::answer(api, link, http::Request::from_parts(head, body)).await
+                    let answer =
+                        serve::answer(api, link, http::Request::from_parts(head, body)).await;
+                    if is_renewal
+                        && answer.as_ref().is_ok_and(|answer| answer.status().is_success())
+                    {
+                        renewals.lock().unwrap().push(Instant::now());
+                    }
+                    answer
                 }
             });
             // An error means that the operator has closed the connection.

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use stage::{Setup, Stage, condition_of};
 use std::{
     ops::Range,
-    sync::Arc,
+    sync::{Arc, atomic::Ordering},
     time::{Duration, Instant},
 };
 use tokio::time::sleep;
@@ -71,15 +71,23 @@ async fn measure(counts: &[usize]) -> Value {
     let mut bench = Bench { stage, manifest, operator: Process::start(&doors) };
     let (mut there, mut first, mut report) = (0, None, json!({}));
     for count in counts {
+        doors.renewals.lock().unwrap().clear();
         bench.add(there..*count).await;
         there = *count;
+        let lease_gap = longest_gap(&doors.renewals.lock().unwrap());
+        let reads_before = doors.reads.load(Ordering::Relaxed);
         // Its peak of memory shows what it takes to take all groups over at once.
         bench.operator = Process::start(&doors);
         eprintln!("{count} groups are Ready; measuring them at rest");
         sleep(SETTLES).await;
+        let reads = doors.reads.load(Ordering::Relaxed) - reads_before;
         let used = bench.operator.used_within(MEASURED).await;
         let (fewer, of_them) = first.get_or_insert((used, *count));
-        let mut row = json!({ "at_rest": used.report() });
+        let mut row = json!({
+            "longest_seconds_between_lease_renewals_during_creation": lease_gap.as_secs_f64(),
+            "reads_of_the_api_for_each_group_after_a_start": reads as f64 / *count as f64,
+            "at_rest": used.report(),
+        });
         if count > of_them {
             row["each_further_group"] = used.of_each(fewer, count - *of_them).report();
         }
@@ -190,6 +198,10 @@ impl Bench {
         }
         began.elapsed().as_secs_f64() * 1e6 / f64::from(times)
     }
+}
+
+fn longest_gap(times: &[Instant]) -> Duration {
+    times.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or_default()
 }
 
 /// The name of a group, and of its namespace.

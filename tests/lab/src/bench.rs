@@ -37,8 +37,8 @@ pub(crate) struct Bench {
     /// Numbers of regions over which upgrades run
     #[arg(long, value_delimiter = ',', default_values_t = [1, 2], value_parser = clap::value_parser!(u8).range(1..=2))]
     regions: Vec<u8>,
-    /// Measure upgrades, and the restore with seeding, with this program as the operator, such as a
-    /// build of an earlier commit
+    /// Measure failovers, upgrades, and the restore with seeding, with this program as the
+    /// operator, such as a build of an earlier commit
     #[arg(long, value_name = "FILE")]
     operator: Option<PathBuf>,
     /// Sizes of the database that is imported and restored
@@ -84,7 +84,7 @@ pub(crate) fn run(layout: &Layout, options: &Bench, progress: Progress) -> Resul
         let measured = match part {
             Part::Lab => lab(layout, progress)?,
             Part::Failovers => {
-                json!({"failovers": failovers::measure(layout, &options.events, options.runs, progress)?})
+                json!({"failovers": failovers::measure(layout, options, progress)?})
             }
             Part::Upgrades => {
                 let measure = |regions: &u8| {

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::floor::{self, Floor};
 use super::writes::{self, Writes};
-use super::{median, placement};
+use super::{Bench, median, placement};
 use crate::cargo::Profile;
 use crate::error::{Error, Result};
 use crate::faults::{self, Blow};
@@ -65,19 +65,17 @@ struct Run {
 }
 
 /// Measures on a new lab. After an error the lab stays up.
-pub(super) fn measure(
-    layout: &Layout,
-    events: &[Event],
-    runs: u16,
-    progress: Progress,
-) -> Result<Value> {
+pub(super) fn measure(layout: &Layout, options: &Bench, progress: Progress) -> Result<Value> {
     let mut results = Vec::new();
     cluster::down(layout, true, progress)?;
     demo::installed(layout, cluster::up, Profile::Optimized, progress, |layout, progress| {
+        if let Some(program) = &options.operator {
+            product::replace_operator(layout, program, progress)?;
+        }
         progress.say(writes::method());
         progress.say(floor::METHOD);
-        for event in BTreeSet::from_iter(events) {
-            results.push(series(layout, *event, runs, progress)?);
+        for event in BTreeSet::from_iter(&options.events) {
+            results.push(series(layout, *event, options.runs, progress)?);
         }
         Ok(())
     })?;
