@@ -42,7 +42,6 @@ async fn reconcile(
     let (record, desired, spec_error) = match spec::read(&object) {
         Ok(read) => read,
         Err(errors) => {
-            let errors = errors + &finalizer::advice(&object);
             publish::refused(shared, &object, Reason::InvalidSpec, &errors, state).await;
             return Err(Undecided::Retry(AGAIN));
         }

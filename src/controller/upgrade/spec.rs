@@ -1,5 +1,6 @@
 //! What the spec of an upgrade asks for, and what its status has recorded.
 
+use super::finalizer;
 use crate::{
     api::{self, RollingUpgrade},
     decide::{
@@ -15,12 +16,15 @@ pub fn record_of(object: &RollingUpgrade) -> Result<Option<Record>, String> {
     let Some(record) = object.status.as_ref().and_then(|status| status.record.clone()) else {
         return Ok(None);
     };
-    serde_json::from_value(record.into_iter().collect()).map(Some).map_err(|error| {
-        format!(
-            "status.record cannot be read: {error}; upgrade halted; to unfence production, delete \
-             this RollingUpgrade"
-        )
-    })
+    serde_json::from_value(record.into_iter().collect())
+        .map(Some)
+        .map_err(|error| halted(object, &format!("status.record cannot be read: {error}")))
+}
+
+/// An error that only the deletion of the upgrade ends.
+fn halted(object: &RollingUpgrade, why: &str) -> String {
+    let advice = finalizer::advice(object);
+    format!("{why}; upgrade halted; to unfence production, delete this RollingUpgrade{advice}")
 }
 
 /// The record, and what the spec asks for in this attempt. While an attempt is under way, the spec
@@ -31,11 +35,7 @@ pub fn read(
 ) -> Result<(Option<Record>, DesiredUpgrade, Option<String>), String> {
     let record = record_of(object)?;
     if record.as_ref().is_some_and(|record| !is_of(object, &record.inputs.desired)) {
-        return Err(
-            "status.record and the spec name different groups; upgrade halted; to unfence \
-             production, delete this RollingUpgrade"
-                .into(),
-        );
+        return Err(halted(object, "status.record and the spec name different groups"));
     }
     // After an attempt that was rolled back, the present spec belongs to the next attempt. An
     // object that follows makes none.
