@@ -233,12 +233,16 @@ impl Pending<'_> {
 
     fn note_refusal(&self, set: &BackupSet, error: &BackupError, took: Duration) {
         if !error.is_transient {
+            let now = self.import.began.elapsed();
             let refused = RefusedSet {
                 problem: error.clone().problem(BackupFault::RestoreFailed),
-                until: self.import.began.elapsed() + AGAIN.max(took),
+                until: now + AGAIN.max(took),
                 stored: self.import.facts().files.stored(set),
             };
-            self.change(|copy| drop(copy.refused.insert(set.id.clone(), refused)));
+            self.change(|copy| {
+                copy.refused.retain(|_, earlier| now < earlier.until);
+                copy.refused.insert(set.id.clone(), refused);
+            });
         }
     }
 }

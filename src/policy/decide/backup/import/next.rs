@@ -10,7 +10,7 @@ use crate::{
         import::CutoverMode,
     },
 };
-use serde::Serialize;
+
 use std::{collections::BTreeMap, time::Duration};
 
 /// A missing log may be on its way. After this time, a later full backup replaces the copy.
@@ -18,7 +18,7 @@ const GAP: Duration = Duration::from_mins(2);
 /// After so many backups, the next database has its turn.
 const AT_ONCE: usize = 100;
 
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 pub struct NextBackups {
     /// If the first is a full one, the copy begins again.
     pub sets: Result<Vec<BackupSet>, Problem>,
