@@ -26,7 +26,7 @@ pub(super) struct Destination<'a> {
     pub at: &'a SqlAddress,
     pub site: &'a Site,
     pub stem: String,
-    /// It hears the percentage.
+    /// Called with the percentage that is restored.
     pub progress: &'a (dyn Fn(f64) + Sync),
 }
 

@@ -8,7 +8,7 @@
 use super::{
     Error, catalog,
     cells::Cells,
-    facts::{self},
+    facts,
     statement::{backup_login::IS_COMPLETE, clone::other_url, name, role::has_column},
 };
 use crate::{

@@ -65,7 +65,7 @@ fn the_wait_for_a_replica_names_the_trouble_of_its_pod() {
     for mut world in interrupted(true) {
         world.kill(C);
         let mut observation = world.observe();
-        observation.replicas.get_mut(&name(C)).unwrap().pod.trouble = "Unschedulable".into();
+        observation.replicas.get_mut(&name(C)).unwrap().pod.error = Some("Unschedulable".into());
         let message = decide(&observation).message;
         assert!(message.contains(&format!("{C} (Unschedulable)")), "{message}");
     }

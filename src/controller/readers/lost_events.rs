@@ -102,12 +102,17 @@ fn compare(
     let requests: Vec<_> =
         snapshot.request.iter().chain(&snapshot.leader_request).map(Failover::name_any).collect();
     async move {
-        let of_pods = is_behind::<Pod, _>(&kube, &pods, &namespace, &replicas).await;
+        let of_pods = is_behind::<Pod, _>(&kube, &pods, &namespace, &replicas, has_label).await;
         Ok(of_pods == Ok(true)
-            || is_behind::<Service, _>(&kube, &services, &namespace, &routed).await?
-            || is_behind::<Failover, _>(&kube, &failovers, &namespace, &requests).await?
+            || is_behind::<Service, _>(&kube, &services, &namespace, &routed, has_label).await?
+            || is_behind::<Failover, _>(&kube, &failovers, &namespace, &requests, |_| true).await?
             || of_pods?)
     }
+}
+
+/// The watches of pods and Services select by this label.
+fn has_label(object: &impl Kind) -> bool {
+    object.labels().contains_key(resources::GROUP)
 }
 
 async fn is_behind<K: Kind, V>(
@@ -115,15 +120,12 @@ async fn is_behind<K: Kind, V>(
     store: &Cache<V>,
     namespace: &str,
     names: &[String],
+    is_watched: fn(&K) -> bool,
 ) -> Result<bool, Error> {
     for name in names {
         for read in 1..=READS {
             let known = store.version(namespace, name);
-            let live = kube.get::<K>(namespace, name).await?;
-            // The watches of pods and Services select by this label.
-            let live = live.filter(|object| {
-                K::kind(&()) == "Failover" || object.labels().contains_key(resources::GROUP)
-            });
+            let live = kube.get::<K>(namespace, name).await?.filter(is_watched);
             if live.and_then(|object| object.resource_version()) == known {
                 break;
             }

@@ -39,7 +39,7 @@ impl Reader for MissingPods {
         };
         self.events.ask(INTERVAL, ask).await;
         for replica in observation.replicas.values_mut().filter(|replica| !replica.pod.exists) {
-            replica.pod.trouble = self.events.get().cloned().unwrap_or_default();
+            replica.pod.error = self.events.get().filter(|why| !why.is_empty()).cloned();
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Builds the observation of a reconcile over an upgrade.
+//! Builds the observation of an upgrade.
 
 use super::{logins::Logins, slot::SlotObserver};
 use crate::{

@@ -1,4 +1,4 @@
-//! Reports to users what a reconcile over an upgrade observed.
+//! Reports to users what the reconcile of an upgrade observed.
 
 use super::{spec, state::UpgradeState, status};
 use crate::{

@@ -9,6 +9,9 @@ use k8s_openapi::api::core::v1::{Container, ContainerStatus, Pod};
 use kube::ResourceExt as _;
 use std::{collections::BTreeMap, sync::Arc};
 
+/// A part of error 948.
+const NEWER_FILES: &str = "cannot be opened because it is version";
+
 pub type WatchedPods = BTreeMap<ReplicaName, Arc<WatchedPod>>;
 
 /// What the operator reads of a pod. The whole object takes 20 KiB.
@@ -51,6 +54,7 @@ impl WatchedPod {
         let mut volumes = pod.spec.iter().flat_map(|spec| spec.volumes.iter().flatten());
         let copies_certificate =
             volumes.any(|volume| volume.name == resources::format_1::CERTIFICATE);
+        let error = if running.is_some() { String::new() } else { why_not_running(&pod, status) };
         let facts = PodFacts {
             has_format_1: copies_certificate && !pod.labels().contains_key(resources::REVISION),
             exists: true,
@@ -67,7 +71,8 @@ impl WatchedPod {
             unstarted: status.is_none_or(has_never_run),
             restarts: status
                 .map_or(0, |status| u32::try_from(status.restart_count).unwrap_or_default()),
-            trouble: if running.is_some() { String::new() } else { why_not_running(&pod, status) },
+            has_newer_files: error.contains(NEWER_FILES),
+            error: Some(error).filter(|error| !error.is_empty()),
             unready_sidecars: unready_sidecars(&pod),
             ..PodFacts::default()
         };

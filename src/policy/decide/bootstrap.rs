@@ -55,27 +55,26 @@ pub fn without_record(observation: &Observation) -> Plan {
 /// Lists the replicas that do not answer, with the cause where it is known.
 pub fn silent(observation: &Observation) -> Option<String> {
     let silent = observation.wanted().filter(|(_, replica)| replica.facts().is_none());
-    // One trouble is enough for a sentence, because the others are usually alike. The status names
+    // One error is enough for a sentence, because the others are usually alike. The status names
     // that of each replica.
     let mut is_reported = false;
-    let waiting =
-        silent.map(|(name, replica)| match (replica.pod.trouble.as_str(), &replica.probe) {
-            ("", Probe::Silent { unasked: Some(Unasked::Certificate), .. }) => {
-                format!("{name} (runs with a certificate that Quorate rejects)")
-            }
-            ("", Probe::Silent { why, .. })
-                if replica.pod.running && observation.silence(replica) >= FIRST_START =>
-            {
-                format!(
-                    "{name} (running, but port 1433 is unreachable: {why}; check its log and that \
+    let waiting = silent.map(|(name, replica)| match (&replica.pod.error, &replica.probe) {
+        (None, Probe::Silent { unasked: Some(Unasked::Certificate), .. }) => {
+            format!("{name} (runs with a certificate that Quorate rejects)")
+        }
+        (None, Probe::Silent { why, .. })
+            if replica.pod.running && observation.silence(replica) >= FIRST_START =>
+        {
+            format!(
+                "{name} (running, but port 1433 is unreachable: {why}; check its log and that \
                      NetworkPolicies admit the operator)"
-                )
-            }
-            (trouble, _) if trouble.is_empty() || std::mem::replace(&mut is_reported, true) => {
-                name.to_string()
-            }
-            (trouble, _) => format!("{name} ({trouble})"),
-        });
+            )
+        }
+        (Some(error), _) if !std::mem::replace(&mut is_reported, true) => {
+            format!("{name} ({error})")
+        }
+        _ => name.to_string(),
+    });
     list(waiting)
 }
 

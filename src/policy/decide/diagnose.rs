@@ -168,21 +168,19 @@ impl<'a> View<'a> {
         if replica.is_in_upgrade() {
             return Some("SQL Server is upgrading its system databases".into());
         }
-        if pod.trouble.is_empty() {
-            return None;
-        }
+
         // Kubernetes may return text of any length, and the text becomes part of the record.
-        let mut trouble: String = pod.trouble.chars().take(300).collect();
+        let mut error: String = pod.error.as_ref()?.chars().take(300).collect();
         // Otherwise it may be re-created from the former settings.
         let stays =
             self.observation.group.update.is_manual() && self.observation.update.former.is_none();
         if stays && pod.exists && pod.outdated && !pod.running {
-            trouble += &format!(
+            error += &format!(
                 "; its pod is outdated: delete pod {name} to re-create it with the current \
                  settings"
             );
         }
-        Some(trouble)
+        Some(error)
     }
 
     /// The name of the upgrade that rehearses its script on this replica, if one does.

@@ -55,7 +55,7 @@ fn common_remedy(view: &View<'_>) -> Option<&'static str> {
         });
     }
     let cannot_start = |it: &Replica| {
-        !it.pod.trouble.is_empty() && it.pod.node_silent_since.is_none() && it.silent_for >= STARTS
+        it.pod.error.is_some() && it.pod.node_silent_since.is_none() && it.silent_for >= STARTS
     };
     all(cannot_start).then_some(
         "none of these pods starts; correct what Kubernetes reports of them. A Forced Failover \

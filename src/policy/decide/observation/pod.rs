@@ -72,8 +72,12 @@ pub struct Pod {
     /// How long the operator has seen this very pod, or that there is none for the present spec.
     /// `None`: not known.
     pub seen_for: Option<Duration>,
-    /// Why the pod does not run, in the words of Kubernetes. Empty if it runs.
-    pub trouble: String,
+    /// Why the pod does not run, in the words of Kubernetes.
+    #[serde(rename = "trouble", with = "serde_with::As::<serde_with::NoneAsEmptyString>")]
+    pub error: Option<String>,
+    /// SQL Server has exited because a newer major version has run with its system databases.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_newer_files: bool,
     /// Its other containers that are not ready.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unready_sidecars: Vec<String>,

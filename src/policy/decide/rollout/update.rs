@@ -36,8 +36,6 @@ pub const CALM: Duration = YOUNG;
 const AGAIN: Duration = Duration::from_secs(10 * 60);
 /// A full backup that runs for longer does not hold up a switchover any more.
 const BACKUP: Duration = Duration::from_secs(6 * 60 * 60);
-/// A part of error 948: a newer major version has run with these system databases.
-const NEWER_FILES: &str = "cannot be opened because it is version";
 const RELEASE: &str = "new pods still get the previous settings. To roll out new settings, change \
                        the value of spec.update.restart";
 const CROWDED: &str =
@@ -434,12 +432,12 @@ fn explain(view: &View<'_>, plan: Plan, old: &[ReplicaName]) -> Plan {
         return Plan { message: plan.message.clone() + &unproven.unwrap_or_default(), ..plan };
     }
     let failed = failed(view, old);
-    if let Some(FailedPod { name, why, .. }) = failed.first() {
+    if let Some(FailedPod { name, .. }) = failed.first() {
         let remedy = match view.observation.update.former.is_some() {
             _ if databases::is_too_old(view, name) => {
                 "set spec.image to the primary's image".into()
             }
-            _ if why.contains(NEWER_FILES) => {
+            _ if view.replica(name).is_some_and(|it| it.pod.has_newer_files) => {
                 format!(
                     "return to the newer image, or {} its databases are reseeded",
                     start_from_scratch(name)
