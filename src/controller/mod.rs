@@ -1,6 +1,6 @@
 //! The reconcile loops around `decide`: observe, decide, execute, report. Each group has its own
 //! loop, which watches and timers wake up. A loop waits for others only for its calls to the API
-//! server (`k8s/slots.rs`). Start reading at `group/reconcile.rs`.
+//! server (`k8s/call_limit.rs`). Start reading at `group/reconcile.rs`.
 
 pub mod backup;
 mod connect;
@@ -31,9 +31,9 @@ use kube::Client;
 use runtime::{
     keys::{Keys, NewKey, Random},
     mailbox::Mailbox,
-    places::Places,
-    routine_reads::RoutineReads,
-    turns::Turns,
+    reconcile_limit::ReconcileLimit,
+    secret_read_limit::SecretReadLimit,
+    update_limit::UpdateLimit,
     wakeups::{Key, Wakeups},
 };
 use shared::Shared;
@@ -137,9 +137,9 @@ async fn lead(options: Options, mut permits: Permits) {
         namespace: options.lease_namespace,
         prepare_image: options.prepare_image,
         cluster_chooses_user,
-        places: Places::new(options.updates_at_once),
-        turns: Turns::new(),
-        routine_reads: RoutineReads::default(),
+        update_limit: UpdateLimit::new(options.updates_at_once),
+        reconcile_limit: ReconcileLimit::new(),
+        secret_read_limit: SecretReadLimit::default(),
         health: options.health,
         wall: options.wall,
         random: options.random,

@@ -5,9 +5,9 @@ use super::{
         backoff::Outage,
         keys::{Keys, Random},
         mailbox::Mailbox,
-        places::Places,
-        routine_reads::RoutineReads,
-        turns::Turns,
+        reconcile_limit::ReconcileLimit,
+        secret_read_limit::SecretReadLimit,
+        update_limit::UpdateLimit,
     },
     watch::Stores,
 };
@@ -42,9 +42,9 @@ pub struct Shared {
     pub prepare_image: String,
     /// Whether the cluster chooses the users of pods.
     pub cluster_chooses_user: bool,
-    pub places: Places,
-    pub turns: Turns,
-    pub routine_reads: RoutineReads,
+    pub update_limit: UpdateLimit,
+    pub reconcile_limit: ReconcileLimit,
+    pub secret_read_limit: SecretReadLimit,
     /// What upgrades send to the cluster of their production's twin, and what they hear from there.
     pub outbox: Mailbox,
     pub inbox: Mailbox,

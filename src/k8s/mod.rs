@@ -2,6 +2,7 @@
 //! and no library repeats a call by itself.
 
 mod apply;
+mod call_limit;
 mod compare;
 mod error;
 mod object;
@@ -9,7 +10,6 @@ mod pods;
 mod read;
 mod report;
 mod sets;
-mod slots;
 pub mod upgrade;
 
 pub use error::Error;
@@ -17,9 +17,9 @@ pub use read::{Data, text};
 pub use sets::is_workload;
 
 use crate::leader::Permits;
+use call_limit::{CallLimit, CallPermit};
 use futures::{StreamExt as _, stream::FuturesUnordered};
 use kube::Client;
-use slots::{CallPermit, Slots};
 use std::{sync::Arc, time::Duration};
 use tokio::time::{sleep, timeout};
 
@@ -54,19 +54,19 @@ pub mod manager {
 pub struct Kube {
     client: Client,
     permits: Permits,
-    slots: Arc<Slots>,
+    call_limit: Arc<CallLimit>,
 }
 
 impl Kube {
     /// A client that only writes while this process leads.
     pub fn new(client: Client, permits: Permits) -> Self {
-        Self { client, permits, slots: Arc::new(Slots::new()) }
+        Self { client, permits, call_limit: Arc::new(CallLimit::new()) }
     }
 
     /// Waits until one more call may be open.
     async fn slot(&self, namespace: Option<&str>, what: &str) -> Result<CallPermit<'_>, Error> {
         let slot =
-            timeout(CALL, self.slots.take(namespace.unwrap_or_default())).await.ok().flatten();
+            timeout(CALL, self.call_limit.take(namespace.unwrap_or_default())).await.ok().flatten();
         slot.ok_or_else(|| {
             Error::Retry(format!(
                 "{what}: not sent, because the API server is slow with other calls"

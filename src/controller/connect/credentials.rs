@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     controller::{
-        runtime::{failures::Failures, pace::AGAIN},
+        runtime::{failures::Failures, requeue::AGAIN},
         shared::Shared,
         watch::{pod::WatchedPod, snapshot::Snapshot},
     },
@@ -97,7 +97,7 @@ impl Credentials {
             access::read(&shared.kube, group, self.access.as_deref(), shared.wall()).await;
         self.read = Some((Instant::now(), group.generation));
         self.read_all = Some(Instant::now());
-        self.turn = Some(shared.routine_reads.next_turn(self.turn));
+        self.turn = Some(shared.secret_read_limit.next_turn(self.turn));
         self.named = named;
         self.lacks_own_secret = gone;
         self.is_history_stored = is_history_stored;

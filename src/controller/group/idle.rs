@@ -8,8 +8,8 @@ use crate::{
             probes::BUSY,
         },
         runtime::{
+            reconcile_limit::{ReconcileLimit, ReconcilePermit},
             step::PlanResult,
-            turns::{Turn, Turns},
             wakeups::Wakeup,
         },
     },
@@ -73,19 +73,19 @@ impl Idle {
         &self,
         pause: Duration,
         wakeup: &Wakeup,
-        turns: &'a Turns,
+        limit: &'a ReconcileLimit,
         has_work: impl Fn() -> bool,
-    ) -> Option<Turn<'a>> {
+    ) -> Option<ReconcilePermit<'a>> {
         self.instances.release(&self.primary);
         let ended = Instant::now();
-        let mut turn = pin!(turns.next());
+        let mut turn = pin!(limit.next());
         let mut is_due = false;
         loop {
             tokio::select! {
                 biased;
                 () = wakeup.notified() => return None,
                 turn = &mut turn, if is_due => return Some(turn),
-                () = sleep_until(turns.tick(pause)) => {}
+                () = sleep_until(limit.tick(pause)) => {}
             }
             is_due = has_work() || ended.elapsed() >= self.longest;
             if is_due && let Some(turn) = turn.as_mut().now_or_never() {

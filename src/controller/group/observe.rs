@@ -10,7 +10,7 @@ use crate::{
         readers::{ReadContext, Reader as _},
         runtime::{
             failures::Failures,
-            pace::{AGAIN, Undecided},
+            requeue::{AGAIN, Undecided},
             wakeups::Key,
         },
         shared::{Shared, UNREAD, condition_of},
@@ -58,8 +58,8 @@ pub async fn observe(shared: &Shared, key: &Key, state: &mut State) -> Result<Ob
     run_readers(shared, &mut observed, state).await;
     let observation = &mut observed.observation;
     add_history(observation, state);
-    let wants_place = rollout::wants_place(observation, state.pace.reason());
-    observation.update.crowded = !shared.places.has(key, wants_place);
+    let wants_restart = rollout::wants_restart(observation, state.requeue.reason());
+    observation.update.crowded = !shared.update_limit.admits(key, wants_restart);
     shared.health.show(key, observation);
     Ok(observed)
 }
@@ -103,7 +103,7 @@ fn live_object(
 ) -> Result<AvailabilityGroup, Undecided> {
     let live = answer.map_err(|error| {
         state.errors.failed(shared, watched, UNREAD, &error);
-        state.pace.failed()
+        state.requeue.failed()
     })?;
     let stays = |live: &AvailabilityGroup| {
         live.metadata.uid == state.uid && live.metadata.deletion_timestamp.is_none()
@@ -143,7 +143,7 @@ async fn connect(
 ) -> Result<(Instances, Snapshot), Undecided> {
     let group = spec(shared, object, state).await.ok_or(Undecided::Retry(AGAIN))?;
     let snapshot = Snapshot::new(&shared.stores, &group);
-    let urgency = match state.pace.reason() {
+    let urgency = match state.requeue.reason() {
         _ if state.probes.is_login_refused() => Urgency::LoginRefused,
         Some(reason) if reason.is_idle() => Urgency::Idle,
         Some(reason) if reason.has(Effect::Electing) => Urgency::Electing,
@@ -232,7 +232,7 @@ async fn run_readers(shared: &Shared, observed: &mut Observed, state: &mut State
         instances,
         snapshot,
         changing: &state.in_flight.changing_objects(),
-        is_working: state.pace.reason().is_some_and(|reason| !reason.is_idle()),
+        is_working: state.requeue.reason().is_some_and(|reason| !reason.is_idle()),
         is_steady: state.probes.is_steady(),
         is_restoring,
     };

@@ -51,7 +51,7 @@ pub async fn report(shared: &Shared, executed: &Executed, state: &mut State) {
         observation.group.name.as_str(),
         samples,
     );
-    let is_new = state.pace.reason() != Some(plan.reason);
+    let is_new = state.requeue.reason() != Some(plan.reason);
     let may_wait =
         !state.probes.is_steady() && state.last_status.is_younger_than(STATUS_PAUSE) && !is_new;
     if !may_wait && (state.idle.is_none() || state.last_status.get() != Some(&status)) {

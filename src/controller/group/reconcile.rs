@@ -4,7 +4,7 @@ use super::{act::execute, observe::observe, publish::report, schedule, state::St
 use crate::{
     controller::{
         runtime::{
-            pace::{Undecided, limited},
+            requeue::{Undecided, limited},
             wakeups::{Key, Wakeup},
         },
         shared::Shared,
@@ -38,6 +38,6 @@ pub async fn run(shared: &Shared, key: &Key, wakeup: &Wakeup) {
     {
         turn = schedule::wait(shared, pause, wakeup, &mut state).await;
     }
-    shared.places.has(key, false);
+    shared.update_limit.admits(key, false);
     shared.health.metrics.group(&key.0, &key.1, Vec::new());
 }

@@ -5,9 +5,9 @@ use crate::{
     controller::{
         readers::Reader as _,
         runtime::{
-            pace::{SHORTEST, Undecided},
             packed::Packed,
-            turns::Turn,
+            reconcile_limit::ReconcilePermit,
+            requeue::{SHORTEST, Undecided},
             wakeups::{Key, Wakeup},
         },
         shared::Shared,
@@ -18,7 +18,7 @@ use futures::FutureExt as _;
 use std::time::Duration;
 
 /// Waits for the turn of a group's first reconcile. One that may need a new primary does not wait.
-pub async fn first_turn<'a>(shared: &'a Shared, key: &Key, wakeup: &Wakeup) -> Turn<'a> {
+pub async fn first_turn<'a>(shared: &'a Shared, key: &Key, wakeup: &Wakeup) -> ReconcilePermit<'a> {
     // The first list of pods has woken up every group.
     wakeup.notified().now_or_never();
     let record =
@@ -28,19 +28,19 @@ pub async fn first_turn<'a>(shared: &'a Shared, key: &Key, wakeup: &Wakeup) -> T
         !record.is_settled() || !primary.is_some_and(|primary| primary.ready)
     });
     if is_urgent {
-        return Turn::default();
+        return ReconcilePermit::default();
     }
     tokio::select! {
         biased;
-        turn = shared.turns.next() => turn,
-        () = wakeup.notified() => Turn::default(),
+        turn = shared.reconcile_limit.next() => turn,
+        () = wakeup.notified() => ReconcilePermit::default(),
     }
 }
 
 /// An idle group is observed through the watch, which may be behind. So a plan that changes
 /// anything is dropped, and the next reconcile reads the object from the API server.
 pub fn leave_idle_for(plan: &Plan, state: &mut State) -> Result<(), Undecided> {
-    let changes = !plan.waves.is_empty() || state.pace.reason() != Some(plan.reason);
+    let changes = !plan.waves.is_empty() || state.requeue.reason() != Some(plan.reason);
     match state.idle.take_if(|_| changes) {
         Some(_) => Err(Undecided::Retry(Duration::ZERO)),
         None => Ok(()),
@@ -55,7 +55,7 @@ pub async fn after(
     wakeup: &Wakeup,
     state: &mut State,
 ) -> Duration {
-    let pause = state.pace.after(&executed.plan, &executed.done);
+    let pause = state.requeue.after(&executed.plan, &executed.done);
     let pause = if executed.is_overtaken { SHORTEST } else { pause };
     let Executed { observation, instances, plan, done, .. } = &mut executed;
     let Some(twin) = state.readers.twin.0.as_mut().filter(|_| has_urgent_upgrade(observation))
@@ -80,10 +80,10 @@ pub async fn wait<'a>(
     pause: Duration,
     wakeup: &Wakeup,
     state: &mut State,
-) -> Turn<'a> {
+) -> ReconcilePermit<'a> {
     let Some(idle) = state.idle.take() else {
         wakeup.within(pause).await;
-        return Turn::default();
+        return ReconcilePermit::default();
     };
     let (answers, answered) = state.probes.take();
     let (status, written) = state.last_status.0.take().unzip();
@@ -95,7 +95,7 @@ pub async fn wait<'a>(
             || state.update.is_due()
             || state.readers.is_due()
     };
-    let turn = idle.wait(pause, wakeup, &shared.turns, has_work).await;
+    let turn = idle.wait(pause, wakeup, &shared.reconcile_limit, has_work).await;
 
     let (answers, status, certificates) = packed.open();
     state.probes.put_back(answers, answered);

@@ -9,7 +9,7 @@ use crate::{
     controller::{
         connect::{credentials::Credentials, probes::Probes, store_secrets::StoreSecrets},
         readers::users::Users,
-        runtime::{failures::Failures, pace::Pace},
+        runtime::{failures::Failures, requeue::Requeue},
         shared::ErrorEvents,
     },
     decide::Reason,
@@ -41,7 +41,7 @@ pub struct State {
     pub errors: ErrorEvents,
 
     // When the next reconcile is due.
-    pub pace: Pace<Reason>,
+    pub requeue: Requeue<Reason>,
     pub idle: Option<Idle>,
 }
 

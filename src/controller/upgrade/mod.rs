@@ -16,7 +16,7 @@ pub use publish::fault;
 use super::{
     runtime::{
         failures::Failures,
-        pace::{AGAIN, SHORTEST, Undecided, limited},
+        requeue::{AGAIN, SHORTEST, Undecided, limited},
         wakeups::{Key, Wakeup},
     },
     shared::{Shared, UNREAD},
@@ -51,7 +51,7 @@ async fn reconcile(
         .await
         .map_err(|error| {
             state.errors.failed(shared, &object, UNREAD, &error);
-            state.pace.failed()
+            state.requeue.failed()
         })?;
     if let Some(why) = state.observer.too_new() {
         publish::too_new(shared, &object, &why, state).await;
@@ -73,7 +73,7 @@ async fn reconcile(
 
     publish::report(shared, &object, &observation, spec_error.as_deref(), &plan, &done, state)
         .await;
-    Ok(state.pace.after(&plan, &done))
+    Ok(state.requeue.after(&plan, &done))
 }
 
 /// Runs reconciles until the upgrade is deleted.
@@ -101,7 +101,7 @@ async fn object(
                 state.errors.unreadable(shared, &*watched, why).await;
             }
             state.errors.failed(shared, &*watched, UNREAD, &error);
-            return Err(state.pace.failed());
+            return Err(state.requeue.failed());
         }
     };
     let record = object.status.as_ref().and_then(|status| status.record.as_ref());

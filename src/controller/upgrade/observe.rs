@@ -222,8 +222,9 @@ impl Observer {
             .find_map(|slot| slot.too_new.clone())
     }
 
-    /// Reads the Services and the script. It does so in every reconcile of a step that depends on them,
-    /// and every few seconds in others. `copies` are those of `spec.geo` that admit the upgrade.
+    /// Reads the Services and the script. It does so in every reconcile of a step that depends on
+    /// them, and every few seconds in others. `copies` are those of `spec.geo` that admit the
+    /// upgrade.
     async fn surroundings(
         &mut self,
         shared: &Shared,

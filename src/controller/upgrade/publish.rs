@@ -16,8 +16,8 @@ use crate::{
     model::condition::ConditionType,
 };
 
-/// Writes status, event, metrics and log. `object` has the status from before this reconcile, and the
-/// record from after it.
+/// Writes status, event, metrics and log. `object` has the status from before this reconcile, and
+/// the record from after it.
 pub async fn report(
     shared: &Shared,
     object: &RollingUpgrade,
@@ -27,7 +27,7 @@ pub async fn report(
     done: &PlanResult,
     state: &mut UpgradeState,
 ) {
-    let is_new = state.pace.reason() != Some(plan.reason);
+    let is_new = state.requeue.reason() != Some(plan.reason);
     let warns = plan.reason.severity() != Severity::Note;
     let ready =
         object.status.as_ref().and_then(|status| find(&status.conditions, ConditionType::Ready));

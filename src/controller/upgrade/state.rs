@@ -5,7 +5,7 @@ use crate::{
     api::v1alpha1::upgrade_status::RollingUpgradeStatus,
     controller::{
         execute::RunningStep,
-        runtime::{failures::Failures, pace::Pace},
+        runtime::{failures::Failures, requeue::Requeue},
         shared::ErrorEvents,
     },
     decide::upgrade::{Action, Reason},
@@ -23,5 +23,5 @@ pub struct UpgradeState {
     /// Whether an event has said that the spec has a deprecated field.
     pub has_warned: bool,
     pub errors: ErrorEvents,
-    pub pace: Pace<Reason>,
+    pub requeue: Requeue<Reason>,
 }

@@ -26,8 +26,8 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use std::collections::BTreeMap;
 
-/// The status after a reconcile. `record` is the record as it is written now, and `besides` has messages
-/// that are not part of the plan.
+/// The status after a reconcile. `record` is the record as it is written now, and `besides` has
+/// messages that are not part of the plan.
 pub fn status(
     object: &RollingUpgrade,
     observation: &UpgradeObservation,

@@ -189,9 +189,9 @@ pub fn revision_of(group: &Group, pod: &ReplicaName) -> String {
     group.replicas.get(pod).map(|mode| resources::revision(&group.pods, *mode)).unwrap_or_default()
 }
 
-/// Whether a group restarts pods, or would if it had a place. One that waits for something else
-/// does not.
-pub fn wants_place(observation: &Observation, last: Option<Reason>) -> bool {
+/// Whether a group restarts pods, or would if the limit allowed it. One that waits for something
+/// else does not.
+pub fn wants_restart(observation: &Observation, last: Option<Reason>) -> bool {
     !last.is_some_and(waits) && is_under_way(observation)
 }
 

@@ -1,4 +1,4 @@
-//! When the next pass of an object is due.
+//! When the next reconcile of an object is due.
 
 use super::{backoff::Backoff, step::PlanResult};
 use crate::decide::Plan;
@@ -8,43 +8,45 @@ use tokio::time::timeout;
 /// Pause when the operator cannot decide: there is no object, no permit, or no answer from the API
 /// server.
 pub const AGAIN: Duration = Duration::from_secs(1);
-/// Shortest pause between two passes. It gives the watches a moment to deliver what the operator
-/// wrote itself.
+/// Shortest pause between two reconciles. It gives the watches a moment to deliver what the
+/// operator wrote itself.
 pub const SHORTEST: Duration = Duration::from_millis(10);
-/// A pass that takes this long is stuck because of a bug: everything that it waits for has a
+/// A reconcile that takes this long is stuck because of a bug: everything that it waits for has a
 /// deadline of seconds.
-const LONGEST_PASS: Duration = Duration::from_secs(600);
+const LONGEST_RECONCILE: Duration = Duration::from_secs(600);
 
-/// Runs a pass, and returns the pause until the next one. `None`: the loop ends. Panics if the pass
-/// is stuck.
-pub async fn limited(pass: impl Future<Output = Result<Duration, Undecided>>) -> Option<Duration> {
-    match timeout(LONGEST_PASS, pass).await.expect("reconcile timed out") {
+/// Runs a reconcile, and returns the pause until the next one. `None`: the loop ends. Panics if the
+/// reconcile is stuck.
+pub async fn limited(
+    reconcile: impl Future<Output = Result<Duration, Undecided>>,
+) -> Option<Duration> {
+    match timeout(LONGEST_RECONCILE, reconcile).await.expect("reconcile timed out") {
         Ok(pause) | Err(Undecided::Retry(pause)) => Some(pause),
         Err(Undecided::Gone) => None,
     }
 }
 
-/// Why a pass has decided nothing.
+/// Why a reconcile has decided nothing.
 pub enum Undecided {
-    /// The next pass tries again after this time.
+    /// The next reconcile tries again after this time.
     Retry(Duration),
     /// The object was deleted, and its loop ends.
     Gone,
 }
 
-/// How the last passes of an object ended. `R` is the reason of a plan.
-pub struct Pace<R> {
+/// How the last reconciles of an object ended. `R` is the reason of a plan.
+pub struct Requeue<R> {
     backoff: Backoff,
     reason: Option<R>,
 }
 
-impl<R> Default for Pace<R> {
+impl<R> Default for Requeue<R> {
     fn default() -> Self {
         Self { backoff: Backoff::default(), reason: None }
     }
 }
 
-impl<R: Copy> Pace<R> {
+impl<R: Copy> Requeue<R> {
     /// The reason of the last plan.
     pub fn reason(&self) -> Option<R> {
         self.reason
@@ -55,7 +57,7 @@ impl<R: Copy> Pace<R> {
         Undecided::Retry(self.backoff.failed(Duration::ZERO))
     }
 
-    /// A plan was executed. Returns the pause until the next pass.
+    /// A plan was executed. Returns the pause until the next reconcile.
     pub fn after<S>(&mut self, plan: &Plan<S, R>, done: &PlanResult) -> Duration {
         self.reason = Some(plan.reason);
         if done.failed || done.rests {

@@ -1,4 +1,4 @@
-//! Limits what groups at rest read from the API server. The operator may not list or watch Secrets,
+//! Limits what idle groups read from the API server. The operator may not list or watch Secrets,
 //! so it polls them by name.
 
 use parking_lot::Mutex;
@@ -12,9 +12,9 @@ const LONGEST: Duration = Duration::from_secs(15 * 60);
 
 /// The last turn that was given out.
 #[derive(Default)]
-pub struct RoutineReads(Mutex<Option<Instant>>);
+pub struct SecretReadLimit(Mutex<Option<Instant>>);
 
-impl RoutineReads {
+impl SecretReadLimit {
     /// When a group that has just read its generated Secrets may do so again. It keeps a turn that
     /// has not come yet.
     pub fn next_turn(&self, held: Option<Instant>) -> Instant {
@@ -33,7 +33,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn groups_take_turns_and_one_that_reads_early_delays_no_other() {
-        let reads = RoutineReads::default();
+        let reads = SecretReadLimit::default();
         let began = Instant::now();
         let turns: Vec<_> = (0..3).map(|_| reads.next_turn(None) - began).collect();
         assert_eq!(turns, [Duration::ZERO, APART, APART * 2]);

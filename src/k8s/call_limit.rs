@@ -13,7 +13,7 @@ const ALL: usize = 64;
 /// The limit for one namespace, so that a slow webhook there does not delay a failover elsewhere.
 const EACH: usize = 16;
 
-pub struct Slots {
+pub struct CallLimit {
     all: Semaphore,
     /// The namespaces that have open or waiting calls.
     each: Mutex<BTreeMap<String, Weak<Semaphore>>>,
@@ -22,7 +22,7 @@ pub struct Slots {
 /// The right to have one call open.
 pub type CallPermit<'a> = (OwnedSemaphorePermit, SemaphorePermit<'a>);
 
-impl Slots {
+impl CallLimit {
     pub fn new() -> Self {
         Self { all: Semaphore::new(ALL), each: Mutex::default() }
     }
