@@ -3,7 +3,7 @@
 
 use super::{
     answers::answered, in_flight::shows_early, observe::Observed, rollout, state::State,
-    writes::KubeWriter,
+    status::stored, writes::KubeWriter,
 };
 use crate::{
     controller::{
@@ -92,6 +92,14 @@ pub struct Executed {
     pub routed: Option<ReplicaName>,
     /// The plan has assumed that applying the objects fails, and that has just succeeded.
     pub is_overtaken: bool,
+}
+
+impl Executed {
+    /// Whether an election is still under way, so that clients wait for the next reconcile.
+    pub fn is_electing(&self) -> bool {
+        stored::record_of(&self.writes.object)
+            .is_some_and(|record| !record.is_settled() && !record.bootstrapping)
+    }
 }
 
 /// Applies the objects of the group, then takes the steps of the plan.

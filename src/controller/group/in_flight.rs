@@ -60,6 +60,8 @@ pub struct InFlight {
     /// Steps whose effect shows later than their statement returns, and when the statement
     /// returned.
     accepted: Vec<(Step, Instant)>,
+    /// When a statement of an election last succeeded.
+    pub last_election_step: Option<Instant>,
     /// What is known of the last FAILOVER.
     failover: Option<FailoverMemo>,
     failover_sent: Option<Instant>,
@@ -173,6 +175,9 @@ impl InFlight {
             answer.is_ok() || refused_for_long || matches!(step, Step::FollowEarly { .. });
         if patient && !pause_after(step).is_zero() {
             self.accepted.push((step.clone(), Instant::now()));
+        }
+        if answer.is_ok() && step.is_of_elections() {
+            self.last_election_step = Some(Instant::now());
         }
         let sets_them_up = matches!(step, Step::Provision(_) | Step::SetPasswords { .. });
         // An administrator has every right. If a step of an administrator lacks one, the object

@@ -18,19 +18,28 @@ use crate::{
         shared::{Before, Shared, UNWRITTEN, condition_of},
         twin,
     },
-    decide::{self, Observation, Reason, Step, reason::Effect, reason::Severity, report, saved},
+    decide::{
+        self, Observation, Reason, Step, reason::Effect, reason::Severity, report, saved,
+        timing::POLL,
+    },
     model::{ReplicaName, condition::ConditionType},
 };
 
 use std::time::Duration;
 
-/// While a role changes, clients wait for each reconcile. A status with the same reason is then
-/// written only after this time.
+/// While a role changes, clients wait for each reconcile. A status then waits for up to this time
+/// if it has the same reason, or if the next step of the election is due at once.
 const STATUS_PAUSE: Duration = Duration::from_secs(1);
 
 /// Writes the status, and sends an event for each change in it.
 pub async fn report(shared: &Shared, executed: &Executed, state: &mut State) {
     let Executed { observation, writes, plan, done, routed, .. } = executed;
+    let is_new = state.requeue.reason() != Some(plan.reason);
+    let may_wait = if executed.is_electing() && plan.recheck < POLL {
+        state.last_status.postpone(STATUS_PAUSE)
+    } else {
+        !state.probes.is_steady() && state.last_status.is_younger_than(STATUS_PAUSE) && !is_new
+    };
     let report = report::report(observation, plan);
     let before = state.last_status.get().or(writes.object.status.as_ref());
     let last = changed_primary(shared, observation, routed.as_ref(), &writes.object, before);
@@ -51,9 +60,6 @@ pub async fn report(shared: &Shared, executed: &Executed, state: &mut State) {
         observation.group.name.as_str(),
         samples,
     );
-    let is_new = state.requeue.reason() != Some(plan.reason);
-    let may_wait =
-        !state.probes.is_steady() && state.last_status.is_younger_than(STATUS_PAUSE) && !is_new;
     if !may_wait && (state.idle.is_none() || state.last_status.get() != Some(&status)) {
         let written = shared.kube.status(&writes.object, &status).await;
         match &written {

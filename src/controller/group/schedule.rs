@@ -56,7 +56,14 @@ pub async fn after(
     state: &mut State,
 ) -> Duration {
     let pause = state.requeue.after(&executed.plan, &executed.done);
-    let pause = if executed.is_overtaken { SHORTEST } else { pause };
+    let pause = match state.in_flight.last_election_step {
+        _ if executed.is_overtaken => SHORTEST,
+        // Its effect usually shows within moments, so the pauses begin short and double.
+        Some(at) if executed.is_electing() && !executed.done.failed => {
+            pause.min(at.elapsed()).max(SHORTEST)
+        }
+        _ => pause,
+    };
     let Executed { observation, instances, plan, done, .. } = &mut executed;
     let Some(twin) = state.readers.twin.0.as_mut().filter(|_| has_urgent_upgrade(observation))
     else {
@@ -86,7 +93,7 @@ pub async fn wait<'a>(
         return ReconcilePermit::default();
     };
     let (answers, answered) = state.probes.take();
-    let (status, written) = state.last_status.0.take().unzip();
+    let (status, written) = state.last_status.written.take().unzip();
     let packed = Packed::new((answers, status, state.credentials.endpoint_certificates.take()));
 
     let has_work = || {
@@ -99,7 +106,7 @@ pub async fn wait<'a>(
 
     let (answers, status, certificates) = packed.open();
     state.probes.put_back(answers, answered);
-    state.last_status.0 = status.zip(written);
+    state.last_status.written = status.zip(written);
     state.credentials.endpoint_certificates = certificates;
     state.idle = turn.is_some().then_some(idle);
     turn.unwrap_or_default()

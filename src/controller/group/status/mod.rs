@@ -44,11 +44,15 @@ use tokio::time::Instant;
 
 /// The status that this process has written last. It is newer than what a watch may have delivered.
 #[derive(Default)]
-pub struct LastStatus(pub Option<(AvailabilityGroupStatus, Instant)>);
+pub struct LastStatus {
+    pub written: Option<(AvailabilityGroupStatus, Instant)>,
+    /// Since when a newer status waits to be written.
+    postponed: Option<Instant>,
+}
 
 impl LastStatus {
     pub fn get(&self) -> Option<&AvailabilityGroupStatus> {
-        self.0.as_ref().map(|(status, _)| status)
+        self.written.as_ref().map(|(status, _)| status)
     }
 
     /// Whether it says that a failover would succeed.
@@ -57,12 +61,18 @@ impl LastStatus {
     }
 
     pub fn is_younger_than(&self, age: Duration) -> bool {
-        self.0.as_ref().is_some_and(|(_, at)| at.elapsed() < age)
+        self.written.as_ref().is_some_and(|(_, at)| at.elapsed() < age)
     }
 
     /// `None`: a write has failed, and may have taken effect or not.
     pub fn set(&mut self, status: Option<AvailabilityGroupStatus>) {
-        self.0 = status.map(|status| (status, Instant::now()));
+        self.written = status.map(|status| (status, Instant::now()));
+        self.postponed = None;
+    }
+
+    /// Leaves a write to a later reconcile, unless one has waited for `limit` already.
+    pub fn postpone(&mut self, limit: Duration) -> bool {
+        self.postponed.get_or_insert_with(Instant::now).elapsed() < limit
     }
 }
 
