@@ -40,18 +40,18 @@ const LOST: usize = 15;
 const MODEL: usize = LOST;
 
 fn main() {
-    let runtime = |threads| {
-        tokio::runtime::Builder::new_multi_thread().worker_threads(threads).enable_all().build()
-    };
     if let Some(doors) = operator::doors() {
-        return runtime(2).unwrap().block_on(operator::run(doors));
+        let (runtime, workers) = quorate::controller::runtimes().unwrap();
+        return runtime.block_on(operator::run(doors, workers.handle().clone()));
     }
     let counts: Vec<usize> =
         std::env::args().filter_map(|argument| argument.parse().ok()).collect();
     let counts = if counts.is_empty() { vec![1, 10, 100, 1_000] } else { counts };
     // Controllers block their thread while they wait for the API server. The instances have to go
     // on meanwhile.
-    println!("{:#}", runtime(16).unwrap().block_on(measure(&counts)));
+    let runtime =
+        tokio::runtime::Builder::new_multi_thread().worker_threads(16).enable_all().build();
+    println!("{:#}", runtime.unwrap().block_on(measure(&counts)));
 }
 
 struct Bench {

@@ -27,6 +27,7 @@ use std::{
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpListener,
+    runtime::Handle,
     time::sleep,
 };
 
@@ -43,7 +44,7 @@ pub fn doors() -> Option<[u16; 3]> {
 }
 
 /// Runs the operator.
-pub async fn run([api, instances, own]: [u16; 3]) {
+pub async fn run([api, instances, own]: [u16; 3], workers: Handle) {
     let _ = rustls::crypto::ring::default_provider().install_default();
     telemetry::start("warn", LogFormat::Text).unwrap();
     let mut config = kube::Config::new(format!("http://127.0.0.1:{api}").parse().unwrap());
@@ -51,10 +52,16 @@ pub async fn run([api, instances, own]: [u16; 3]) {
     config.root_cert = Some(Vec::new());
     let health = Arc::new(Health::default());
     let listener = TcpListener::bind(("127.0.0.1", own)).await.unwrap();
-    tokio::spawn(telemetry::serve(listener, health.clone(), std::future::pending()));
+    workers.spawn(telemetry::serve(listener, health.clone(), std::future::pending()));
+    let client_in = |runtime: &Handle| {
+        let _entered = runtime.enter();
+        kube::Client::try_from(config.clone()).unwrap()
+    };
     let options = Options {
-        client: kube::Client::try_from(config.clone()).unwrap(),
-        watch_client: kube::Client::try_from(config).unwrap(),
+        client: client_in(&workers),
+        watch_client: client_in(&workers),
+        lease_client: client_in(&Handle::current()),
+        workers,
         dialer: Arc::new(Door(instances)),
         identity: format!("operator_{}", std::process::id()),
         namespace: None,

@@ -15,6 +15,7 @@ use std::{
     time::Duration,
 };
 use tokio::{
+    runtime::Handle,
     signal::unix::{SignalKind, signal},
     sync::watch,
     time::timeout,
@@ -63,15 +64,15 @@ pub fn run(arguments: RunArguments) -> Exit {
         eprintln!("error: {error}");
         return Exit::Usage;
     }
-    // Each thread keeps memory of its own, and a node may have a hundred cores.
-    let runtime =
-        match tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build() {
-            Ok(runtime) => runtime,
-            Err(error) => return failed("no runtime", error),
-        };
-    let exit = runtime.block_on(operate(arguments)).unwrap_or_else(|exit| exit);
+    let (runtime, workers) = match controller::runtimes() {
+        Ok(runtimes) => runtimes,
+        Err(error) => return failed("no runtime", error),
+    };
+    let exit =
+        runtime.block_on(operate(arguments, workers.handle().clone())).unwrap_or_else(|exit| exit);
     // A name lookup that hangs must not delay the exit.
-    runtime.shutdown_timeout(Duration::from_millis(200));
+    runtime.shutdown_background();
+    workers.shutdown_timeout(Duration::from_millis(200));
     exit
 }
 
@@ -81,11 +82,11 @@ fn failed(what: &str, error: impl ToString) -> Exit {
 }
 
 /// The error is that of a process that could not start. It has been logged.
-async fn operate(arguments: RunArguments) -> Result<Exit, Exit> {
-    let clients = tokio::try_join!(client(), client());
-    let (client, watch_client) =
-        clients.map_err(|error| failed("cannot connect to the API server", error))?;
-    let image = own_image(&arguments, &client).await;
+async fn operate(arguments: RunArguments, workers: Handle) -> Result<Exit, Exit> {
+    let [lease_client, client, watch_client] = clients(&workers)
+        .await
+        .map_err(|error| failed("cannot connect to the API server", error))?;
+    let image = own_image(&arguments, &lease_client).await;
     let image = image
         .map_err(|error| failed("cannot determine the operator's image: pass --image", error))?;
     let listener = super::listen::listen(arguments.listen)
@@ -96,13 +97,15 @@ async fn operate(arguments: RunArguments) -> Result<Exit, Exit> {
     let mut health = Health::default();
     health.metrics.has_deprecated_labels = arguments.deprecated_metric_labels;
     let health = Arc::new(health);
-    let served = tokio::spawn(telemetry::serve(listener, health.clone(), heard(stop.clone())));
+    let served = workers.spawn(telemetry::serve(listener, health.clone(), heard(stop.clone())));
     // Each process has its own name in the Lease: what an earlier process sent may still be
     // running, so its Lease has to expire first.
     let life = hex(&random());
     let options = Options {
         client,
         watch_client,
+        lease_client,
+        workers,
         dialer: Arc::new(Tcp),
         identity: format!("{}_{}", arguments.identity, life.get(..8).unwrap_or("life")),
         namespace: arguments.namespace,
@@ -139,12 +142,16 @@ fn again() -> Exit {
     }
 }
 
-/// A client without retries, because the operator sets its own deadlines and repeats calls itself.
-async fn client() -> Result<kube::Client, String> {
+/// One client in this runtime, and two in that of the workers. They have no retries, because the
+/// operator sets its own deadlines and repeats calls itself.
+async fn clients(workers: &Handle) -> Result<[kube::Client; 3], String> {
     let mut config = kube::Config::infer().await.map_err(|error| error.to_string())?;
     config.default_retry = false;
     config.connect_timeout = Some(CONNECT);
-    kube::Client::try_from(config).map_err(|error| error.to_string())
+    let client = || kube::Client::try_from(config.clone()).map_err(|error| error.to_string());
+    let own = client()?;
+    let _workers = workers.enter();
+    Ok([own, client()?, client()?])
 }
 
 /// The image from the command line, or else that of the first container in the operator's own pod.

@@ -38,7 +38,12 @@ use runtime::{
 };
 use shared::Shared;
 use std::{panic::AssertUnwindSafe, pin::pin, sync::Arc, time::Duration};
-use tokio::{sync::Notify, task::JoinSet, time::sleep};
+use tokio::{
+    runtime::{Builder, Handle, Runtime},
+    sync::Notify,
+    task::JoinSet,
+    time::sleep,
+};
 use tracing::Instrument as _;
 use watch::errors;
 
@@ -55,6 +60,11 @@ pub struct Options {
     /// answer that it has read. With one client, every connection would sooner or later read a list
     /// and keep that much memory.
     pub watch_client: Client,
+    /// A third client, for the Lease. It has to be made in the runtime that runs [`run`].
+    pub lease_client: Client,
+    /// Runs the watches and the loops. With many busy groups, a task waits there for a second and
+    /// more, so the Lease has to be renewed in another runtime.
+    pub workers: Handle,
     /// Opens connections to the instances.
     pub dialer: Arc<dyn Dial>,
     /// Name of this process in the Lease. Each process has its own.
@@ -75,10 +85,21 @@ pub struct Options {
     pub new_key: Arc<NewKey>,
 }
 
-/// Runs until `stop` or until leadership is lost. No work of this operator is left when it returns.
+/// The runtime for [`run`], and that of [`Options::workers`].
+pub fn runtimes() -> std::io::Result<(Runtime, Runtime)> {
+    // Each thread keeps memory of its own, and a node may have a hundred cores.
+    let workers = Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
+    Ok((Builder::new_current_thread().enable_all().build()?, workers))
+}
+
+/// Runs until `stop` or until leadership is lost. All work is cancelled when it returns.
 pub async fn run(options: Options, stop: impl Future<Output = ()>) -> End {
-    let (candidate, permits) =
-        Candidate::new(options.client.clone(), &options.lease_namespace, LEASE, &options.identity);
+    let (candidate, permits) = Candidate::new(
+        options.lease_client.clone(),
+        &options.lease_namespace,
+        LEASE,
+        &options.identity,
+    );
     let health = options.health.clone();
     let ready = health.clone();
     let candidate = candidate.on_access(move |allowed| ready.ready(allowed));
@@ -86,7 +107,7 @@ pub async fn run(options: Options, stop: impl Future<Output = ()>) -> End {
     tokio::select! {
         biased;
         () = &mut stop => return End::Released,
-        () = errors::may_list(&options.client, options.namespace.as_deref()) => {}
+        () = errors::may_list(&options.lease_client, options.namespace.as_deref()) => {}
     }
     let end = {
         let idle = Notify::new();
@@ -96,13 +117,15 @@ pub async fn run(options: Options, stop: impl Future<Output = ()>) -> End {
                 () = idle.notified() => {}
             }
         };
-        let mut lead = pin!(lead(options, permits));
+        let workers = options.workers.clone();
+        let mut leading = JoinSet::new();
+        leading.spawn_on(lead(options, permits), &workers);
         let mut candidate = pin!(candidate.run(stop));
         tokio::select! {
             biased;
             end = &mut candidate => end,
             // A leader whose work has ended releases the Lease, so that another process can lead.
-            () = &mut lead => {
+            _ = leading.join_next() => {
                 idle.notify_one();
                 candidate.await;
                 End::Lost

@@ -59,6 +59,8 @@ impl Stage {
         let options = Options {
             client: self.plane.api.client(&identity),
             watch_client: self.plane.api.client(&identity),
+            lease_client: self.plane.api.client(&identity),
+            workers: tokio::runtime::Handle::current(),
             dialer: Arc::new(Wire { net: self.net.host(name), effects: link.effects.clone() }),
             identity,
             namespace: None,
