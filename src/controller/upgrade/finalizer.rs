@@ -47,8 +47,11 @@ pub async fn before(
 }
 
 /// Removes it once users have moved, or cannot be moved because a group is gone.
-pub async fn release(shared: &Shared, object: &mut RollingUpgrade) -> Result<(), k8s::Error> {
-    let record = super::spec::record_of(object);
+pub async fn release(
+    shared: &Shared,
+    object: &mut RollingUpgrade,
+    record: Result<Option<Record>, String>,
+) -> Result<(), k8s::Error> {
     let is_over = record.is_ok_and(|record| !record.as_ref().is_some_and(moves_users));
     let namespace = object.namespace().unwrap_or_default();
     let exists = |group: &String| shared.stores.has_group(&(namespace.clone(), group.clone()));

@@ -109,7 +109,8 @@ async fn object(
         state.errors.too_new(shared, &object, too_new).await;
         return Err(Undecided::Retry(AGAIN));
     }
-    if let Err(error) = finalizer::release(shared, &mut object).await {
+    let record = spec::record_of(&object);
+    if let Err(error) = finalizer::release(shared, &mut object, record).await {
         state.errors.failed(shared, &object, "removing its finalizer", &error);
     }
     if object.metadata.deletion_timestamp.is_some() && !finalizer::is_set(&object) {
