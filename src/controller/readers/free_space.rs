@@ -3,7 +3,7 @@
 use super::{ReadContext, Reader};
 use crate::{
     controller::{
-        connect::instances::Instances,
+        connect::instances::{Instances, query},
         runtime::background::{Background, SELDOM},
     },
     decide::observation::{Replica, Volume},
@@ -57,7 +57,9 @@ impl Reader for FreeSpace {
             let reader = self.0.entry(name.clone()).or_default();
             let last = reader.get().cloned().unwrap_or_default();
             if replica.facts().is_some() {
-                reader.ask(interval, || ask(instances.clone(), name.clone(), last)).await;
+                reader
+                    .ask(interval, || ask(instances.clone(), name.clone(), is_primary, last))
+                    .await;
             }
             let Some(space) = reader.get() else { continue };
             if awaits_image(replica) {
@@ -87,16 +89,24 @@ impl FreeSpace {
 async fn ask(
     instances: Instances,
     replica: ReplicaName,
+    is_primary: bool,
     last: ReplicaSpace,
 ) -> Option<ReplicaSpace> {
-    let volume = async |text| {
-        instances.query_aside(&replica, text).await.map(|answer| probe::read_volume(&answer))
+    // Each connection takes memory, so only the probes of a primary are spared the wait.
+    let run = async |text: &str| match is_primary {
+        true => instances.query_aside(&replica, text).await,
+        false => instances.run(&replica, &query(text)).await,
     };
-    match volume(probe::VOLUME).await {
-        // A database that cannot be opened may cause a refusal of the second query.
-        Ok(system) => {
-            let fullest = volume(probe::FULLEST_VOLUME).await.unwrap_or(system);
-            Some(ReplicaSpace { system, fullest, error: None })
+    // A second batch would keep the connection of an idle group from being closed.
+    let mut answer = run(&[probe::VOLUME, probe::FULLEST_VOLUME].join("\n")).await;
+    // A database that cannot be opened may cause a refusal of the second query.
+    if answer.as_ref().is_err_and(is_refusal) {
+        answer = run(probe::VOLUME).await;
+    }
+    match answer {
+        Ok(answer) => {
+            let system = answer.get(..1).and_then(probe::read_volume);
+            Some(ReplicaSpace { system, fullest: probe::read_volume(&answer), error: None })
         }
         Err(error) if is_refusal(&error) => {
             Some(ReplicaSpace { error: Some(format!("{replica}: {error}")), ..last })
