@@ -62,6 +62,13 @@ impl Kube {
     pub async fn get<K: Kind>(&self, namespace: &str, name: &str) -> Result<Option<K>, Error> {
         self.named(namespace, name).get().await
     }
+
+    /// The same for a kind that the operator may only list.
+    pub async fn find<K: Kind>(&self, namespace: &str, name: &str) -> Result<Option<K>, Error> {
+        let object = self.named::<K>(namespace, name);
+        let params = kube::api::ListParams::default().fields(&format!("metadata.name={name}"));
+        Ok(self.read(Some(namespace), &object.what, object.api.list(&params)).await?.items.pop())
+    }
 }
 
 impl<K: Resource + Clone + Debug + DeserializeOwned> Object<'_, K> {

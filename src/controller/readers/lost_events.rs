@@ -102,17 +102,20 @@ fn compare(
     let requests: Vec<_> =
         snapshot.request.iter().chain(&snapshot.leader_request).map(Failover::name_any).collect();
     async move {
-        let of_pods = is_behind::<Pod, _>(&kube, &pods, &namespace, &replicas, has_label).await;
+        let of_pods = is_behind::<Pod, _>(&kube, &pods, &namespace, &replicas, Access::Get).await;
         Ok(of_pods == Ok(true)
-            || is_behind::<Service, _>(&kube, &services, &namespace, &routed, has_label).await?
-            || is_behind::<Failover, _>(&kube, &failovers, &namespace, &requests, |_| true).await?
+            || is_behind::<Service, _>(&kube, &services, &namespace, &routed, Access::Get).await?
+            || is_behind::<Failover, _>(&kube, &failovers, &namespace, &requests, Access::List)
+                .await?
             || of_pods?)
     }
 }
 
-/// The watches of pods and Services select by this label.
-fn has_label(object: &impl Kind) -> bool {
-    object.labels().contains_key(resources::GROUP)
+enum Access {
+    /// Pods and Services. Their watches select by the label of the group.
+    Get,
+    /// The operator's role has no `get` for a `Failover`.
+    List,
 }
 
 async fn is_behind<K: Kind, V>(
@@ -120,12 +123,16 @@ async fn is_behind<K: Kind, V>(
     store: &Cache<V>,
     namespace: &str,
     names: &[String],
-    is_watched: fn(&K) -> bool,
+    access: Access,
 ) -> Result<bool, Error> {
     for name in names {
         for read in 1..=READS {
             let known = store.version(namespace, name);
-            let live = kube.get::<K>(namespace, name).await?.filter(is_watched);
+            let is_watched = |object: &K| object.labels().contains_key(resources::GROUP);
+            let live = match access {
+                Access::Get => kube.get::<K>(namespace, name).await?.filter(is_watched),
+                Access::List => kube.find::<K>(namespace, name).await?,
+            };
             if live.and_then(|object| object.resource_version()) == known {
                 break;
             }
