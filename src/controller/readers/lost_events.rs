@@ -102,16 +102,17 @@ fn compare(
     let requests: Vec<_> =
         snapshot.request.iter().chain(&snapshot.leader_request).map(Failover::name_any).collect();
     async move {
-        let of_pods = is_behind::<Pod, _>(&kube, &pods, &namespace, &replicas, Access::Get).await;
+        let of_pods = is_behind::<Pod, _>(&kube, &pods, &namespace, &replicas, ReadVerb::Get).await;
         Ok(of_pods == Ok(true)
-            || is_behind::<Service, _>(&kube, &services, &namespace, &routed, Access::Get).await?
-            || is_behind::<Failover, _>(&kube, &failovers, &namespace, &requests, Access::List)
+            || is_behind::<Service, _>(&kube, &services, &namespace, &routed, ReadVerb::Get)
+                .await?
+            || is_behind::<Failover, _>(&kube, &failovers, &namespace, &requests, ReadVerb::List)
                 .await?
             || of_pods?)
     }
 }
 
-enum Access {
+enum ReadVerb {
     /// Pods and Services. Their watches select by the label of the group.
     Get,
     /// The operator's role has no `get` for a `Failover`.
@@ -123,15 +124,15 @@ async fn is_behind<K: Kind, V>(
     store: &Cache<V>,
     namespace: &str,
     names: &[String],
-    access: Access,
+    access: ReadVerb,
 ) -> Result<bool, Error> {
     for name in names {
         for read in 1..=READS {
             let known = store.version(namespace, name);
             let is_watched = |object: &K| object.labels().contains_key(resources::GROUP);
             let live = match access {
-                Access::Get => kube.get::<K>(namespace, name).await?.filter(is_watched),
-                Access::List => kube.find::<K>(namespace, name).await?,
+                ReadVerb::Get => kube.get::<K>(namespace, name).await?.filter(is_watched),
+                ReadVerb::List => kube.find::<K>(namespace, name).await?,
             };
             if live.and_then(|object| object.resource_version()) == known {
                 break;
