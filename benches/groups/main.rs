@@ -72,9 +72,10 @@ async fn measure(counts: &[usize]) -> Value {
     let (mut there, mut first, mut report) = (0, None, json!({}));
     for count in counts {
         doors.renewals.lock().unwrap().clear();
+        let began = Instant::now();
         bench.add(there..*count).await;
         there = *count;
-        let lease_gap = longest_gap(&doors.renewals.lock().unwrap());
+        let lease_gap = longest_gap(began, &doors.renewals.lock().unwrap());
         let reads_before = doors.reads.load(Ordering::Relaxed);
         // Its peak of memory shows what it takes to take all groups over at once.
         bench.operator = Process::start(&doors);
@@ -200,7 +201,9 @@ impl Bench {
     }
 }
 
-fn longest_gap(times: &[Instant]) -> Duration {
+/// The longest time without a renewal between `began` and now.
+fn longest_gap(began: Instant, renewals: &[Instant]) -> Duration {
+    let times = [&[began], renewals, &[Instant::now()]].concat();
     times.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or_default()
 }
 
