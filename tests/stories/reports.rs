@@ -6,7 +6,8 @@ use crate::{
     world::{
         apiserver::{
             link::Act,
-            request::{Request, Verb},
+            request::Verb,
+            role::{right, rights},
         },
         sql_door::REFUSED,
     },
@@ -70,44 +71,6 @@ pub const OF_BACKUPS: [&str; 4] = [
 
 /// The right that only twins need.
 pub const OF_TWINS: &str = "delete /services";
-
-/// Each right of the operator's role as `verb group/resource`.
-fn rights() -> Vec<String> {
-    let text = include_str!("../../deploy/base/role.yaml").split("\n---\n").next().unwrap();
-    let role: Value = serde_saphyr::from_str(text).unwrap();
-    let mut rights = Vec::new();
-    for rule in role["rules"].as_array().unwrap() {
-        let words =
-            |field: &str| serde_json::from_value::<Vec<String>>(rule[field].clone()).unwrap();
-        for group in words("apiGroups") {
-            for resource in words("resources") {
-                rights
-                    .extend(words("verbs").iter().map(|verb| format!("{verb} {group}/{resource}")));
-            }
-        }
-    }
-    rights
-}
-
-/// The right that a request needs. An apply that creates an object needs the right to create it.
-fn right(request: &Request, exists: bool) -> String {
-    let verb = match request.verb {
-        Verb::Get => "get",
-        Verb::List => "list",
-        Verb::Watch => "watch",
-        Verb::Create => "create",
-        Verb::Apply if !exists => "create",
-        Verb::Apply | Verb::MergePatch | Verb::JsonPatch => "patch",
-        Verb::Replace => "update",
-        Verb::Delete => "delete",
-    };
-    let part = if request.subresource.is_empty() {
-        String::new()
-    } else {
-        format!("/{}", request.subresource)
-    };
-    format!("{verb} {}/{}{part}", request.group, request.plural)
-}
 
 /// A group that uses everything that a spec can ask for.
 fn desired(seed: u64) -> Setup {
@@ -253,7 +216,7 @@ fn every_call_to_the_api_server_that_fails_for_long_is_told() {
     let apart: Vec<_> =
         APART.iter().map(|(right, _)| *right).chain(OF_UPGRADES).chain(OF_BACKUPS).collect();
     let is_tried = |right: &String| !apart.contains(&right.as_str()) && right != OF_TWINS;
-    let rights: Vec<_> = rights().into_iter().filter(is_tried).collect();
+    let rights: Vec<_> = rights("ClusterRole").into_iter().filter(is_tried).collect();
     let mut wrong = Vec::new();
     for (case, lost, failure) in cases(&rights) {
         in_a_world_of_its_own(async {

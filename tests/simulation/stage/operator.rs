@@ -84,7 +84,10 @@ impl Stage {
         // The operator also stops if the sender is dropped.
         let stopped = stopped.map(drop).boxed();
         let (run, released_port) = match Release::of_image(&options.prepare_image) {
-            None => (tokio::spawn(controller::run(options, stopped)), None),
+            None => {
+                link.bind_role();
+                (tokio::spawn(controller::run(options, stopped)), None)
+            }
             Some(release) => {
                 let process = release.operator(released_options(options), stopped);
                 let end =

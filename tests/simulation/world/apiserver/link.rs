@@ -66,6 +66,7 @@ struct State {
     random: Random,
     rules: Vec<Rule>,
     courier: Courier,
+    is_operator: bool,
 }
 
 #[derive(Clone)]
@@ -92,6 +93,7 @@ impl Link {
             random,
             rules: Vec::new(),
             courier: Box::new(|_| Delivery::Pass),
+            is_operator: false,
         };
         Self {
             id: id.into(),
@@ -99,6 +101,15 @@ impl Link {
             reach: watch::Sender::new(Reach::Fine),
             state: Arc::new(Mutex::new(state)),
         }
+    }
+
+    /// Gives the client only the rights of the operator's role.
+    pub fn bind_role(&self) {
+        self.state.lock().unwrap().is_operator = true;
+    }
+
+    pub(super) fn is_operator(&self) -> bool {
+        self.state.lock().unwrap().is_operator
     }
 
     pub fn set_reach(&self, reach: Reach) {

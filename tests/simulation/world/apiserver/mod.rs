@@ -9,6 +9,7 @@
 //! | [`fieldset`], [`shape`], [`owners`], [`merge`], [`patch`] | implement server-side apply and the other patches |
 //! | [`strategy`] | fills in what the server itself decides, and refuses what it does not allow |
 //! | [`link`] | is the connection of one client, with its faults |
+//! | [`role`] | knows the operator's rights |
 //! | [`serve`] | translates between HTTP and the store |
 //! | [`inside`] | gives the controllers of the simulated cluster access without a network |
 //! | [`garbage`] | deletes objects whose owners are gone |
@@ -24,6 +25,7 @@ pub mod owners;
 pub mod patch;
 pub mod read;
 pub mod request;
+pub mod role;
 pub mod selector;
 pub mod serve;
 pub mod shape;

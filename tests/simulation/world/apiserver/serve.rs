@@ -5,6 +5,7 @@ use super::{
     link::{Act, Link, Reach},
     read::view,
     request::{Request, Verb},
+    role,
     status::Failure,
     store::Outcome,
     watch,
@@ -40,7 +41,11 @@ pub async fn answer(
         Ok(request) => request,
         Err(failure) => return Ok(respond(failure.code, &failure.body())),
     };
-    let act = link.act_on(&request);
+    let act = link.act_on(&request).or_else(|| {
+        let exists = || server.find(&request.plural, &request.namespace, &request.name).is_some();
+        let right = role::right(&request, request.verb != Verb::Apply || exists());
+        (link.is_operator() && !role::is_granted(&right)).then_some(Act::Answer(403))
+    });
     if let Some(act) = act {
         server.history().note("fault", format!("{}: {request}: {act:?}", link.id));
     }
