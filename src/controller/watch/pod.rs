@@ -9,9 +9,6 @@ use k8s_openapi::api::core::v1::{Container, ContainerStatus, Pod};
 use kube::ResourceExt as _;
 use std::{collections::BTreeMap, sync::Arc};
 
-/// A part of error 948.
-const NEWER_FILES: &str = "cannot be opened because it is version";
-
 pub type WatchedPods = BTreeMap<ReplicaName, Arc<WatchedPod>>;
 
 /// What the operator reads of a pod. The whole object takes 20 KiB.
@@ -71,7 +68,7 @@ impl WatchedPod {
             unstarted: status.is_none_or(has_never_run),
             restarts: status
                 .map_or(0, |status| u32::try_from(status.restart_count).unwrap_or_default()),
-            has_newer_files: error.contains(NEWER_FILES),
+            has_newer_files: error.contains(PodFacts::NEWER_FILES),
             error: Some(error).filter(|error| !error.is_empty()),
             unready_sidecars: unready_sidecars(&pod),
             ..PodFacts::default()

@@ -182,3 +182,8 @@ impl UpdateFacts {
         self.failed.as_ref().filter(|failed| failed.is_current)
     }
 }
+
+impl Pod {
+    /// A part of error 948.
+    pub const NEWER_FILES: &str = "cannot be opened because it is version";
+}

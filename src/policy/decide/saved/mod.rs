@@ -5,7 +5,7 @@ mod format_1;
 use super::{
     Observation,
     backup::import::state::ImportObservation,
-    observation::{Probe, Work},
+    observation::{Pod, Probe, Work},
     upgrade::UpgradeObservation,
 };
 use crate::model::format::{self, Format};
@@ -69,6 +69,12 @@ pub fn read(json: &str) -> Result<(Saved, Format), Error> {
                 "leading clients to the primary" => Some(Work::Route),
                 _ => None,
             };
+        }
+    }
+    if format.number <= 3 {
+        for pod in group.replicas.values_mut().map(|replica| &mut replica.pod) {
+            let error = pod.error.as_deref().unwrap_or_default();
+            pod.has_newer_files = error.contains(Pod::NEWER_FILES);
         }
     }
     Ok((Saved::Group(group), format))
