@@ -92,14 +92,8 @@ pub struct Executed {
     pub routed: Option<ReplicaName>,
     /// The plan has assumed that applying the objects fails, and that has just succeeded.
     pub is_overtaken: bool,
-}
-
-impl Executed {
-    /// Whether an election is still under way, so that clients wait for the next reconcile.
-    pub fn is_electing(&self) -> bool {
-        stored::record_of(&self.writes.object)
-            .is_some_and(|record| !record.is_settled() && !record.bootstrapping)
-    }
+    /// An election is still under way, so that clients wait for the next reconcile.
+    pub is_electing: bool,
 }
 
 /// Applies the objects of the group, then takes the steps of the plan.
@@ -136,7 +130,8 @@ pub async fn execute(
     if !observation.group.failover_only {
         state.update.remember(&observation, state.spec.group());
     }
-    Executed { observation, instances, writes, plan, done, routed, is_overtaken }
+    let is_electing = stored::record_of(&writes.object).is_some_and(|it| it.is_under_way());
+    Executed { observation, instances, writes, plan, done, routed, is_overtaken, is_electing }
 }
 
 /// Everything that the operator needs to take a step.

@@ -59,10 +59,7 @@ impl Applied {
     pub fn is_due(&self, observation: &Observation) -> bool {
         // A webhook may take seconds to refuse an object once more, and clients wait for each
         // reconcile of an election.
-        let is_electing = observation
-            .record
-            .as_ref()
-            .is_some_and(|record| !record.is_settled() && !record.bootstrapping);
+        let is_electing = observation.record.as_ref().is_some_and(|it| it.is_under_way());
         let may_retry = !is_electing || observation.election_age >= ELECTION;
         self.fingerprint != Some(objects::fingerprint(observation))
             || self.is_retry_due() && may_retry

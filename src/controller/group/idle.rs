@@ -8,7 +8,7 @@ use crate::{
             probes::BUSY,
         },
         runtime::{
-            reconcile_limit::{ReconcileLimit, ReconcilePermit},
+            reconcile_limit::{ReconcileLimit, Turn},
             step::PlanResult,
             wakeups::Wakeup,
         },
@@ -75,7 +75,7 @@ impl Idle {
         wakeup: &Wakeup,
         limit: &'a ReconcileLimit,
         has_work: impl Fn() -> bool,
-    ) -> Option<ReconcilePermit<'a>> {
+    ) -> Option<Turn<'a>> {
         self.instances.release(&self.primary);
         let ended = Instant::now();
         let mut turn = pin!(limit.next());

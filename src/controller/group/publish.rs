@@ -31,57 +31,17 @@ use std::time::Duration;
 /// if it has the same reason, or if the next step of the election is due at once.
 const STATUS_PAUSE: Duration = Duration::from_secs(1);
 
-/// Writes the status, and sends an event for each change in it.
+/// Reports a reconcile in the status, the events, the metrics and the log.
 pub async fn report(shared: &Shared, executed: &Executed, state: &mut State) {
-    let Executed { observation, writes, plan, done, routed, .. } = executed;
+    let Executed { observation, writes, plan, done, .. } = executed;
     let is_new = state.requeue.reason() != Some(plan.reason);
-    let may_wait = if executed.is_electing() && plan.recheck < POLL {
+    let may_wait = if executed.is_electing && plan.recheck < POLL {
         state.last_status.postpone(STATUS_PAUSE)
     } else {
         !state.probes.is_steady() && state.last_status.is_younger_than(STATUS_PAUSE) && !is_new
     };
-    let report = report::report(observation, plan);
-    let before = state.last_status.get().or(writes.object.status.as_ref());
-    let last = changed_primary(shared, observation, routed.as_ref(), &writes.object, before);
-    let changed = last.as_ref().map(|last| last.kind.clone());
-    let mut status = status::status(
-        &writes.object,
-        observation,
-        &report,
-        &state.spec,
-        last,
-        before,
-        shared.wall(),
-    );
-    status.objects_checksum.clone_from(&state.applied.checksum);
-    let samples = metrics::samples(&status, observation, shared.wall());
-    shared.health.metrics.group(
-        &observation.group.namespace,
-        observation.group.name.as_str(),
-        samples,
-    );
-    if !may_wait && (state.idle.is_none() || state.last_status.get() != Some(&status)) {
-        let written = shared.kube.status(&writes.object, &status).await;
-        match &written {
-            Ok(()) => {
-                if let Some(kind) = &changed {
-                    shared.health.metrics.failover(kind);
-                }
-                announce_warnings(&status, before, writes);
-                announce_others(observation, &status, before, writes);
-                if let Some(before) = before.filter(|_| !observation.is_stopped()) {
-                    announce_changes(
-                        observation,
-                        &status,
-                        before,
-                        state.in_flight.accepted(),
-                        writes,
-                    );
-                }
-            }
-            Err(error) => state.errors.failed(shared, &writes.object, UNWRITTEN, error),
-        }
-        state.last_status.set(written.is_ok().then_some(status));
+    if !may_wait {
+        write_status(shared, executed, state).await;
     }
     if is_new {
         let blocked = plan.reason.severity() == Severity::Blocked;
@@ -102,6 +62,39 @@ pub async fn report(shared: &Shared, executed: &Executed, state: &mut State) {
         );
     }
     shared.health.metrics.pass(plan.reason);
+}
+
+/// Writes the status, and sends an event for each change in it.
+async fn write_status(shared: &Shared, executed: &Executed, state: &mut State) {
+    let Executed { observation, writes, plan, routed, .. } = executed;
+    let report = report::report(observation, plan);
+    let before = state.last_status.get().or(writes.object.status.as_ref());
+    let last = changed_primary(shared, observation, routed.as_ref(), &writes.object, before);
+    let changed = last.as_ref().map(|last| last.kind.clone());
+    let wall = shared.wall();
+    let mut status =
+        status::status(&writes.object, observation, &report, &state.spec, last, before, wall);
+    status.objects_checksum.clone_from(&state.applied.checksum);
+    let group = &observation.group;
+    let samples = metrics::samples(&status, observation, wall);
+    shared.health.metrics.group(&group.namespace, group.name.as_str(), samples);
+    if state.idle.is_some() && state.last_status.get() == Some(&status) {
+        return;
+    }
+    if let Err(error) = shared.kube.status(&writes.object, &status).await {
+        state.errors.failed(shared, &writes.object, UNWRITTEN, &error);
+        state.last_status.set(None);
+        return;
+    }
+    if let Some(kind) = &changed {
+        shared.health.metrics.failover(kind);
+    }
+    announce_warnings(&status, before, writes);
+    announce_others(observation, &status, before, writes);
+    if let Some(before) = before.filter(|_| !observation.is_stopped()) {
+        announce_changes(observation, &status, before, state.in_flight.accepted(), writes);
+    }
+    state.last_status.set(Some(status));
 }
 
 /// Sends the events of replicas, databases, failovers and updates.

@@ -6,7 +6,7 @@ use crate::{
         readers::Reader as _,
         runtime::{
             packed::Packed,
-            reconcile_limit::ReconcilePermit,
+            reconcile_limit::Turn,
             requeue::{SHORTEST, Undecided},
             wakeups::{Key, Wakeup},
         },
@@ -18,7 +18,7 @@ use futures::FutureExt as _;
 use std::time::Duration;
 
 /// Waits for the turn of a group's first reconcile. One that may need a new primary does not wait.
-pub async fn first_turn<'a>(shared: &'a Shared, key: &Key, wakeup: &Wakeup) -> ReconcilePermit<'a> {
+pub async fn first_turn<'a>(shared: &'a Shared, key: &Key, wakeup: &Wakeup) -> Turn<'a> {
     // The first list of pods has woken up every group.
     wakeup.notified().now_or_never();
     let record =
@@ -28,12 +28,12 @@ pub async fn first_turn<'a>(shared: &'a Shared, key: &Key, wakeup: &Wakeup) -> R
         !record.is_settled() || !primary.is_some_and(|primary| primary.ready)
     });
     if is_urgent {
-        return ReconcilePermit::default();
+        return Turn::default();
     }
     tokio::select! {
         biased;
         turn = shared.reconcile_limit.next() => turn,
-        () = wakeup.notified() => ReconcilePermit::default(),
+        () = wakeup.notified() => Turn::default(),
     }
 }
 
@@ -59,7 +59,7 @@ pub async fn after(
     let pause = match state.in_flight.last_election_step {
         _ if executed.is_overtaken => SHORTEST,
         // Its effect usually shows within moments, so the pauses begin short and double.
-        Some(at) if executed.is_electing() && !executed.done.failed => {
+        Some(at) if executed.is_electing && !executed.done.failed => {
             pause.min(at.elapsed()).max(SHORTEST)
         }
         _ => pause,
@@ -87,10 +87,10 @@ pub async fn wait<'a>(
     pause: Duration,
     wakeup: &Wakeup,
     state: &mut State,
-) -> ReconcilePermit<'a> {
+) -> Turn<'a> {
     let Some(idle) = state.idle.take() else {
         wakeup.within(pause).await;
-        return ReconcilePermit::default();
+        return Turn::default();
     };
     let (answers, answered) = state.probes.take();
     let (status, written) = state.last_status.written.take().unzip();

@@ -25,15 +25,15 @@ pub struct ReconcileLimit {
 
 /// The right to begin a reconcile. The default is for a reconcile that needs none.
 #[derive(Default)]
-pub struct ReconcilePermit<'a>(Option<SemaphorePermit<'a>>);
+pub struct Turn<'a>(Option<SemaphorePermit<'a>>);
 
 impl ReconcileLimit {
     pub fn new() -> Self {
         Self { free: Semaphore::new(AT_ONCE), began: Instant::now() }
     }
 
-    pub async fn next(&self) -> ReconcilePermit<'_> {
-        ReconcilePermit(self.free.acquire().await.ok())
+    pub async fn next(&self) -> Turn<'_> {
+        Turn(self.free.acquire().await.ok())
     }
 
     /// The first tick after `pause`.
@@ -43,7 +43,7 @@ impl ReconcileLimit {
     }
 }
 
-impl ReconcilePermit<'_> {
+impl Turn<'_> {
     /// Runs a reconcile, and gives the turn back in time.
     pub async fn run<T>(self, reconcile: impl Future<Output = T>) -> T {
         let mut reconcile = pin!(reconcile);

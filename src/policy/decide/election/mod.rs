@@ -192,6 +192,11 @@ impl Election {
         matches!(self.phase, Phase::Settled(_))
     }
 
+    /// Whether clients wait for this election. A new group has no clients yet.
+    pub fn is_under_way(&self) -> bool {
+        !self.is_settled() && !self.bootstrapping
+    }
+
     /// The name of the phase: `Open`, `Elected` or `Settled`.
     pub fn state(&self) -> &'static str {
         (&self.phase).into()
