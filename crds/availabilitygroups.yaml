@@ -3734,6 +3734,30 @@ spec:
                     - message: spec.services.twin always uses ports 1433 and 5022; remove port
                       rule: "!has(self.port)"
                 type: object
+              stageOf:
+                description: |-
+                  Makes a new group the stage of a `RollingUpgrade`: it does not create its databases, but
+                  waits for the upgrade to copy them. Leave it in the manifest after the switch. With
+                  `restoreFrom`, the group then restores its own backups after a disaster. Default: none.
+                properties:
+                  database:
+                    description: |-
+                      The upgrade's `spec.traffic.database`. The group gets production's CA and `sa` password, and a certificate for
+                      Services `<database>-rw` and `<database>-ro`, and keeps these Services from the switch on.
+                      `spec.services` then applies to them. Cannot be changed or removed. Default: none.
+                    maxLength: 40
+                    minLength: 1
+                    pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
+                    type: string
+                  group:
+                    description: Production's `AvailabilityGroup`. It need not exist after the switch.
+                    maxLength: 40
+                    minLength: 1
+                    pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
+                    type: string
+                required:
+                - group
+                type: object
               storage:
                 description: Volumes of the replicas.
                 properties:
@@ -4804,6 +4828,8 @@ spec:
                 spec.restoreFrom needs spec.databases; list the databases to restore, without
                 management Ignore
               rule: "!has(self.restoreFrom) || (has(self.databases) && self.databases.exists(database, !has(database.management) || database.management == 'Managed'))"
+            - message: "spec.stageOf.database cannot be changed or removed: clients connect by that name; for a stage that has no users yet, delete the group and apply it again"
+              rule: "!has(oldSelf.stageOf) || !has(oldSelf.stageOf.database) || has(self.stageOf) && has(self.stageOf.database) && self.stageOf.database == oldSelf.stageOf.database"
             - message: >-
                 spec.importFrom cannot be added after creation; create a new group, or add a
                 database with kubectl quorate import

@@ -31,6 +31,9 @@ spec:
     - jsonPath: .status.rehearsal.result
       name: Rehearsal
       type: string
+    - jsonPath: .status.rehearsal.expected
+      name: Expected
+      type: integer
     - jsonPath: .status.readOnly.seconds
       name: ReadOnly
       type: integer
@@ -184,13 +187,14 @@ spec:
                     minLength: 1
                     type: string
                   endpoint:
-                    description: The Service of this version's application, such as `shop-v1`.
+                    description: |-
+                      The Service of this version's application, such as `shop-v1`. Omit both endpoints if no
+                      application runs in the cluster.
                     maxLength: 63
                     minLength: 1
                     type: string
                 required:
                 - availabilityGroup
-                - endpoint
                 type: object
               readOnly:
                 description: >-
@@ -237,8 +241,8 @@ spec:
                 description: The migration script, which runs on the stage's databases.
                 properties:
                   configMap:
-                    description: |-
-                      T-SQL files (`*.sql`), run in numeric order of their names (see `status.script`). GO
+                    description: >-
+                      T-SQL files (`*.sql`), run in the order that `status.script` shows. GO
                       separates batches.
                     properties:
                       database:
@@ -246,6 +250,16 @@ spec:
                         maxLength: 128
                         minLength: 1
                         type: string
+                      files:
+                        description: |-
+                          The `*.sql` keys to run, in order. All others are skipped. Default: the names decide, and
+                          Preflight refuses those whose meaning is in doubt.
+                        items:
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                        maxItems: 1000
+                        type: array
                       name:
                         description: The ConfigMap with the files, in the same namespace.
                         maxLength: 253
@@ -306,27 +320,44 @@ spec:
                     minLength: 1
                     type: string
                   endpoint:
-                    description: The Service of this version's application, such as `shop-v1`.
+                    description: |-
+                      The Service of this version's application, such as `shop-v1`. Omit both endpoints if no
+                      application runs in the cluster.
                     maxLength: 63
                     minLength: 1
                     type: string
                 required:
                 - availabilityGroup
-                - endpoint
                 type: object
               traffic:
-                description: The Service through which users reach the application.
+                description: The Services that the switch routes to the new version.
                 properties:
+                  database:
+                    description: |-
+                      A name whose Services `<database>-rw` and `<database>-ro` always lead to the online group.
+                      It may be production's own. The stage needs it in `spec.stageOf.database`. Default: none.
+                    maxLength: 40
+                    minLength: 1
+                    pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
+                    type: string
+                  oldPods:
+                    description: |-
+                      What happens to the application pods that users have left, after the switch and after going
+                      back. Keep: nothing, so open connections stay there. Restart: they are deleted once, and
+                      their clients reconnect to the online version. Default: Keep.
+                    enum:
+                    - Keep
+                    - Restart
+                    type: string
                   service:
                     description: |-
-                      Name of the user-facing Service, such as `shop`. The operator creates and owns it, and gives
-                      it the online endpoint's selector.
+                      The Service through which users reach the application, such as `shop`. The operator gives it
+                      the online endpoint's selector. It creates the Service, or uses yours if that has the label
+                      `quorate.dev/traffic: "true"`. Optional with `database`.
                     maxLength: 63
                     minLength: 1
                     pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
                     type: string
-                required:
-                - service
                 type: object
               verify:
                 description: >-
@@ -374,22 +405,33 @@ spec:
               message: >-
                 spec.stage.endpoint must differ from spec.production.endpoint; name the new
                 version's Service
-              rule: self.production.endpoint != self.stage.endpoint
+              rule: "!has(self.production.endpoint) || !has(self.stage.endpoint) || self.production.endpoint != self.stage.endpoint"
             - fieldPath: .traffic.service
               message: "spec.traffic.service must differ from the endpoints: Quorate overwrites its selector with the online endpoint's; choose another name"
+              rule: "!has(self.traffic.service) || !has(self.production.endpoint) || !has(self.stage.endpoint) || self.traffic.service != self.production.endpoint && self.traffic.service != self.stage.endpoint"
+            - fieldPath: .traffic
+              message: "spec.traffic needs service, database or both: what the switch routes"
+              rule: has(self.traffic.service) || has(self.traffic.database)
+            - message: >-
+                spec.production.endpoint and spec.stage.endpoint are both required, unless both
+                and spec.traffic.service are omitted
               rule: >-
-                self.traffic.service != self.production.endpoint && self.traffic.service !=
-                self.stage.endpoint
+                has(self.production.endpoint) && has(self.stage.endpoint) ||
+                !has(self.production.endpoint) && !has(self.stage.endpoint) && !has(self.traffic.service)
             - fieldPath: .script
               message: "spec.script must have exactly one of configMap and job: files that Quorate runs, or a Job of your own"
               rule: has(self.script.configMap) != has(self.script.job)
             - message: >-
-                spec.production, spec.stage, spec.traffic and the copies in spec.geo cannot be
-                changed; create a new RollingUpgrade
+                spec.production, spec.stage, the names in spec.traffic and the copies in
+                spec.geo cannot be changed; create a new RollingUpgrade
               rule: >-
                 self.production == oldSelf.production && self.stage == oldSelf.stage &&
-                self.traffic == oldSelf.traffic && (!has(oldSelf.geo) || has(self.geo) &&
-                self.geo.production == oldSelf.geo.production && self.geo.stage == oldSelf.geo.stage)
+                has(self.traffic.service) == has(oldSelf.traffic.service) && (!has(self.traffic.service)
+                || self.traffic.service == oldSelf.traffic.service) &&
+                has(self.traffic.database) == has(oldSelf.traffic.database) && (!has(self.traffic.database) ||
+                self.traffic.database == oldSelf.traffic.database) && (!has(oldSelf.geo) || has(self.geo) &&
+                self.geo.production == oldSelf.geo.production && self.geo.stage ==
+                oldSelf.geo.stage)
             - fieldPath: .geo
               message: "spec.geo must name two more groups, with names that are unique across namespaces: a distributed availability group identifies its members by name"
               rule: "!has(self.geo) || [self.production.availabilityGroup, self.stage.availabilityGroup, self.geo.production.availabilityGroup, self.geo.stage.availabilityGroup].all(one, [self.production.availabilityGroup, self.stage.availabilityGroup, self.geo.production.availabilityGroup, self.geo.stage.availabilityGroup].exists_one(other, other == one))"
@@ -541,8 +583,33 @@ spec:
                   yet.
                 format: int64
                 type: integer
+              oldClients:
+                description: "After the switch: who is still connected to the old group, up to 20 clients."
+                items:
+                  description: A client of the old group. It chooses its host and program names itself.
+                  properties:
+                    host:
+                      description: Its host name.
+                      type: string
+                    login:
+                      description: Its login.
+                      type: string
+                    program:
+                      description: Its program name.
+                      type: string
+                    sessions:
+                      description: Its sessions on all replicas.
+                      format: int32
+                      type: integer
+                  required:
+                  - host
+                  - login
+                  - program
+                  - sessions
+                  type: object
+                type: array
               online:
-                description: The endpoint that users reach.
+                description: The endpoint that users reach, or the group if the spec has no endpoints.
                 type: string
               readOnly:
                 description: Production's read-only period.
@@ -590,6 +657,10 @@ spec:
                       then omits the time to send `logBytes` to the secondaries.
                     format: int64
                     type: integer
+                  expected:
+                    description: Read-only seconds if all goes as in the rehearsal.
+                    format: int64
+                    type: integer
                   logBytes:
                     description: >-
                       Bytes of log that the script wrote. Every replica of the stage needs room for
@@ -597,7 +668,7 @@ spec:
                     format: int64
                     type: integer
                   predicted:
-                    description: "Predicted read-only seconds: the sum of the phases plus 30%."
+                    description: "Read-only seconds at worst: the sum of the phases plus 30%."
                     format: int64
                     type: integer
                   result:
@@ -676,6 +747,18 @@ spec:
                   - name
                   type: object
                 type: array
+              withoutBackup:
+                description: "After the switch: the time in which new writes are in no backup. Only with `spec.backup`."
+                properties:
+                  since:
+                    description: The switch.
+                    format: date-time
+                    type: string
+                  until:
+                    description: When the new group was first seen to be recoverable. Absent until then.
+                    format: date-time
+                    type: string
+                type: object
             type: object
         required:
         - spec

@@ -5,10 +5,12 @@ apiVersion: quorate.dev/v1alpha1
 kind: AvailabilityGroup
 metadata: {name: orders-v2-east, namespace: shop}
 spec:
+  stageOf: {group: orders-east}
   acceptEula: true
   image: mcr.microsoft.com/mssql/server:2022-CU22-ubuntu-22.04
   edition: Developer
   synchronous: {replicas: 3}
+  databases: [{name: orders}]
   storage: {size: 20Gi}
   resources: {requests: {cpu: "2", memory: 4Gi}, limits: {cpu: "2", memory: 4Gi}}
   twin: {card: orders-v2-west-card, firstLeader: orders-v2-east}   # firstLeader: the stage in the region where production leads
@@ -28,7 +30,7 @@ metadata: {name: shop-v2, namespace: shop}
 spec:
   production: {availabilityGroup: orders-east, endpoint: shop-v1}
   stage: {availabilityGroup: orders-v2-east, endpoint: shop-v2}
-  traffic: {service: shop}
+  traffic: {service: shop, oldPods: Restart}
   script: {configMap: {name: shop-v2-sql}}
   verify:
     - {database: orders, query: "SELECT COUNT(*) FROM sys.tables WHERE name = N'invoice'", expect: "1"}

@@ -1,14 +1,16 @@
 # The new version of an application and its database, prepared on a copy of group `orders` (three-synchronous.yaml) and
 # switched atomically. Apply it with the new version of the application behind Service `shop-v2`, and point users at
-# Service `shop`, which Quorate creates.
+# Service `shop`, which Quorate creates. `kubectl quorate print-upgrade orders` prints such manifests for your group.
 apiVersion: quorate.dev/v1alpha1
 kind: AvailabilityGroup
 metadata: {name: orders-v2, namespace: shop}
 spec:
+  stageOf: {group: orders, database: orders}
   acceptEula: true
   image: mcr.microsoft.com/mssql/server:2022-CU22-ubuntu-22.04
   edition: Developer
   synchronous: {replicas: 3}
+  databases: [{name: orders}]
   storage: {size: 20Gi}
   resources: {requests: {cpu: "2", memory: 4Gi}, limits: {cpu: "2", memory: 4Gi}}
 ---
@@ -26,7 +28,10 @@ metadata: {name: shop-v2, namespace: shop}
 spec:
   production: {availabilityGroup: orders, endpoint: shop-v1}
   stage: {availabilityGroup: orders-v2, endpoint: shop-v2}
-  traffic: {service: shop}
+  traffic:
+    service: shop
+    database: orders   # orders-rw and orders-ro follow the switch
+    oldPods: Restart   # so do clients with an open connection to shop-v1
   script: {configMap: {name: shop-v2-sql}}
   verify:
     - {database: orders, query: "SELECT COUNT(*) FROM sys.tables WHERE name = N'invoice'", expect: "1"}

@@ -99,6 +99,14 @@ spec:
         spec.importFrom uses object store credentials and brings in databases and logins: changing it requires permission to get secrets in this namespace
       reason: Forbidden
     - expression: >-
+        !has(dyn(object.spec).stageOf) || !has(dyn(object.spec).stageOf.database)
+        || oldObject != null && has(dyn(oldObject.spec).stageOf) && dyn(object.spec).stageOf == dyn(oldObject.spec).stageOf
+        || authorizer.group('').resource('secrets').namespace(request.namespace)
+        .check('get').allowed()
+      message: >-
+        spec.stageOf.database gives the group another one's CA, sa password and clients: setting it requires permission to get secrets in this namespace
+      reason: Forbidden
+    - expression: >-
         !has(object.spec.storage.deletionPolicy) || object.spec.storage.deletionPolicy != 'Delete'
         || oldObject != null && has(oldObject.spec.storage.deletionPolicy) && oldObject.spec.storage.deletionPolicy == 'Delete'
         || authorizer.group('').resource('persistentvolumeclaims').namespace(request.namespace)
@@ -223,6 +231,14 @@ spec:
         spec.script.job requires permission to create jobs in this namespace
       reason: Forbidden
     - expression: >-
+        !has(dyn(object.spec).traffic.oldPods) || dyn(object.spec).traffic.oldPods != 'Restart'
+        || oldObject != null && dyn(object.spec).traffic == dyn(oldObject.spec).traffic
+        || authorizer.group('').resource('pods').namespace(request.namespace)
+        .check('delete').allowed()
+      message: >-
+        spec.traffic.oldPods Restart requires permission to delete pods in this namespace
+      reason: Forbidden
+    - expression: >-
         !has(dyn(object.spec).geo) || oldObject != null && has(dyn(oldObject.spec).geo) && dyn(object.spec).geo == dyn(oldObject.spec).geo
         || [dyn(object.spec).geo.production, dyn(object.spec).geo.stage].all(copy, !('namespace' in copy) || copy['namespace'] == request.namespace)
         || authorizer.group('').resource('secrets').namespace(request.namespace)
@@ -300,8 +316,12 @@ spec:
     - expression: >-
         request.resource.resource == 'rollingupgrades' ? object.spec == oldObject.spec
         : 'quorate.dev/group' in variables.labels || 'quorate.dev/upgrade' in variables.labels
+        || request.resource.resource == 'services' && request.operation == 'UPDATE' && variables.labels[?'quorate.dev/traffic'].orValue('') == 'true'
+        || request.resource.resource == 'pods' && request.operation == 'DELETE'
+        && oldObject.metadata.?ownerReferences.orValue([]).exists(owner, owner.?controller.orValue(false))
       message: >-
-        the operator's account may change only objects labelled quorate.dev/group or quorate.dev/upgrade, and no spec of an upgrade
+        the operator's account may change only objects labelled quorate.dev/group or quorate.dev/upgrade, and no spec of an upgrade;
+        it may also route a Service labelled quorate.dev/traffic, and restart a pod that has a controller
       reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1

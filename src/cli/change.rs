@@ -134,7 +134,7 @@ pub async fn abort(session: KubeSession, name: &str) -> Result<String, String> {
     let online = upgrade.status.as_ref().and_then(|status| status.online.as_ref());
     let record = upgrade.status.as_ref().and_then(|status| status.record.as_ref());
     let switches = record.and_then(|record| record.get("switching")?.as_bool()).unwrap_or_default();
-    if switches || online == Some(&upgrade.spec.stage.endpoint) {
+    if switches || online.is_some() && online == upgrade.spec.stage.endpoint.as_ref() {
         return Err(format!(
             "users are on the new version, so {name} can no longer be cancelled. To switch back \
              and lose their writes since then, see \"Back after the switch\" in \

@@ -6,6 +6,7 @@ use super::{
 };
 use crate::{
     api::{self, AvailabilityGroup},
+    model::GroupRole,
     resources,
 };
 use k8s_openapi::api::core::v1::Service;
@@ -19,7 +20,12 @@ pub async fn connect(session: KubeSession, name: &str) -> Result<String, String>
     let object: AvailabilityGroup = session.find(name).await?;
     let api::InForce { group, error, .. } = api::in_force(&object, None, "");
     let group = group.ok_or(error.unwrap_or_default())?;
-    let service = resources::read_write_service(&group);
+    let is_online = object.status.as_ref().is_some_and(|status| {
+        !status.databases.is_empty()
+            && matches!(status.role, Some(GroupRole::Production | GroupRole::Follower))
+    });
+    let name = group.database_name().filter(|_| is_online).unwrap_or(&group.name);
+    let [service, read_only] = name.client_services();
     let port = group.pods.read_write.port();
     let host = format!("{service}.{namespace}.svc");
     let database =
@@ -36,11 +42,7 @@ pub async fn connect(session: KubeSession, name: &str) -> Result<String, String>
             strings(&address, port, database, Some(&host))
         );
     }
-    let readers = format!(
-        "{}.{namespace}.svc, port {}",
-        resources::read_only_service(&group),
-        group.pods.read_only.port()
-    );
+    let readers = format!("{read_only}.{namespace}.svc, port {}", group.pods.read_only.port());
     text += &match api::effective(&group).secondary_connections.as_str() {
         "No" => String::new(),
         "ReadIntentOnly" => {

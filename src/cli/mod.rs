@@ -22,6 +22,7 @@ mod pod;
 #[cfg(unix)]
 mod prepare;
 pub mod print_sql;
+pub mod print_upgrade;
 pub mod recovery;
 pub mod report;
 #[cfg(unix)]

@@ -5,7 +5,7 @@ use super::{
     cluster::Cluster,
     connect, deprecated,
     exit::{print_answer, print_cluster_answer},
-    explain, failover, force, import, print_sql, recovery, report,
+    explain, failover, force, import, print_sql, print_upgrade, recovery, report,
     screen::wrapped,
     sql, status, twin, why,
 };
@@ -132,6 +132,15 @@ pub enum PluginCommand {
     /// It only reads, and needs no cluster. Exits with 3 if something will not work or could not be
     /// checked.
     Assess(assess::AssessArguments),
+    /// Print the stage and the RollingUpgrade for a group's next version
+    ///
+    /// Nothing is changed. With a twin, run it in each cluster.
+    PrintUpgrade {
+        #[command(flatten)]
+        wanted: print_upgrade::UpgradeArguments,
+        #[command(flatten)]
+        cluster: Cluster,
+    },
     /// Approve a step of a staged upgrade
     Approve {
         /// The RollingUpgrade
@@ -251,6 +260,9 @@ impl PluginCommand {
             }),
             Self::Lines { group, cluster } => {
                 cluster.with(|session| recovery::lines(session, &group))
+            }
+            Self::PrintUpgrade { wanted, cluster } => {
+                cluster.with(|session| print_upgrade::print_upgrade(session, wanted))
             }
             Self::Approve { upgrade, step, cluster } => {
                 paragraph(cluster.with(|session| change::approve(session, &upgrade, step)))

@@ -284,6 +284,7 @@ fn manifest(group: AvailabilityGroup, name: &str, from: RestoreFrom) -> Result<S
             allow_from: old.allow_from,
         }),
         import_from: None,
+        stage_of: None,
         twin: None,
         tls: None,
         certificate_rotation: None,

@@ -21,6 +21,9 @@ pub struct ScriptArguments {
     /// Folder with the *.sql files, which run in the order of their names
     #[arg(long, value_name = "FOLDER")]
     folder: PathBuf,
+    /// File to run; repeatable. With it, only these files run, in this order
+    #[arg(long, value_name = "NAME")]
+    file: Vec<String>,
     /// Value of a variable in the files
     #[arg(long, value_name = "NAME=VALUE", value_parser = assignment)]
     variable: Vec<(String, String)>,
@@ -115,7 +118,7 @@ pub fn run(arguments: &ScriptArguments) -> Exit {
 fn prepared(arguments: &ScriptArguments) -> Result<(ParsedScript, Order), String> {
     let files = files(&arguments.folder)?;
     let variables = arguments.variable.iter().cloned().collect();
-    let script = ParsedScript::with_variables(files, &variables)
+    let script = ParsedScript::read(files, &arguments.file, &variables)
         .map_err(|faults| format!("nothing was run: {}", faults.join("\n")))?;
     if !script.sha256.eq_ignore_ascii_case(&arguments.sha256) {
         return Err(format!(
@@ -152,19 +155,25 @@ fn prepared(arguments: &ScriptArguments) -> Result<(ParsedScript, Order), String
     Ok((script, order))
 }
 
-/// The files of a folder that belong to the script. In a mounted ConfigMap they are links into a
-/// subfolder.
+/// The files of a folder. In a mounted ConfigMap they are links into a hidden subfolder.
 fn files(folder: &Path) -> Result<Vec<(String, Vec<u8>)>, String> {
     let mut files = Vec::new();
     for entry in fs::read_dir(folder).map_err(named(folder))? {
         let path = entry.map_err(named(folder))?.path();
-        let name = path.file_name().unwrap_or_default();
         // A name that is not UTF-8 gets replacement characters here, and is refused because of
         // them.
-        let name = name.to_string_lossy().into_owned();
-        if script::counts(&name) {
-            let bytes = fs::read(&path).map_err(named(&path))?;
-            files.push((name, bytes));
+        let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        if name.starts_with('.') {
+            continue;
+        }
+        if !path.is_dir() {
+            files.push((name, fs::read(&path).map_err(named(&path))?));
+        } else if self::files(&path)?.iter().any(|(name, _)| script::counts(name)) {
+            return Err(format!(
+                "nothing was run: {} has *.sql files, which would be left out: move them into {}",
+                path.display(),
+                folder.display()
+            ));
         }
     }
     Ok(files)
@@ -252,6 +261,15 @@ mod tests {
             .err()
             .unwrap();
         assert!(error.contains("/password: "), "{error}");
+    }
+
+    #[test]
+    fn migrations_in_a_subfolder_are_refused() {
+        let root = mounted(&[("V1__a.sql", "SELECT 1")]);
+        fs::create_dir_all(root.path().join("script/2027/01")).unwrap();
+        fs::write(root.path().join("script/2027/01/V2__b.sql"), "SELECT 2").unwrap();
+        let error = prepared(&arguments(root.path(), "x")).err().unwrap();
+        assert!(error.contains("2027/01 has *.sql files"), "{error}");
     }
 
     #[test]

@@ -254,7 +254,10 @@ impl From<Result<(), k8s::Error>> for Ended {
             Ok(()) => Outcome::Done,
             Err(k8s::Error::Retry(_) | k8s::Error::NotLeader) => Outcome::NotSent,
             Err(
-                k8s::Error::Refused(_) | k8s::Error::NameTaken(_) | k8s::Error::StorageChanged(_),
+                k8s::Error::Refused(_)
+                | k8s::Error::NameTaken(_)
+                | k8s::Error::HeldBy(..)
+                | k8s::Error::StorageChanged(_),
             ) => Outcome::Refused,
             Err(k8s::Error::Lost(_) | k8s::Error::Unreadable(_)) => Outcome::Lost,
         };

@@ -17,6 +17,9 @@ use serde_json::{Value, json};
 const APPLIED: &str = "quorate.dev/applied";
 const STAMP: &str = "/metadata/annotations/quorate.dev~1applied";
 
+const GROUP: &str = "/metadata/labels/quorate.dev~1group";
+const VERSION: &str = "/metadata/resourceVersion";
+
 impl Kube {
     /// Applies an object of the group. An object of that name that does not belong to the group is
     /// left alone.
@@ -33,6 +36,7 @@ impl Kube {
         let object = self.of_manifest(wanted);
         let mut was_edited = false;
         let mut stamped = stamp(wanted);
+        let mut guarded = None;
         if let Some(live) = object.json().await? {
             ours(wanted, &live, &object.what)?;
             if text(wanted, "/kind") == Some("StatefulSet") {
@@ -45,8 +49,11 @@ impl Kube {
                 return Ok(());
             }
             was_edited = live.pointer(STAMP) == stamped.pointer(STAMP);
+            // An upgrade may be giving it to another group.
+            let is_service = text(wanted, "/kind") == Some("Service");
+            guarded = is_service.then(|| unless_changed(stamped.clone(), &live));
         }
-        object.apply(manager::OBJECTS, &stamped).await?;
+        object.apply(manager::OBJECTS, guarded.as_ref().unwrap_or(&stamped)).await?;
         // What a webhook changes is there again after the write.
         if was_edited && object.json().await?.is_some_and(|now| contains(&now, &stamped)) {
             undone.push(object.what);
@@ -64,7 +71,34 @@ impl Kube {
         }
     }
 
-    /// The same for an object that may be gone. Returns whether it exists.
+    /// The same for the selector of a Service for writers, unless an upgrade has given that to
+    /// another group.
+    pub async fn route(&self, group: &str, fields: &Value) -> Result<(), Error> {
+        let object = self.of_manifest(fields);
+        let missing = || Error::Retry(format!("{} does not exist yet", object.what));
+        let live = object.json().await?.ok_or_else(missing)?;
+        let is_given_away = text(&live, GROUP).is_some_and(|holder| holder != group);
+        if is_given_away || contains(&live, fields) {
+            return Ok(());
+        }
+        object.apply(manager::ROUTE, fields).await
+    }
+
+    /// Gives a Service of a `spec.traffic.database` to the group of `wanted`, by this merge patch.
+    /// It is created if it is missing. Only the group `from` may have had it.
+    pub async fn hand_over(&self, wanted: &Value, patch: Value, from: &str) -> Result<(), Error> {
+        let object = self.of_manifest(wanted);
+        if object.json().await?.is_none() {
+            self.apply(wanted).await?;
+        }
+        let live = object.json().await?.unwrap_or_default();
+        if text(&live, GROUP) != Some(from) {
+            ours(wanted, &live, &object.what)?;
+        }
+        object.merge(&unless_changed(patch, &live)).await
+    }
+
+    /// Like [`Self::apply_fields`], for an object that may be gone. Returns whether it exists.
     pub async fn apply_to_existing(&self, fields: &Value, manager: &str) -> Result<bool, Error> {
         let object = self.of_manifest(fields);
         let Some(live) = object.json().await? else { return Ok(false) };
@@ -183,9 +217,12 @@ async fn own(object: &Object<'_>, wanted: &Value) -> Result<Option<Value>, Error
 /// Refuses objects that do not belong to the group. One whose owner is a deleted group of the same
 /// name is about to be deleted, too.
 fn ours(wanted: &Value, live: &Value, what: &str) -> Result<(), Error> {
-    let group = "/metadata/labels/quorate.dev~1group";
     let marked = text(live, "/metadata/labels/app.kubernetes.io~1managed-by") == Some("quorate");
-    if !marked || text(live, group) != text(wanted, group) {
+    let holder = text(live, GROUP).filter(|holder| Some(*holder) != text(wanted, GROUP));
+    if let Some(holder) = holder.filter(|_| marked && (is_shared(live) || is_shared(wanted))) {
+        return Err(Error::HeldBy(what.into(), holder.into()));
+    }
+    if !marked || text(live, GROUP) != text(wanted, GROUP) {
         return Err(Error::NameTaken(what.into()));
     }
     let owner = "/metadata/ownerReferences/0/uid";
@@ -197,6 +234,19 @@ fn ours(wanted: &Value, live: &Value, what: &str) -> Result<(), Error> {
         )));
     }
     Ok(())
+}
+
+/// Whether this is a Service of a `spec.traffic.database`, which passes from group to group.
+fn is_shared(service: &Value) -> bool {
+    service.pointer("/metadata/labels/quorate.dev~1database").is_some()
+}
+
+/// Makes the API server refuse a write if the object has changed since it was read.
+fn unless_changed(mut fields: Value, live: &Value) -> Value {
+    if let Some(metadata) = fields.get_mut("metadata").and_then(Value::as_object_mut) {
+        metadata.insert("resourceVersion".into(), json!(live.pointer(VERSION)));
+    }
+    fields
 }
 
 /// The object with an annotation that contains its own hash.

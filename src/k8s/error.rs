@@ -20,6 +20,12 @@ pub enum Error {
          another name"
     )]
     NameTaken(String),
+    /// A Service of a `spec.traffic.database` belongs to the group in the second field.
+    #[error(
+        "{0} leads clients to AvailabilityGroup {1}; if they belong on this group, delete that \
+         Service"
+    )]
+    HeldBy(String, String),
     /// The claims were made for another spec.
     #[error("{0}")]
     StorageChanged(String),

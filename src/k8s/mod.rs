@@ -40,7 +40,7 @@ pub mod manager {
     /// The record of elections.
     pub const ELECTION: &str = "quorate-election";
     /// The upgrade that a group takes part in.
-    pub const UPGRADE: &str = "quorate-upgrade";
+    pub const UPGRADE: &str = crate::model::upgrade::FIELD_MANAGER;
     /// Selectors of `-rw` and `-primary`, labels of pods.
     pub const ROUTE: &str = "quorate-route";
     /// The settings that the pods of a group had last.

@@ -25,6 +25,15 @@ pub fn text(secret: &Data, key: &str) -> Option<String> {
     String::from_utf8(secret.get(key)?.clone()).ok()
 }
 
+/// A name becomes part of a URL without escaping, and may come from an invalid spec.
+pub(super) fn check_name(kind: &str, name: &str) -> Result<(), Error> {
+    let is_plain = |c: char| c.is_ascii_alphanumeric();
+    if !name.starts_with(is_plain) || !name.chars().all(|c| is_plain(c) || "-.".contains(c)) {
+        return Err(Error::Refused(format!("{name:?} is not a valid {kind} name")));
+    }
+    Ok(())
+}
+
 impl Kube {
     /// Whether the cluster chooses the user of each pod, and refuses pods that name another one.
     /// OpenShift does.
@@ -71,11 +80,7 @@ impl Kube {
         namespace: &str,
         name: &str,
     ) -> Result<Option<(Data, String)>, Error> {
-        // The name becomes part of a URL without escaping, and may come from an invalid spec.
-        let is_plain = |c: char| c.is_ascii_alphanumeric();
-        if !name.starts_with(is_plain) || !name.chars().all(|c| is_plain(c) || "-.".contains(c)) {
-            return Err(Error::Refused(format!("{name:?} is not a valid Secret name")));
-        }
+        check_name("Secret", name)?;
         let named = self.named::<Secret>(namespace, name);
         let Some(secret) = named.get().await? else { return Ok(None) };
         if secret.type_.as_deref() == Some(TOKEN) {

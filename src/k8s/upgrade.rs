@@ -1,10 +1,10 @@
 //! What a staged upgrade reads: the endpoints and the Job of its script. Updates have Jobs, too.
 
-use super::{Data, Error, Kube, manager};
+use super::{Data, Error, Kube, manager, read::check_name};
 use crate::api::RollingUpgrade;
 use k8s_openapi::api::{
     batch::v1::Job,
-    core::v1::{ConfigMap, ContainerStateTerminated, Pod, Service, ServicePort},
+    core::v1::{ConfigMap, ContainerStateTerminated, Pod, Service, ServiceAccount, ServicePort},
     discovery::v1::EndpointSlice,
 };
 use kube::{
@@ -30,6 +30,8 @@ pub struct ServiceView {
     pub ports: Vec<Value>,
     pub labels: BTreeMap<String, String>,
     pub annotations: BTreeMap<String, String>,
+    /// The field managers that have set its selector.
+    pub selector_managers: BTreeSet<String>,
     /// Its pods, and whether each is ready.
     pub pods: BTreeMap<String, bool>,
 }
@@ -107,6 +109,32 @@ impl Kube {
         Ok(services)
     }
 
+    /// Sets the selector of a user's own Service.
+    pub async fn set_selector(&self, fields: &Value) -> Result<(), Error> {
+        self.of_manifest(fields).apply(manager::UPGRADE, fields).await
+    }
+
+    /// Deletes the pods with these labels that `is_due` selects. One that is refused does not keep
+    /// the others.
+    pub async fn delete_pods(
+        &self,
+        namespace: &str,
+        labels: &BTreeMap<String, String>,
+        is_due: impl Fn(&Pod) -> bool,
+    ) -> Result<(), Error> {
+        let labels: Vec<_> = labels.iter().map(|(key, value)| format!("{key}={value}")).collect();
+        let labels = labels.join(",");
+        let params = ListParams::default().labels(&labels);
+        let what = format!("pods with {labels} in {namespace}");
+        let mut outcome = Ok(());
+        for pod in self.list::<Pod>(namespace, &what, &params).await?.iter().filter(|it| is_due(it))
+        {
+            let uid = pod.uid().unwrap_or_default();
+            outcome = outcome.and(self.delete_pod(namespace, &pod.name_any(), &uid).await);
+        }
+        outcome
+    }
+
     /// Files of a ConfigMap by name. `None`: it does not exist.
     pub async fn files(&self, namespace: &str, name: &str) -> Result<Option<Data>, Error> {
         let map = self.get::<ConfigMap>(namespace, name).await?;
@@ -125,6 +153,17 @@ impl Kube {
                 )
                 .collect()
         }))
+    }
+
+    /// The pull Secrets of a service account. `None`: it does not exist.
+    pub async fn pull_secrets(
+        &self,
+        namespace: &str,
+        account: &str,
+    ) -> Result<Option<Vec<Value>>, Error> {
+        check_name("ServiceAccount", account)?;
+        let account = self.get::<ServiceAccount>(namespace, account).await?;
+        Ok(account.map(|it| it.image_pull_secrets.iter().flatten().map(|it| json!(it)).collect()))
     }
 
     /// The state of a Job. One that belongs to a deleted object of the same name as its owner
@@ -222,7 +261,9 @@ fn end_of(job: &Job, pods: &[Pod]) -> Option<JobView> {
         .filter_map(|end| end.message.as_deref())
         .map(str::trim)
         .find(|words| !words.is_empty());
-    let words = words.map(String::from).or_else(|| is("Failed")?.message.clone());
+    let words = words
+        .map(String::from)
+        .or_else(|| is("Failed")?.message.clone().filter(|it| !it.is_empty()));
     if !is_complete {
         return Some(JobView::Failed(words.unwrap_or_else(|| "its container has failed".into())));
     }
@@ -244,6 +285,13 @@ fn is_evicted(pod: &Pod) -> bool {
 }
 
 fn view(service: Service) -> ServiceView {
+    let entries = service.managed_fields().iter().filter(|entry| {
+        entry
+            .fields_v1
+            .as_ref()
+            .is_some_and(|fields| fields.0.pointer("/f:spec/f:selector").is_some())
+    });
+    let selector_managers = entries.filter_map(|entry| entry.manager.clone()).collect();
     let spec = service.spec.unwrap_or_default();
     let ports = spec.ports.unwrap_or_default().into_iter().map(|port| {
         // The API server assigns the port on the nodes.
@@ -252,6 +300,7 @@ fn view(service: Service) -> ServiceView {
     });
     ServiceView {
         selector: spec.selector.unwrap_or_default(),
+        selector_managers,
         ports: ports.collect(),
         labels: service.metadata.labels.unwrap_or_default(),
         annotations: service.metadata.annotations.unwrap_or_default(),

@@ -7,10 +7,9 @@
 
 use super::{
     HISTORY, authority_name, authority_secret_name, certificates_name, object, own_secret,
-    read_only_service, read_write_service, replicas_service, server_secret_name, tls_history_name,
-    with,
+    replicas_service, server_secret_name, tls_history_name, with,
 };
-use crate::model::{Group, ReplicaName};
+use crate::model::{Group, GroupName, ReplicaName};
 use k8s_openapi::ByteString;
 use rcgen::{
     BasicConstraints, CertificateParams, CidrSubnet, DnType, ExtendedKeyUsagePurpose,
@@ -27,21 +26,35 @@ pub struct Authority {
     pub key: String,
 }
 
-/// Host names in the servers' certificate: those of every pod and of both Services, short and long,
-/// and those of the spec.
+/// Host names in the servers' certificate: those of every pod and of both Services, and those of
+/// the spec. An inherited CA signs for the stage's own names only in their forms with `.svc`.
 pub fn hosts(group: &Group) -> Vec<String> {
-    let namespace = &group.namespace;
-    let bases = [
-        format!("*.{}.{namespace}", replicas_service(group)),
-        format!("{}.{namespace}", read_write_service(group)),
-        format!("{}.{namespace}", read_only_service(group)),
-    ];
-    let mut hosts = vec![read_write_service(group), read_only_service(group)];
-    for base in bases {
-        hosts.extend([base.clone(), format!("{base}.svc"), format!("{base}.svc.cluster.local")]);
+    let mut hosts = service_hosts(&group.name, &group.namespace);
+    let pods = qualified(&format!("*.{}", replicas_service(group)), &group.namespace);
+    hosts.splice(2..2, pods);
+    if let Some(name) = group.database_name() {
+        hosts.retain(|host| domains(&group.namespace).iter().any(|end| host.ends_with(end)));
+        hosts.extend(service_hosts(name, &group.namespace));
     }
     hosts.extend(group.pods.tls_names.iter().cloned());
     hosts
+}
+
+/// The host names of `-rw` and `-ro`, short and long.
+pub fn service_hosts(name: &GroupName, namespace: &str) -> Vec<String> {
+    let services = name.client_services();
+    let long = services.iter().flat_map(|service| qualified(service, namespace));
+    services.iter().cloned().chain(long).collect()
+}
+
+fn qualified(service: &str, namespace: &str) -> [String; 3] {
+    let [short, long] = domains(namespace);
+    [namespace, &short, &long].map(|domain| format!("{service}.{domain}"))
+}
+
+/// The domains of a namespace's Services. Its bare name may be a top-level domain.
+fn domains(namespace: &str) -> [String; 2] {
+    [format!("{namespace}.svc"), format!("{namespace}.svc.cluster.local")]
 }
 
 /// Key in the Secrets of the CA and of the server certificate. It holds the names of the spec for
@@ -50,7 +63,8 @@ pub const NAMES: &str = "names";
 
 /// Host names that the spec adds, as one text.
 pub fn more_hosts(group: &Group) -> String {
-    group.pods.tls_names.join(" ")
+    let database = group.database_name().map(|name| format!("{name}-*"));
+    Vec::from_iter(group.pods.tls_names.iter().cloned().chain(database)).join(" ")
 }
 
 /// A new RSA key for a certificate. It takes up to one second of a processor.
@@ -72,8 +86,8 @@ pub fn is_copied_authority(group: &Group, certificate: &str) -> bool {
     is_copied() == Some(true)
 }
 
-/// A new CA for a group with this key, which can only sign for the names of that group. It comes
-/// with its Secret. Errors: none is expected for a key from [`new_key`], but they are returned
+/// A new CA for a group with this key, which can only sign for the names of that group and for
+/// Services of its namespace, which a stage needs. It comes with its Secret. Errors: none is expected for a key from [`new_key`], but they are returned
 /// rather than hidden.
 ///
 /// The CA's key is RSA, too, because no report exists of a certificate on SQL Server that an
@@ -83,11 +97,12 @@ pub fn authority(group: &Group, key: &KeyPair) -> Result<(Authority, Value), rcg
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::DigitalSignature];
     // The CA's key is stored in a Secret of the group's namespace. These constraints make clients
-    // trust the CA for the group's servers only. A name that ends in a number is not allowed in a
+    // trust the CA for no other servers. A name that ends in a number is not allowed in a
     // constraint.
     if group.namespace.contains(|c: char| !c.is_ascii_digit()) {
         let names = hosts(group)
             .into_iter()
+            .chain(domains(&group.namespace))
             .map(|host| GeneralSubtree::DnsName(host.trim_start_matches("*.").into()));
         params.name_constraints = Some(NameConstraints {
             permitted_subtrees: names.collect(),
@@ -103,8 +118,14 @@ pub fn authority(group: &Group, key: &KeyPair) -> Result<(Authority, Value), rcg
     lasts(&mut params);
     let certificate = params.self_signed(key)?;
     let authority = Authority { certificate: certificate.pem(), key: key.serialize_pem() };
+    let secret = authority_secret(group, &authority);
+    Ok((authority, secret))
+}
+
+/// The Secret with the group's CA.
+pub fn authority_secret(group: &Group, authority: &Authority) -> Value {
     let data = json!({ "ca.crt": authority.certificate, "ca.key": authority.key, NAMES: more_hosts(group) });
-    Ok((authority, with(own_secret(group, &authority_secret_name(group)), "stringData", data)))
+    with(own_secret(group, &authority_secret_name(&group.name)), "stringData", data)
 }
 
 /// The ConfigMap that publishes the certificate of a CA, PEM.

@@ -18,8 +18,9 @@ pub mod upgrade;
 mod workload;
 
 pub use certificates::{
-    Authority, NAMES, authority, hosts, is_copied_authority, is_outdated, kept_certificates,
-    more_hosts, new_key, published_authority, server_certificate, tls_history,
+    Authority, NAMES, authority, authority_secret, hosts, is_copied_authority, is_outdated,
+    kept_certificates, more_hosts, new_key, published_authority, server_certificate, service_hosts,
+    tls_history,
 };
 pub use image::{
     image_check, image_check_name, old_image_check, placement_check, placement_check_name,
@@ -28,7 +29,9 @@ pub use names::*;
 pub use network_policy::{network_policy, unwanted_network_policy};
 pub use revision::revision;
 pub use secrets::{admin_secret, card, operator_history, operator_secret, own_secret};
-pub use services::{route, services, unwanted_twin_service};
+pub use services::{
+    client_services, hand_over, route, route_held, services, unwanted_twin_service,
+};
 pub use workload::{
     claims, disruption_budget, former, node_affinity, node_selector, pod_metadata, retired_sets,
     stateful_sets, with_only,

@@ -1,7 +1,7 @@
 //! Names and labels of the group's objects. Four more names are methods of
 //! [`crate::model::GroupName`].
 
-use crate::model::{Group, backup_spec::login_secret};
+use crate::model::{Group, GroupName, backup_spec::login_secret};
 use serde_json::{Map, Value, json};
 
 /// Label with the group's name, on all of its objects.
@@ -9,6 +9,9 @@ pub const GROUP: &str = "quorate.dev/group";
 /// Label by which Argo CD finds what it applied. It deletes an object that has this label, but no
 /// owner and no manifest in Git.
 pub const INSTANCE: &str = "app.kubernetes.io/instance";
+/// Label of the Services of a `spec.traffic.database`, with that name. [`GROUP`] says which group
+/// has them now.
+pub const DATABASE: &str = "quorate.dev/database";
 /// Label with the role of a pod, for users to read.
 pub const ROLE: &str = "quorate.dev/role";
 /// Label of pods that `-ro` selects.
@@ -78,8 +81,8 @@ pub fn operator_history_name(group: &Group) -> String {
 }
 
 /// Secret with the key of the group's CA.
-pub fn authority_secret_name(group: &Group) -> String {
-    format!("{}-ca-key", group.name)
+pub fn authority_secret_name(group: &GroupName) -> String {
+    format!("{group}-ca-key")
 }
 
 /// Secret with the servers' certificate, unless the spec names one.
@@ -123,7 +126,7 @@ pub fn generated_secrets(group: &Group) -> [String; 8] {
         operator_secret_name(group.name.as_str()),
         operator_history_name(group),
         group.name.admin_secret(),
-        authority_secret_name(group),
+        authority_secret_name(&group.name),
         group.name.tls_secret(),
         tls_history_name(group),
         certificates_name(group),

@@ -25,12 +25,12 @@ pub(super) fn password(random: &[u8; 24]) -> String {
     random.iter().enumerate().map(character).collect()
 }
 
-/// Secret with a generated password for `sa`.
-pub fn admin_secret(group: &Group, random: &[u8; 24]) -> Value {
+/// Secret with the password of `sa`: an inherited one, or else a generated one.
+pub fn admin_secret(group: &Group, inherited: Option<String>, random: &[u8; 24]) -> Value {
     with(
         own_secret(group, &group.name.admin_secret()),
         "stringData",
-        json!({ PASSWORD: password(random) }),
+        json!({ PASSWORD: inherited.unwrap_or_else(|| password(random)) }),
     )
 }
 

@@ -2,11 +2,11 @@
 //! apply of these objects.
 
 use super::{
-    GROUP, NOBODY, POD_NAME, READABLE, manifest, merged, object, read_only_service,
+    DATABASE, GROUP, INSTANCE, NOBODY, POD_NAME, READABLE, manifest, merged, object,
     read_write_service, replicas_service, twin_service, unless_empty, with,
 };
 use crate::model::{
-    Group, ReplicaName, Writers,
+    Group, GroupName, ReplicaName, Writers,
     group::ENDPOINT_PORT,
     service::{SQL_PORT, ServiceSettings},
 };
@@ -31,21 +31,51 @@ pub fn services(group: &Group) -> Vec<Value> {
         "publishNotReadyAddresses": true,
         "ports": [port("mirroring", ENDPOINT_PORT)],
     });
-    let read_write = json!({ "publishNotReadyAddresses": true });
-    // No template has this label. The operator gives it to the pods of synchronized, readable
-    // secondaries.
-    let read_only = json!({ "selector": { GROUP: name, READABLE: "true" } });
     let mut services = vec![
         with(service(replicas_service(group)), "spec", replicas),
         with(service(group.name.primary_service()), "spec", primary),
-        configured(service(read_write_service(group)), &group.pods.read_write, read_write),
-        configured(service(read_only_service(group)), &group.pods.read_only, read_only),
     ];
+    services.extend(client_services(group, &group.name));
     if let Some(twin) = &group.twin {
         let spec = json!({ "publishNotReadyAddresses": true, "ports": both_ports });
         services.push(configured(unwanted_twin_service(group), &twin.service, spec));
     }
     services
+}
+
+/// `-rw` and `-ro` of the group's own name, or of a `spec.traffic.database`. The latter have no
+/// owner unless the volumes have one, so that their addresses outlive the group.
+pub fn client_services(group: &Group, name: &GroupName) -> [Value; 2] {
+    let is_own = *name == group.name;
+    // Two Services cannot have the same node port, address or DNS name.
+    let has_settings = name == group.database_name().unwrap_or(&group.name);
+    let service = |service: String, settings: &ServiceSettings, ours: Value| {
+        let plain = ServiceSettings { port: settings.port, ..ServiceSettings::default() };
+        let service = object(group, "v1", "Service", &service, is_own || group.pods.delete_volumes);
+        let label = json!({ "metadata": { "labels": { DATABASE: (!is_own).then_some(name) } } });
+        configured(merged(service, label), if has_settings { settings } else { &plain }, ours)
+    };
+    let [read_write, read_only] = name.client_services();
+    [
+        service(read_write, &group.pods.read_write, json!({ "publishNotReadyAddresses": true })),
+        service(read_only, &group.pods.read_only, json!({ "selector": readers(group) })),
+    ]
+}
+
+/// No template has this label. The operator gives it to the pods of synchronized, readable
+/// secondaries.
+fn readers(group: &Group) -> Value {
+    json!({ GROUP: group.name, READABLE: "true" })
+}
+
+/// The merge patches that give the Services of a `spec.traffic.database` to this group, and route
+/// writers to this pod. The group's own loop does the rest.
+pub fn hand_over(group: &Group, name: &GroupName, to: Option<&ReplicaName>) -> [Value; 2] {
+    let labels = json!({ GROUP: group.name, DATABASE: name, INSTANCE: null });
+    let pod = to.map_or(NOBODY, ReplicaName::as_str);
+    [json!({ GROUP: group.name, POD_NAME: pod, READABLE: null }), readers(group)].map(|selector| {
+        json!({ "metadata": { "labels": labels, "ownerReferences": null }, "spec": { "selector": selector } })
+    })
 }
 
 /// Service `-twin`, with just enough fields to delete it.
@@ -61,7 +91,7 @@ pub fn route(group: &Group, to: Option<&ReplicaName>, writers: Writers) -> [Valu
     let primary = json!({ GROUP: name, POD_NAME: pod });
     let read_write = match writers {
         Writers::Primary => primary.clone(),
-        Writers::Readers => json!({ GROUP: name, READABLE: "true" }),
+        Writers::Readers => readers(group),
         Writers::Nobody => json!({ GROUP: name, POD_NAME: NOBODY }),
     };
     let bare = |name: String, selector: Value| {
@@ -91,4 +121,10 @@ fn configured(service: Value, settings: &ServiceSettings, ours: Value) -> Value 
     let spec = merged(json!({ "type": kind, "ports": [port] }), json!(settings.more));
     let metadata = json!({ "annotations": unless_empty(&settings.annotations) });
     merged(service, json!({ "metadata": metadata, "spec": merged(spec, ours) }))
+}
+
+/// The selector of `read_write` for the `-rw` of a `spec.traffic.database`.
+pub fn route_held(read_write: &Value, name: &GroupName) -> Value {
+    let [service, _] = name.client_services();
+    merged(read_write.clone(), json!({ "metadata": { "name": service } }))
 }

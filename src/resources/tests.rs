@@ -197,7 +197,7 @@ fn the_configuration_of_the_server_ends_with_what_is_ours() {
 #[test]
 fn volumes_and_their_secrets_outlive_the_object_unless_asked() {
     let mut group = group();
-    let secret = admin_secret(&group, &[7; 24]);
+    let secret = admin_secret(&group, None, &[7; 24]);
     assert!(secret["metadata"].get("ownerReferences").is_none());
     assert!(secret["metadata"]["labels"].get(INSTANCE).is_none(), "Argo CD would prune it");
     assert_eq!(
@@ -205,7 +205,7 @@ fn volumes_and_their_secrets_outlive_the_object_unless_asked() {
         "Retain"
     );
     group.pods.delete_volumes = true;
-    assert!(admin_secret(&group, &[7; 24])["metadata"].get("ownerReferences").is_some());
+    assert!(admin_secret(&group, None, &[7; 24])["metadata"].get("ownerReferences").is_some());
     assert_eq!(
         stateful_sets(&group)[0]["spec"]["persistentVolumeClaimRetentionPolicy"]["whenDeleted"],
         "Delete"

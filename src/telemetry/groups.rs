@@ -1,4 +1,4 @@
-//! The state of each group in numbers, for graphs and alerts (`deploy/monitoring`).
+//! The state of each group and upgrade in numbers, for graphs and alerts (`deploy/monitoring`).
 
 use parking_lot::Mutex;
 use prometheus_client::{
@@ -10,7 +10,7 @@ use prometheus_client::{
 use std::{collections::BTreeMap, fmt};
 use strum::VariantArray;
 
-/// What a number says about a group.
+/// What a number says about a group or an upgrade.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, VariantArray)]
 pub enum Metric {
     Observed,
@@ -38,6 +38,11 @@ pub enum Metric {
     TwinLag,
     TwinSendQueue,
     TwinLogHeld,
+    UpgradeStep,
+    UpgradeReadOnly,
+    UpgradeReadOnlyLimit,
+    UpgradeRolledBack,
+    UpgradeApproval,
 }
 
 impl Metric {
@@ -108,6 +113,25 @@ impl Metric {
             Self::Lag => {
                 ("database_lag", "Secondary lag, as reported by SQL Server", Some(Seconds))
             }
+            Self::UpgradeStep => {
+                ("upgrade_step", "1, with the step of the upgrade and its reason", None)
+            }
+            Self::UpgradeReadOnly => (
+                "upgrade_read_only",
+                "How long users have been unable to write; 0 if they can",
+                Some(Seconds),
+            ),
+            Self::UpgradeReadOnlyLimit => (
+                "upgrade_read_only_limit",
+                "The read-only time after which it rolls back",
+                Some(Seconds),
+            ),
+            Self::UpgradeRolledBack => {
+                ("upgrade_rolled_back", "1 if the last attempt was rolled back, by reason", None)
+            }
+            Self::UpgradeApproval => {
+                ("upgrade_awaits_approval", "1 for the approval that it waits for", None)
+            }
             Self::TwinEra => ("twin_era", "Increases each time the leader twin changes", None),
             Self::TwinLag => {
                 ("twin_lag", "Data loss window if the leader were lost now", Some(Seconds))
@@ -123,7 +147,7 @@ impl Metric {
     }
 }
 
-/// One number about a group. The labels `namespace` and `group` are added to its own.
+/// One number. The labels `namespace`, and `group` or `upgrade`, are added to its own.
 #[derive(Debug, PartialEq)]
 pub struct Sample {
     metric: Metric,
@@ -154,14 +178,20 @@ impl Sample {
     }
 }
 
-/// The last numbers of each group, by its namespace and name.
+/// The last numbers of each group and of each upgrade, by namespace and name.
 #[derive(Debug, Default)]
-pub struct Groups(Mutex<ByGroup>);
+pub struct Gauges {
+    pub groups: SamplesByName,
+    pub upgrades: SamplesByName,
+}
 
-type ByGroup = BTreeMap<(String, String), Box<[Sample]>>;
+#[derive(Debug, Default)]
+pub struct SamplesByName(Mutex<ByName>);
 
-impl Groups {
-    /// Replaces the numbers of a group. Without samples, the group disappears from the metrics.
+type ByName = BTreeMap<(String, String), Box<[Sample]>>;
+
+impl SamplesByName {
+    /// Replaces the numbers of an object. Without samples, it disappears from the metrics.
     pub fn set(&self, namespace: &str, group: &str, samples: Vec<Sample>) {
         let mut groups = self.0.lock();
         let key = (namespace.to_owned(), group.to_owned());
@@ -173,17 +203,23 @@ impl Groups {
     }
 }
 
-impl Collector for Groups {
+impl Collector for Gauges {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let groups = self.0.lock();
+        let groups = self.groups.0.lock();
+        let upgrades = self.upgrades.0.lock();
         for &metric in Metric::VARIANTS {
             let (name, help, unit) = metric.described();
             let mut family =
                 encoder.encode_descriptor(name, help, unit.as_ref(), MetricType::Gauge)?;
-            for ((namespace, group), samples) in groups.iter() {
+            let (kind, all) = if name.starts_with("upgrade_") {
+                ("upgrade", &upgrades)
+            } else {
+                ("group", &groups)
+            };
+            for ((namespace, object), samples) in all.iter() {
                 for sample in samples.iter().filter(|sample| sample.metric == metric) {
-                    let group = [("namespace", namespace.as_str()), ("group", group)];
-                    let labels: Vec<_> = group.into_iter().chain(sample.labels()).collect();
+                    let object = [("namespace", namespace.as_str()), (kind, object)];
+                    let labels: Vec<_> = object.into_iter().chain(sample.labels()).collect();
                     ConstGauge::new(sample.value).encode(family.encode_family(&labels)?)?;
                 }
             }

@@ -1,7 +1,7 @@
 //! Counters, gauges and histograms. Their labels come from enums only, so that the number of series
-//! is bounded. The state of each group has labels with names, too ([`Groups`]).
+//! is bounded. The state of each group has labels with names, too ([`Gauges`]).
 
-use super::{Sample, groups::Groups};
+use super::{Sample, groups::Gauges};
 use crate::decide::{Part, Reason, deprecated, observation::Probe, upgrade};
 use prometheus_client::{
     encoding::text,
@@ -43,7 +43,7 @@ pub struct Metrics {
     parts: Histograms,
     failovers: Family<[(&'static str, String); 1], Counter>,
     leader: Gauge,
-    groups: Arc<Groups>,
+    gauges: Arc<Gauges>,
     /// Whether reasons, steps and parts have their deprecated names. With both, sums would count
     /// them twice.
     pub has_deprecated_labels: bool,
@@ -60,7 +60,7 @@ impl Default for Metrics {
         let steps = Family::default();
         let leader = Gauge::default();
         let queries = Counter::default();
-        let groups = Arc::new(Groups::default());
+        let gauges = Arc::new(Gauges::default());
         registry.register("passes", "Reconciles, by object kind and reason", passes.clone());
         registry.register("steps", "Steps taken, by kind and outcome", steps.clone());
         registry.register_with_unit(
@@ -85,7 +85,7 @@ impl Default for Metrics {
         let failovers = Family::default();
         registry.register("failovers", "Primary changes, by kind", failovers.clone());
         registry.register("leader", "1 while this process holds the leader Lease", leader.clone());
-        registry.register_collector(Box::new(groups.clone()));
+        registry.register_collector(Box::new(gauges.clone()));
         Self {
             registry,
             passes,
@@ -95,7 +95,7 @@ impl Default for Metrics {
             parts,
             failovers,
             leader,
-            groups,
+            gauges,
             has_deprecated_labels: false,
         }
     }
@@ -162,7 +162,12 @@ impl Metrics {
     /// Replaces the numbers that describe a group. Without samples, the group disappears from the
     /// metrics.
     pub fn group(&self, namespace: &str, name: &str, samples: Vec<Sample>) {
-        self.groups.set(namespace, name, samples);
+        self.gauges.groups.set(namespace, name, samples);
+    }
+
+    /// The same for an upgrade.
+    pub fn upgrade(&self, namespace: &str, name: &str, samples: Vec<Sample>) {
+        self.gauges.upgrades.set(namespace, name, samples);
     }
 
     /// All metrics in the OpenMetrics text format. It does not fail in practice, because it writes

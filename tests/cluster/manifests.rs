@@ -213,6 +213,15 @@ fn whoever_has_the_operators_token_changes_nothing_that_is_not_quorates() {
     assert!(refusal.contains("may change only objects labelled"), "{refusal}");
     kubectl(&["label", "configmap", "theirs", "-n", NAMESPACE, "quorate.dev/group=orders"]);
     of_theirs("annotate", "a=b").unwrap();
+
+    kubectl(&["create", "service", "clusterip", "shop", "-n", NAMESPACE, "--tcp=80"]);
+    let on_service =
+        |verb: &[&str]| try_kubectl(&[verb, &["-n", NAMESPACE, "--as", account]].concat());
+    let route = ["set", "selector", "service/shop", "app=v2"];
+    on_service(&route).unwrap_err();
+    kubectl(&["label", "service/shop", "-n", NAMESPACE, "quorate.dev/traffic=true"]);
+    on_service(&route).unwrap();
+    on_service(&["delete", "service/shop"]).unwrap_err();
 }
 
 #[test]
@@ -410,6 +419,13 @@ fn jobs_and_data_loss_are_asked_for_by_those_who_have_the_right() {
     discarding["spec"]["abort"] = true.into();
     discarding["spec"]["discardStageWrites"] = true.into();
     is_refused(&discarding, "the verb force");
+    let mut restarting = upgrade(json!({ "configMap": { "name": "shop-v2-sql" } }));
+    restarting["spec"]["traffic"]["oldPods"] = "Restart".into();
+    is_refused(&restarting, "permission to delete pods");
+    is_refused(
+        &with("stageOf", json!({ "group": "theirs", "database": "theirs" })),
+        "permission to get secrets",
+    );
     let forced = json!({
         "apiVersion": "quorate.dev/v1alpha1", "kind": "Failover", "metadata": { "name": "f", "namespace": NAMESPACE },
         "spec": {

@@ -33,9 +33,12 @@ pub(crate) fn in_service() -> (Shop, Healed) {
     (namespace, healed)
 }
 
-/// The same as [`rehearsed`], without the rehearsal.
+/// The same as [`rehearsed`], without the rehearsal. `orders-rw` stays with the old group.
 pub(crate) fn upgrade() -> String {
-    rehearsed().replace("  rehearsal: First", "")
+    rehearsed()
+        .replace("  rehearsal: First", "")
+        .replace(", database: orders}", "}")
+        .replace("    database: orders ", "")
 }
 
 /// The shipped example with the stand-in as image, and with every step automatic.
@@ -132,8 +135,11 @@ fn a_new_version_is_switched_in_with_everything_that_was_acknowledged() {
     assert_eq!(status["online"], "shop-v2");
     let pods = behind_the_front();
     assert!(!pods.is_empty() && pods.iter().all(|pod| pod.starts_with("shop-v2-")), "{pods:?}");
+    writer.wait_for_more("writes by the same name");
     let report = writer.check("a staged upgrade", "orders-v2");
-    let touched = longest_outage(&report);
+    // The last outage ends on the new version.
+    let outages = report["outages"].as_array().unwrap().split_last().unwrap().1;
+    let touched = longest_outage(&serde_json::json!({ "outages": outages }));
     println!(
         "{} acknowledged on the old version, every one is on the new one",
         report["acknowledged"]
@@ -144,7 +150,12 @@ fn a_new_version_is_switched_in_with_everything_that_was_acknowledged() {
         "no write was acknowledged for {touched} s while the copy was prepared"
     );
     serves(user, &["v1", "v2"], "orders-v2");
-    let refused = try_sql_as(("sa", &password()), "orders", "CREATE TABLE dbo.late (id int)");
+    sql("orders", "SELECT COUNT(*) FROM dbo.invoice");
+    let old = format!(
+        "{}.orders-replicas.{NAMESPACE}.svc.cluster.local",
+        text(&group(), "/status/primary")
+    );
+    let refused = try_sql_at(&old, ("sa", &password()), "orders", "CREATE TABLE dbo.late (id int)");
     assert!(refused.is_err(), "the old version still takes writes: {refused:?}");
     go_back();
 }

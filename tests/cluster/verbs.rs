@@ -17,7 +17,8 @@ const WITHOUT_REQUEST: [&str; 3] = [
 
 /// Rights that no test on the cluster uses, but that stories do, each with the feature that needs
 /// it.
-const IN_STORIES: [(&str, &str); 6] = [
+const IN_STORIES: [(&str, &str); 7] = [
+    ("get /serviceaccounts", "the pull Secrets of a user's own Job"),
     ("create networking.k8s.io/networkpolicies", "`spec.services.allowFrom`"),
     ("patch networking.k8s.io/networkpolicies", "the same"),
     ("delete networking.k8s.io/networkpolicies", "the same, taken out of the spec"),

@@ -34,6 +34,7 @@ const GUARDED: &[(&str, &str)] = &[
     ("script.job.*", "object.spec.script.job == oldObject.spec.script.job"),
     ("serverObjects.*", "'serverObjects'"),
     ("readOnlyRouting.address", "has(dyn(object.spec).readOnlyRouting.address)"),
+    ("stageOf.*", "dyn(object.spec).stageOf == dyn(oldObject.spec).stageOf"),
     ("tls.secretName", "object.spec.tls.secretName"),
     ("twin.card", "object.spec.twin.card == oldObject.spec.twin.card"),
 ];
@@ -50,10 +51,10 @@ const FREE: &[&str] = &[
     // (docs/reference/permissions.md), and to no password.
     "logins.databases.name logins.databases.roles readOnly.allowedLogins verify.database \
      verify.query verify.expect",
-    "script.configMap.name script.configMap.database script.configMap.variables",
+    "script.configMap.name script.configMap.files script.configMap.database script.configMap.variables",
     "databases.name databases.restoreFrom.database databases.restoreFrom.pointInTime",
     // Groups and Services of the same namespace, or of one that agrees in `upgradesFrom`.
-    "availabilityGroup target leader twin.firstLeader upgradesFrom traffic.service",
+    "availabilityGroup target leader twin.firstLeader upgradesFrom traffic.service traffic.database",
     "production.availabilityGroup production.endpoint stage.availabilityGroup stage.endpoint",
     // The namespace's own quotas and policies judge the pods and claims.
     "pod.affinity.* pod.tolerations.* pod.topologySpreadConstraints.* pod.nodeSelector \
@@ -81,7 +82,7 @@ const GUARDED_REMOVALS: &[(&str, &str)] = &[
 /// Those that anybody may remove. That only ends a use of a Secret or an address, and leaves
 /// logins, keys and data as they are.
 const FREE_REMOVALS: &str =
-    "databases geo importFrom logins readOnlyRouting restoreFrom script.job";
+    "databases geo importFrom logins readOnlyRouting restoreFrom script.job stageOf";
 
 /// Keys of `spec.configuration`, or their sections, that let nobody in. A setting that weakens TLS
 /// gives the editor no password, because clients choose what they accept.

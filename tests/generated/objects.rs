@@ -61,8 +61,8 @@ fn script_jobs(stage: &Group) -> [Value; 2] {
     });
     let template =
         json!({ "ttlSecondsAfterFinished": 0, "template": { "metadata": null, "spec": pod } });
-    let own = resources::upgrade::own::job(&run, template.as_object().unwrap());
-    [resources::upgrade::script_job(&run, "files", &Default::default()), own]
+    let own = resources::upgrade::own::job(&run, template.as_object().unwrap(), None);
+    [resources::upgrade::script_job(&run, "files", &[], &Default::default()), own]
 }
 
 /// The operator takes a missing Job for one that has to be started, and would run the script again.

@@ -47,8 +47,7 @@ fn check_script(input: &[u8]) -> bool {
         Some((String::from_utf8_lossy(name).trim().to_owned(), content))
     });
     let script =
-        match ParsedScript::with_variables(files.clone(), &[("env".into(), "it's]".into())].into())
-        {
+        match ParsedScript::read(files.clone(), &[], &[("env".into(), "it's]".into())].into()) {
             Ok(script) => script,
             Err(faults) => {
                 assert!((1..=11).contains(&faults.len()), "{faults:?}");

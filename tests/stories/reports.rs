@@ -39,7 +39,8 @@ pub const FAILURES: [Failure; 4] = [
 
 /// Rights that the test leaves out, each with the reason. No group needs them in these stories, or
 /// there is no way to report that they are missing.
-const APART: [(&str, &str); 7] = [
+const APART: [(&str, &str); 8] = [
+    ("get /serviceaccounts", "only for the pull Secrets of a user's own Job"),
     ("create events.k8s.io/events", "what could be told without it is in the status"),
     ("update internal.quorate.dev/statuses", "a policy asks for it, no request does"),
     ("update quorate.dev/availabilitygroups/finalizers", "where owner references need a right"),

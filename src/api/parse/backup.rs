@@ -48,12 +48,15 @@ pub(super) fn backups(
             "is not a valid group name",
             "correct it",
         );
+        // A stage has no backups before its switch.
+        let names_source =
+            from.group.is_some() || from.point_in_time.is_some() || from.line.is_some();
         Some(RestoreFrom {
             store: own.or_else(|| Some(backup.as_ref()?.store.clone()))?,
             group: group.ok()?,
             moment: point_in_time(validator, "spec.restoreFrom", from.point_in_time.as_deref()),
             line: from.line.as_deref().map(str::to_lowercase),
-            or_create: from.or_create.unwrap_or_default(),
+            or_create: from.or_create.unwrap_or(spec.stage_of.is_some() && !names_source),
         })
     });
     let import_from = import_from(validator, object, name);

@@ -21,7 +21,7 @@ use super::{
 };
 use crate::model::{
     Database, Group, GroupName, Mode, ReplicaName, SecondaryConnections,
-    group::{DEFAULT_COLLATION, Failover, HealthCheck, Pods},
+    group::{DEFAULT_COLLATION, Failover, HealthCheck, Pods, StageOf},
     name::is_same,
     quorum,
 };
@@ -49,7 +49,11 @@ pub(super) fn parse_leniently(
 ) -> (Option<Group>, FieldErrors) {
     let mut validator = Validator::default();
     let spec = &object.spec;
-    let name = names::group(&mut validator, object.metadata.name.as_deref().unwrap_or_default());
+    let name = names::of_group(
+        &mut validator,
+        "metadata.name",
+        object.metadata.name.as_deref().unwrap_or_default(),
+    );
     validator.require(
         spec.accept_eula,
         "spec.acceptEula",
@@ -78,6 +82,7 @@ pub(super) fn parse_leniently(
         backups: backup::backups(&mut validator, object, &name),
         managed: managed::managed(&mut validator, spec),
         twin: services::twin(&mut validator, spec),
+        stage_of: stage_of(&mut validator, spec, &name),
         // The secondary of a basic group cannot be read.
         secondary_connections: spec.secondary_connections.unwrap_or(if is_standard(spec) {
             SecondaryConnections::No
@@ -243,6 +248,31 @@ fn databases(validator: &mut Validator, spec: &AvailabilityGroupSpec) -> Vec<Dat
         found.push(Database { name, management: database.management.unwrap_or_default() });
     }
     found
+}
+
+fn stage_of(
+    validator: &mut Validator,
+    spec: &AvailabilityGroupSpec,
+    own: &GroupName,
+) -> Option<Box<StageOf>> {
+    let wanted = spec.stage_of.as_ref()?;
+    validator.require(
+        spec.import_from.is_none(),
+        "spec.stageOf",
+        "excludes spec.importFrom",
+        "remove one",
+    );
+    let mut other = |field: &str, name: &str| {
+        validator.require(
+            name != own.as_str(),
+            field,
+            "is the group's own name",
+            "use production's",
+        );
+        names::of_group(validator, field, name)
+    };
+    let database = wanted.database.as_ref().and_then(|name| other("spec.stageOf.database", name));
+    Some(Box::new(StageOf { group: other("spec.stageOf.group", &wanted.group)?, database }))
 }
 
 fn failover(validator: &mut Validator, spec: &AvailabilityGroupSpec) -> Failover {

@@ -14,14 +14,15 @@ const MOST_SETTINGS: usize = 64;
 /// SQL Server's own databases.
 const SYSTEM_DATABASES: &[&str] = &["master", "model", "msdb", "tempdb", "distribution"];
 
-pub(super) fn group(validator: &mut Validator, text: &str) -> Option<GroupName> {
+/// A name from which those of Services are made.
+pub(super) fn of_group(validator: &mut Validator, field: &str, text: &str) -> Option<GroupName> {
     let legal = text.starts_with(|c: char| c.is_ascii_lowercase())
         && !text.ends_with('-')
         && text.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-')
         && text.len() <= LONGEST_NAME;
     if !legal {
         validator.reject(
-            "metadata.name",
+            field,
             format!(
                 "must start with a letter, have at most {LONGEST_NAME} characters, and only \
                  lower-case letters, digits and '-'"

@@ -5,7 +5,7 @@ use crate::{
     api::v1alpha1::{
         RollingUpgradeSpec,
         rolling_upgrade::{
-            self as spec, ApprovalMode, DRAIN_SECONDS, OnFailure, READ_ONLY_SECONDS,
+            self as spec, ApprovalMode, DRAIN_SECONDS, OldPods, OnFailure, READ_ONLY_SECONDS,
             RollingUpgrade, SCRIPT_SECONDS, UpgradeSlot,
         },
     },
@@ -28,7 +28,7 @@ pub fn parse_upgrade(object: &RollingUpgrade) -> Result<DesiredUpgrade, FieldErr
     let production = slot(&mut validator, "spec.production", &spec.production);
     let stage = slot(&mut validator, "spec.stage", &spec.stage);
     differ(&mut validator, spec);
-    names::object(&mut validator, "spec.traffic.service", &spec.traffic.service);
+    let database = traffic(&mut validator, spec);
     let (Some(production), Some(stage)) = (production, stage) else {
         return Err(FieldErrors(validator.0));
     };
@@ -42,6 +42,8 @@ pub fn parse_upgrade(object: &RollingUpgrade) -> Result<DesiredUpgrade, FieldErr
         slots: [production, stage],
         geo: geo(&mut validator, object),
         traffic: spec.traffic.service.clone(),
+        database,
+        restarts_old_pods: spec.traffic.old_pods == Some(OldPods::Restart),
         script,
         script_time: seconds(spec.script.timeout_seconds, SCRIPT_SECONDS),
         pauses: spec.script.on_failure == Some(OnFailure::Pause),
@@ -71,15 +73,54 @@ pub fn parse_upgrade(object: &RollingUpgrade) -> Result<DesiredUpgrade, FieldErr
     if validator.0.is_empty() { Ok(desired) } else { Err(FieldErrors(validator.0)) }
 }
 
-fn slot(validator: &mut Validator, field: &str, slot: &UpgradeSlot) -> Option<(GroupName, String)> {
-    let endpoint = slot.endpoint.trim();
-    names::object(validator, &format!("{field}.endpoint"), endpoint);
+/// Checks `spec.traffic`, and returns its `database`.
+fn traffic(validator: &mut Validator, spec: &RollingUpgradeSpec) -> Option<GroupName> {
+    let spec::Traffic { service, database, old_pods } = &spec.traffic;
+    if let Some(service) = service {
+        names::object(validator, "spec.traffic.service", service);
+    }
+    validator.require(
+        service.is_some() || database.is_some() && spec.geo.is_none(),
+        "spec.traffic.service",
+        "is missing",
+        "set it, or spec.traffic.database without spec.geo",
+    );
+    let endpoints = [&spec.production.endpoint, &spec.stage.endpoint];
+    let are_needed = service.is_some()
+        || *old_pods == Some(OldPods::Restart)
+        || endpoints.iter().any(|it| it.is_some());
+    validator.require(
+        !are_needed || endpoints.iter().all(|it| it.is_some()),
+        "spec.production.endpoint",
+        "and spec.stage.endpoint are needed together, and for spec.traffic.service or oldPods: Restart",
+        "name the Service of each version",
+    );
+    let field = "spec.traffic.database";
+    let database = database.as_ref()?;
+    validator.require(
+        *database != spec.stage.availability_group,
+        field,
+        "is the stage's name",
+        "use production's, or a name that no group has",
+    );
+    names::of_group(validator, field, database)
+}
+
+fn slot(
+    validator: &mut Validator,
+    field: &str,
+    slot: &UpgradeSlot,
+) -> Option<(GroupName, Option<String>)> {
+    let endpoint = slot.endpoint.as_deref().map(str::trim);
+    if let Some(endpoint) = endpoint {
+        names::object(validator, &format!("{field}.endpoint"), endpoint);
+    }
     let field = format!("{field}.availabilityGroup");
     let name = GroupName::new(&slot.availability_group);
     let name = name
         .map_err(|error| validator.reject(field, error.to_string(), "name an AvailabilityGroup"))
         .ok()?;
-    Some((name, endpoint.to_owned()))
+    Some((name, endpoint.map(Into::into)))
 }
 
 /// Reads `spec.geo` alone, whatever is wrong with other fields.
@@ -92,10 +133,10 @@ fn geo(validator: &mut Validator, object: &RollingUpgrade) -> Option<Geo> {
     let mut place = |field: &str, wanted: &spec::GeoSlot| {
         let spec::GeoSlot { availability_group, namespace, endpoint } = wanted.clone();
         let (group, endpoint) =
-            slot(validator, field, &UpgradeSlot { availability_group, endpoint })?;
+            slot(validator, field, &UpgradeSlot { availability_group, endpoint: Some(endpoint) })?;
         let namespace = namespace.or_else(|| object.metadata.namespace.clone()).unwrap_or_default();
         names::object(validator, &format!("{field}.namespace"), &namespace);
-        Some(Place { group, namespace, endpoint })
+        Some(Place { group, namespace, endpoint: endpoint? })
     };
     let production = place("spec.geo.production", &wanted.production);
     let stage = place("spec.geo.stage", &wanted.stage);
@@ -125,6 +166,9 @@ fn differ(validator: &mut Validator, spec: &RollingUpgradeSpec) {
         "must differ from spec.production.availabilityGroup",
         "name the new version's group",
     );
+    if spec.production.endpoint.is_none() {
+        return;
+    }
     validator.require(
         spec.production.endpoint != spec.stage.endpoint,
         "spec.stage.endpoint",
@@ -152,6 +196,7 @@ fn script(validator: &mut Validator, script: &spec::Script) -> Option<Script> {
             Some(Script::Files {
                 config_map: files.name.clone(),
                 database,
+                files: files.files.clone(),
                 variables: variables(validator, files),
             })
         }

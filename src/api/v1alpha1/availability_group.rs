@@ -183,6 +183,11 @@ use std::collections::BTreeMap;
     .message("spec.restoreFrom needs spec.databases; list the databases to restore, without \
               management Ignore"))]
 #[x_kube(validation =
+    Rule::new("!has(oldSelf.stageOf) || !has(oldSelf.stageOf.database) || has(self.stageOf) && \
+               has(self.stageOf.database) && self.stageOf.database == oldSelf.stageOf.database")
+    .message("spec.stageOf.database cannot be changed or removed: clients connect by that name; \
+              for a stage that has no users yet, delete the group and apply it again"))]
+#[x_kube(validation =
     Rule::new("!has(self.importFrom) || has(oldSelf.importFrom)")
     .message("spec.importFrom cannot be added after creation; create a new group, or add a \
               database with kubectl quorate import"))]
@@ -287,6 +292,10 @@ pub struct AvailabilityGroupSpec {
     /// Moves a new group's databases in from another SQL Server, by its backups. Cannot be added
     /// later, and should be removed after the cutover. Default: none.
     pub import_from: Option<Box<ImportFrom>>,
+    /// Makes a new group the stage of a `RollingUpgrade`: it does not create its databases, but
+    /// waits for the upgrade to copy them. Leave it in the manifest after the switch. With
+    /// `restoreFrom`, the group then restores its own backups after a disaster. Default: none.
+    pub stage_of: Option<StageOf>,
     /// The disaster recovery peer: a group in another region, joined by a distributed availability
     /// group. Default: none.
     pub twin: Option<Box<Twin>>,
@@ -352,6 +361,21 @@ pub enum Edition {
     // Its value for `MSSQL_PID` differs from the name in SQL Server's own tables of editions.
     #[strum(to_string = "DeveloperStandard", serialize = "StandardDeveloper")]
     StandardDeveloper,
+}
+
+/// The version of a database that a group is to replace.
+#[skip_serializing_none]
+#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+pub struct StageOf {
+    /// Production's `AvailabilityGroup`. It need not exist after the switch.
+    #[schemars(length(min = 1, max = 40), regex(pattern = "^[a-z]([-a-z0-9]*[a-z0-9])?$"))]
+    pub group: String,
+    /// The upgrade's `spec.traffic.database`. The group gets production's CA and `sa` password, and a certificate for
+    /// Services `<database>-rw` and `<database>-ro`, and keeps these Services from the switch on.
+    /// `spec.services` then applies to them. Cannot be changed or removed. Default: none.
+    #[schemars(length(min = 1, max = 40), regex(pattern = "^[a-z]([-a-z0-9]*[a-z0-9])?$"))]
+    pub database: Option<String>,
 }
 
 /// A database of the group.

@@ -28,6 +28,7 @@ use std::collections::BTreeMap;
     printcolumn(name = "Stage", type_ = "string", json_path = ".spec.stage.availabilityGroup"),
     printcolumn(name = "Step", type_ = "string", json_path = ".status.step"),
     printcolumn(name = "Rehearsal", type_ = "string", json_path = ".status.rehearsal.result"),
+    printcolumn(name = "Expected", type_ = "integer", json_path = ".status.rehearsal.expected"),
     printcolumn(name = "ReadOnly", type_ = "integer", json_path = ".status.readOnly.seconds"),
     printcolumn(name = "Online", type_ = "string", json_path = ".status.online"),
     printcolumn(name = "Ready", type_ = "string", json_path = ".status.conditions[?(@.type=='Ready')].status"),
@@ -46,16 +47,28 @@ use std::collections::BTreeMap;
               name the new version's group")
     .field_path(".stage.availabilityGroup"))]
 #[x_kube(validation =
-    Rule::new("self.production.endpoint != self.stage.endpoint")
+    Rule::new("!has(self.production.endpoint) || !has(self.stage.endpoint) || \
+               self.production.endpoint != self.stage.endpoint")
     .message("spec.stage.endpoint must differ from spec.production.endpoint; name the new \
               version's Service")
     .field_path(".stage.endpoint"))]
 #[x_kube(validation =
-    Rule::new("self.traffic.service != self.production.endpoint && self.traffic.service != \
-               self.stage.endpoint")
+    Rule::new("!has(self.traffic.service) || !has(self.production.endpoint) || \
+               !has(self.stage.endpoint) || self.traffic.service != self.production.endpoint && \
+               self.traffic.service != self.stage.endpoint")
     .message("spec.traffic.service must differ from the endpoints: Quorate overwrites its \
               selector with the online endpoint's; choose another name")
     .field_path(".traffic.service"))]
+#[x_kube(validation =
+    Rule::new("has(self.traffic.service) || has(self.traffic.database)")
+    .message("spec.traffic needs service, database or both: what the switch routes")
+    .field_path(".traffic"))]
+#[x_kube(validation =
+    Rule::new("has(self.production.endpoint) && has(self.stage.endpoint) || \
+               !has(self.production.endpoint) && !has(self.stage.endpoint) && \
+               !has(self.traffic.service)")
+    .message("spec.production.endpoint and spec.stage.endpoint are both required, unless both and \
+              spec.traffic.service are omitted"))]
 #[x_kube(validation =
     Rule::new("has(self.script.configMap) != has(self.script.job)")
     .message("spec.script must have exactly one of configMap and job: files that Quorate runs, \
@@ -63,11 +76,15 @@ use std::collections::BTreeMap;
     .field_path(".script"))]
 #[x_kube(validation =
     Rule::new("self.production == oldSelf.production && self.stage == oldSelf.stage && \
-               self.traffic == oldSelf.traffic && (!has(oldSelf.geo) || has(self.geo) && \
+               has(self.traffic.service) == has(oldSelf.traffic.service) && \
+               (!has(self.traffic.service) || self.traffic.service == oldSelf.traffic.service) && \
+               has(self.traffic.database) == has(oldSelf.traffic.database) && \
+               (!has(self.traffic.database) || self.traffic.database == oldSelf.traffic.database) \
+               && (!has(oldSelf.geo) || has(self.geo) && \
                self.geo.production == oldSelf.geo.production && self.geo.stage == \
                oldSelf.geo.stage)")
-    .message("spec.production, spec.stage, spec.traffic and the copies in spec.geo cannot be \
-              changed; create a new RollingUpgrade"))]
+    .message("spec.production, spec.stage, the names in spec.traffic and the copies in spec.geo \
+              cannot be changed; create a new RollingUpgrade"))]
 #[x_kube(validation =
     Rule::new("!has(self.geo) || [self.production.availabilityGroup, \
                self.stage.availabilityGroup, self.geo.production.availabilityGroup, \
@@ -88,7 +105,7 @@ pub struct RollingUpgradeSpec {
     /// the twins' cluster. Disaster recovery (DR) copies of production and stage in another region
     /// of this cluster. Default: none.
     pub geo: Option<Geo>,
-    /// The Service through which users reach the application.
+    /// The Services that the switch routes to the new version.
     pub traffic: Traffic,
     /// The migration script, which runs on the stage's databases.
     pub script: Script,
@@ -119,15 +136,17 @@ pub struct RollingUpgradeSpec {
 }
 
 /// One deployment of the application with its group.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct UpgradeSlot {
     /// The `AvailabilityGroup` of this version, in the same namespace.
     #[schemars(length(min = 1, max = 40))]
     pub availability_group: String,
-    /// The Service of this version's application, such as `shop-v1`.
+    /// The Service of this version's application, such as `shop-v1`. Omit both endpoints if no
+    /// application runs in the cluster.
     #[schemars(length(min = 1, max = 63))]
-    pub endpoint: String,
+    pub endpoint: Option<String>,
 }
 
 /// Copies of production and of the stage in another region.
@@ -161,14 +180,36 @@ pub struct GeoSlot {
     pub endpoint: String,
 }
 
-/// The Service through which users reach the application.
+/// The Services that the switch routes to the new version.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct Traffic {
-    /// Name of the user-facing Service, such as `shop`. The operator creates and owns it, and gives
-    /// it the online endpoint's selector.
+    /// The Service through which users reach the application, such as `shop`. The operator gives it
+    /// the online endpoint's selector. It creates the Service, or uses yours if that has the label
+    /// `quorate.dev/traffic: "true"`. Optional with `database`.
     #[schemars(length(min = 1, max = 63), regex(pattern = "^[a-z]([-a-z0-9]*[a-z0-9])?$"))]
-    pub service: String,
+    pub service: Option<String>,
+    /// A name whose Services `<database>-rw` and `<database>-ro` always lead to the online group.
+    /// It may be production's own. The stage needs it in `spec.stageOf.database`. Default: none.
+    #[schemars(length(min = 1, max = 40), regex(pattern = "^[a-z]([-a-z0-9]*[a-z0-9])?$"))]
+    pub database: Option<String>,
+    /// What happens to the application pods that users have left, after the switch and after going
+    /// back. Keep: nothing, so open connections stay there. Restart: they are deleted once, and
+    /// their clients reconnect to the online version. Default: Keep.
+    pub old_pods: Option<OldPods>,
+}
+
+/// What happens to the application pods that users have left.
+#[derive(Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq, JsonSchema)]
+#[allow(
+    missing_docs,
+    reason = "the field explains them; descriptions of variants make no structural schema"
+)]
+pub enum OldPods {
+    #[default]
+    Keep,
+    Restart,
 }
 
 /// The upgrade script.
@@ -176,8 +217,7 @@ pub struct Traffic {
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Script {
-    /// T-SQL files (`*.sql`), run in numeric order of their names (see `status.script`). GO
-    /// separates batches.
+    /// T-SQL files (`*.sql`), run in the order that `status.script` shows. GO separates batches.
     pub config_map: Option<ScriptFiles>,
     /// Your own migration Job. It connects to the stage using the variables `QUORATE_SERVER`,
     /// `QUORATE_DATABASE`, `QUORATE_LOGIN`, `QUORATE_PASSWORD_FILE` and `QUORATE_AUTHORITIES_FILE`.
@@ -214,6 +254,11 @@ pub struct ScriptFiles {
     /// The ConfigMap with the files, in the same namespace.
     #[schemars(length(min = 1, max = 253), regex(pattern = "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"))]
     pub name: String,
+    /// The `*.sql` keys to run, in order. All others are skipped. Default: the names decide, and
+    /// Preflight refuses those whose meaning is in doubt.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 1000), inner(length(min = 1, max = 253)))]
+    pub files: Vec<String>,
     /// Initial database for every file. Default: production's first database by name.
     #[schemars(length(min = 1, max = 128))]
     pub database: Option<String>,

@@ -24,7 +24,7 @@ pub struct RollingUpgradeStatus {
     pub step: Option<String>,
     /// Attempt number. Increases when the upgrade restarts after a fix.
     pub attempt: Option<i32>,
-    /// The endpoint that users reach.
+    /// The endpoint that users reach, or the group if the spec has no endpoints.
     pub online: Option<String>,
     /// Endpoints by name.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -39,6 +39,11 @@ pub struct RollingUpgradeStatus {
     /// The old version's last point in time, for `restoreFrom.pointInTime`. Only if production has
     /// `spec.backup`.
     pub restore_point: Option<Time>,
+    /// After the switch: the time in which new writes are in no backup. Only with `spec.backup`.
+    pub without_backup: Option<WithoutBackup>,
+    /// After the switch: who is still connected to the old group, up to 20 clients.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub old_clients: Vec<OldClient>,
     /// The databases that are copied to the stage.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
@@ -53,6 +58,31 @@ pub struct RollingUpgradeStatus {
     /// Internal state from which the operator resumes. Do not edit.
     #[schemars(extend("type" = "object", "x-kubernetes-preserve-unknown-fields" = true, "x-kubernetes-map-type" = "atomic"))]
     pub record: Option<BTreeMap<String, serde_json::Value>>,
+}
+
+/// The time in which writes to the new version are in no backup.
+#[skip_serializing_none]
+#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub struct WithoutBackup {
+    /// The switch.
+    pub since: Option<Time>,
+    /// When the new group was first seen to be recoverable. Absent until then.
+    pub until: Option<Time>,
+}
+
+/// A client of the old group. It chooses its host and program names itself.
+#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub struct OldClient {
+    /// Its login.
+    pub login: String,
+    /// Its host name.
+    pub host: String,
+    /// Its program name.
+    pub program: String,
+    /// Its sessions on all replicas.
+    pub sessions: i32,
 }
 
 /// The state of one endpoint.
@@ -108,7 +138,9 @@ pub struct RehearsalStatus {
     /// Seeding rate of the largest database. Absent if SQL Server did not report it; the prediction
     /// then omits the time to send `logBytes` to the secondaries.
     pub bytes_per_second: Option<i64>,
-    /// Predicted read-only seconds: the sum of the phases plus 30%.
+    /// Read-only seconds if all goes as in the rehearsal.
+    pub expected: Option<i64>,
+    /// Read-only seconds at worst: the sum of the phases plus 30%.
     pub predicted: Option<i64>,
     /// Allowed read-only seconds, from `spec.readOnly.maximumSeconds`.
     pub allowed: i64,

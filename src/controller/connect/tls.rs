@@ -108,5 +108,20 @@ pub fn end_of(pem: &str) -> i64 {
     end.unwrap_or_default()
 }
 
+/// The DNS names of the first certificate of a PEM file.
+pub fn host_names(pem: &str) -> Vec<String> {
+    let read = || {
+        let (_, pem) = x509_parser::pem::parse_x509_pem(pem.as_bytes()).ok()?;
+        let certificate = pem.parse_x509().ok()?;
+        let names = certificate.subject_alternative_name().ok()??.value.general_names.iter();
+        let hosts = names.filter_map(|name| match name {
+            x509_parser::extensions::GeneralName::DNSName(host) => Some(host.to_string()),
+            _ => None,
+        });
+        Some(hosts.collect())
+    };
+    read().unwrap_or_default()
+}
+
 #[cfg(test)]
 mod tests;

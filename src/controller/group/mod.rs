@@ -3,6 +3,7 @@
 pub mod act;
 pub mod answers;
 pub mod apply;
+mod certificates;
 pub mod deleted;
 pub mod idle;
 pub mod in_flight;

@@ -1,16 +1,15 @@
 //! Applies the Kubernetes objects of a group.
 
-use super::{rollout, volumes};
+use super::{certificates, rollout, volumes};
 use crate::{
     controller::{
-        connect::tls::{CA, KEY},
         runtime::keys::{Keys, Random},
         shared::Shared,
     },
-    decide::{Observation, backup::recoverable::paused, desired},
-    k8s::{Data, Error, Kube, manager, text},
-    model::{Group, ReplicaName, name::hash},
-    resources::{self, Authority},
+    decide::{Observation, backup::recoverable::paused, desired, role},
+    k8s::{Error, Kube, manager, text},
+    model::{Group, GroupRole, ReplicaName, name::hash},
+    resources,
 };
 use serde_json::{Value, json};
 use std::{collections::BTreeSet, time::Duration};
@@ -47,17 +46,25 @@ pub async fn apply(
     }
     let mut first_refusal = None;
     let mut go_on = |outcome: Result<(), Error>| match outcome {
-        Err(error @ (Error::Refused(_) | Error::NameTaken(_) | Error::StorageChanged(_)))
-            if observation.has_served() =>
-        {
+        Err(
+            error @ (Error::Refused(_)
+            | Error::NameTaken(_)
+            | Error::HeldBy(..)
+            | Error::StorageChanged(_)),
+        ) if observation.has_served() => {
             first_refusal.get_or_insert(error);
             Ok(())
         }
         other => other,
     };
     go_on(kube.create_if_absent(&operator_secret).await)?;
-    for service in resources::services(group) {
-        go_on(kube.apply_over_edits(&service, undone).await)?;
+    // An upgrade may have given the Services of a name to the other version.
+    let may_be_given = observation.upgrade.is_some() || role::of(observation) == GroupRole::Retired;
+    for service in services(observation, group) {
+        match kube.apply_over_edits(&service, undone).await {
+            Err(Error::HeldBy(..)) if may_be_given => {}
+            outcome => go_on(outcome)?,
+        }
     }
     go_on(kube.apply_over_edits(&resources::disruption_budget(group), undone).await)?;
     go_on(pods(kube, observation, random, keys, undone).await)?;
@@ -82,6 +89,26 @@ pub async fn apply(
     first_refusal.map_or(Ok(volumes), Err)
 }
 
+fn services(observation: &Observation, group: &Group) -> Vec<Value> {
+    let held = desired::held_name(observation).map(|name| resources::client_services(group, name));
+    resources::services(group).into_iter().chain(held.into_iter().flatten()).collect()
+}
+
+/// A stage that takes over production's clients begins with production's generated password.
+async fn admin_secret(
+    kube: &Kube,
+    observation: &Observation,
+    random: &Random,
+) -> Result<Value, Error> {
+    let group = &observation.group;
+    let mut password = None;
+    if let Some(production) = desired::inherits_from(observation) {
+        let secret = kube.secret(&group.namespace, &production.admin_secret()).await?;
+        password = secret.and_then(|secret| text(&secret, resources::PASSWORD));
+    }
+    Ok(resources::admin_secret(group, password, &random()))
+}
+
 /// The Secrets of the pods, and then the StatefulSets.
 async fn pods(
     kube: &Kube,
@@ -93,13 +120,13 @@ async fn pods(
     let group = &*desired::for_objects(observation);
     let members = &observation.replicas.keys().cloned().collect();
     if group.pods.admin_generated {
-        kube.create_if_absent(&resources::admin_secret(group, &random())).await?;
+        kube.create_if_absent(&admin_secret(kube, observation, random).await?).await?;
     } else {
         // The pods get this Secret. Reading it first refuses one that no spec may name.
         kube.secret(&group.namespace, &group.pods.admin_secret.0).await?;
     }
     if group.pods.tls_secret.is_none() {
-        certificates(kube, group, keys).await?;
+        certificates::apply(kube, observation, keys).await?;
     }
     let all = with_members(group, members);
     volumes::check_claims(kube, &all).await?;
@@ -159,48 +186,6 @@ fn with_members(group: &Group, members: &BTreeSet<ReplicaName>) -> Group {
     all
 }
 
-/// Creates the group's own CA and the server certificate, each once for its namespace and the host
-/// names in the spec. The CA signs for no other names.
-async fn certificates(kube: &Kube, group: &Group, keys: &Keys) -> Result<(), Error> {
-    let own = |name: &str| resources::own_secret(group, name);
-    let has_names = |secret: &Data| {
-        text(secret, resources::NAMES).unwrap_or_default() == resources::more_hosts(group)
-            && !resources::is_copied_authority(group, &text(secret, CA).unwrap_or_default())
-    };
-    let name = resources::authority_secret_name(group);
-    let kept = kube.own_secret(&own(&name)).await?;
-    let authority = match &kept {
-        Some(secret) if has_names(secret) => read_authority(secret)
-            .ok_or_else(|| Error::Refused(format!("Secret {name} holds no CA")))?,
-        _ => {
-            let (made, secret) =
-                resources::authority(group, &keys.next().await?).map_err(Error::retry)?;
-            if kept.is_some() {
-                kube.apply(&secret).await?;
-            } else {
-                kube.create_if_absent(&secret).await?;
-            }
-            made
-        }
-    };
-    let there = kube.own_secret(&own(&resources::server_secret_name(group))).await?;
-    let outdated = there.as_ref().is_some_and(|there| {
-        let old =
-            |key: String| resources::is_outdated(text(there, CA).as_deref(), &key, &authority);
-        !has_names(there) || text(there, KEY).is_some_and(old)
-    });
-    if there.is_some() && !outdated {
-        return Ok(());
-    }
-    let server = resources::server_certificate(group, &authority, &keys.next().await?)
-        .map_err(Error::retry)?;
-    if outdated { kube.apply(&server).await } else { kube.create_if_absent(&server).await }
-}
-
-fn read_authority(secret: &Data) -> Option<Authority> {
-    Some(Authority { certificate: text(secret, CA)?, key: text(secret, "ca.key")? })
-}
-
 /// A text that changes whenever the objects of a group have to change.
 pub fn fingerprint(observation: &Observation) -> String {
     let group = &*desired::for_objects(observation);
@@ -208,9 +193,10 @@ pub fn fingerprint(observation: &Observation) -> String {
     let members: Value = observation.replicas.keys().map(ReplicaName::as_str).collect();
     let backups = group.backups.backup.as_ref().map(|_| paused(observation).is_none());
     let authorities = hash(&format!("{:?}", group.pods.store_authorities));
+    let held = desired::held_name(observation);
     let annotations = hash(&format!("{:?}", group.pods.read_write.annotations));
     format!(
-        "{}/{}/{members}/{former}/{backups:?}/{authorities}/{annotations}",
+        "{}/{}/{members}/{former}/{backups:?}/{authorities}/{annotations}/{held:?}",
         group.uid, group.generation
     )
 }
@@ -224,7 +210,7 @@ pub fn checksum(shared: &Shared, observation: &Observation) -> Option<String> {
     let wanted = json!([
         env!("CARGO_PKG_VERSION"),
         fingerprint(observation),
-        resources::services(group),
+        services(observation, group),
         resources::disruption_budget(group),
         resources::network_policy(group, &shared.namespace),
         rollout::stateful_sets(observation, group),

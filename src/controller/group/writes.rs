@@ -87,7 +87,11 @@ impl KubeWriter {
             Step::Route(to) => {
                 let [read_write, primary, twin] =
                     resources::route(group, to.as_ref(), writers(observation));
-                self.kube.apply_fields(&read_write, manager::ROUTE).await?;
+                let held = desired::held_name(observation);
+                let held = held.map(|name| resources::route_held(&read_write, name));
+                for service in [&read_write].into_iter().chain(&held) {
+                    self.kube.route(group.name.as_str(), service).await?;
+                }
                 self.kube.apply_fields(&primary, manager::ROUTE).await?;
                 if twin::is_involved(observation) || observation.routed.twin_differs {
                     self.kube.apply_to_existing(&twin, manager::ROUTE).await?;

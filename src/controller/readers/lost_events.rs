@@ -12,6 +12,7 @@ use crate::{
     },
     decide::Observation,
     k8s::{Error, Kube},
+    model::GroupName,
     resources,
 };
 use k8s_openapi::api::core::v1::{Pod, Service};
@@ -99,6 +100,8 @@ fn compare(
         group.name.primary_service(),
         resources::twin_service(group),
     ];
+    let held = snapshot.held.iter().flat_map(GroupName::client_services);
+    let routed: Vec<_> = routed.into_iter().chain(held).collect();
     let requests: Vec<_> =
         snapshot.request.iter().chain(&snapshot.leader_request).map(Failover::name_any).collect();
     async move {

@@ -1,7 +1,7 @@
 //! The steps of plans for upgrades: how they are sent, and how they ended. `controller/execute.rs`
 //! executes them.
 
-use super::{observe::ObservedUpgrade, state::UpgradeState};
+use super::{observe::ObservedUpgrade, state::UpgradeState, traffic};
 use crate::{
     api::{self, RollingUpgrade},
     controller::{
@@ -32,6 +32,7 @@ use crate::{
     },
 };
 use serde_json::Value;
+use std::collections::BTreeMap;
 
 impl Executable for Action {
     fn name(&self) -> &'static str {
@@ -57,6 +58,7 @@ const fn may_rest(step: &Action) -> bool {
         step,
         Action::ForgetScript
             | Action::ForgetRehearsal
+            | Action::RestartPods { .. }
             | Action::Sql(
                 _,
                 LinkStep::TrustPartner { .. }
@@ -230,18 +232,21 @@ impl UpgradeActor<'_> {
                 kube.upgrade_record(self.object, record).await.map(|new| *self.object = new)
             }
             Action::Claim(slot, upgrade) => self.claim(*slot, upgrade.as_deref()).await,
-            Action::Lead { endpoint, selector } => {
+            Action::Lead { endpoint, selector } => self.lead(endpoint, selector).await,
+            Action::LeadDatabase { slot, writers } => {
                 self.state.observer.expire();
-                let ports = self
-                    .observation
-                    .services
-                    .get(endpoint)
-                    .map(|it| it.ports.as_slice())
-                    .unwrap_or_default();
-                let service = upgrade::traffic_service(desired, endpoint, selector, ports);
-                kube.apply(&self.labelled(service)).await
+                let gone = || k8s::Error::Retry("its group is gone".into());
+                let name = desired.database.as_ref().ok_or_else(gone)?;
+                let to = &self.observation.instances.get(slot).ok_or_else(gone)?.group;
+                let other = if *slot == Slot::Stage { Slot::Production } else { Slot::Stage };
+                traffic::hand_over(kube, name, (&desired.slot(other).0, to), writers.as_ref()).await
             }
-            Action::RunScript(order) => kube.create_if_absent(&self.script_job(order)?).await,
+            Action::RestartPods { selector, before } => {
+                let online = self.observation.slots().filter_map(|(_, slot)| slot.selector());
+                let online = online.filter(|it| !it.is_empty()).find(|it| *it != selector);
+                traffic::restart_pods(kube, &desired.namespace, selector, online, *before).await
+            }
+            Action::RunScript(order) => kube.create_if_absent(&self.script_job(order).await?).await,
             Action::ForgetScript | Action::ForgetRehearsal => {
                 let job = upgrade::bare_job(desired, attempt, *step == Action::ForgetRehearsal);
                 kube.remove(&job).await
@@ -266,6 +271,26 @@ impl UpgradeActor<'_> {
                 Err(k8s::Error::Retry(format!("{} is not a Kubernetes step", step.name())))
             }
         }
+    }
+
+    async fn lead(
+        &mut self,
+        endpoint: &str,
+        selector: &BTreeMap<String, String>,
+    ) -> Result<(), k8s::Error> {
+        self.state.observer.expire();
+        let desired = &self.observation.desired;
+        let kube = &self.shared.kube;
+        let Some(name) = &desired.traffic else { return Ok(()) };
+        if self.observation.traffic.as_ref().is_some_and(|it| it.selector_managers.is_some()) {
+            return kube
+                .set_selector(&upgrade::traffic_selector(desired, name, endpoint, selector))
+                .await;
+        }
+        let ports = self.observation.services.get(endpoint).map(|it| it.ports.as_slice());
+        let service =
+            upgrade::traffic_service(desired, name, endpoint, selector, ports.unwrap_or_default());
+        kube.apply(&self.labelled(service)).await
     }
 
     /// Writes into a group in which upgrade it takes part. A group that takes part in another
@@ -303,17 +328,23 @@ impl UpgradeActor<'_> {
         stage.ok_or_else(|| k8s::Error::Retry("the stage group is gone".into()))
     }
 
-    fn script_job(&self, order: &ScriptOrder) -> Result<Value, k8s::Error> {
+    async fn script_job(&self, order: &ScriptOrder) -> Result<Value, k8s::Error> {
         let stage = self.stage()?;
         let desired = &self.observation.desired;
         let attempt = self.attempt();
         let login = runner(&distributed::attempt(&desired.name, attempt));
         let run = ScriptRun { desired, attempt, stage, login: &login, order };
         let job = match &desired.script {
-            Script::Files { config_map, variables, .. } => {
-                upgrade::script_job(&run, config_map, variables)
+            Script::Files { config_map, files, variables, .. } => {
+                upgrade::script_job(&run, config_map, files, variables)
             }
-            Script::Job(template) => upgrade::own::job(&run, template),
+            Script::Job(template) => {
+                let of_account = match upgrade::own::account_to_read(stage, template) {
+                    Some(name) => self.shared.kube.pull_secrets(&desired.namespace, name).await?,
+                    None => None,
+                };
+                upgrade::own::job(&run, template, of_account)
+            }
         };
         Ok(self.labelled(job))
     }

@@ -28,8 +28,7 @@ pub fn advice(object: &RollingUpgrade) -> String {
     }
     format!(
         "; it was switching users, so also remove its finalizer {SWITCHING}, and check that the \
-         version behind Service {} takes writes",
-        object.spec.traffic.service
+         version behind the Services of spec.traffic takes writes"
     )
 }
 

@@ -1,8 +1,10 @@
 //! The loop of one staged upgrade. Start reading at [`reconcile`].
 
 mod act;
+mod conditions;
 mod finalizer;
 mod logins;
+mod metrics;
 mod observe;
 mod publish;
 mod script;
@@ -10,6 +12,7 @@ mod slot;
 mod spec;
 mod state;
 mod status;
+mod traffic;
 
 pub use publish::fault;
 
@@ -84,6 +87,7 @@ pub async fn run(shared: &Shared, key: &Key, wakeup: &Wakeup) {
         sleep(pause.min(SHORTEST)).await;
         wakeup.within(pause).await;
     }
+    shared.health.metrics.upgrade(&key.0, &key.1, Vec::new());
 }
 
 /// The object as it is now, if this process may work on it. Every decision depends on its record.

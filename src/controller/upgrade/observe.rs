@@ -1,6 +1,6 @@
 //! Builds the observation of an upgrade.
 
-use super::{logins::Logins, slot::SlotObserver};
+use super::{logins::Logins, slot::SlotObserver, traffic};
 use crate::{
     api::{self, RollingUpgrade},
     controller::{
@@ -17,8 +17,8 @@ use crate::{
         upgrade::{
             self, Record, UpgradeObservation,
             observation::{
-                Endpoint, GeoFacts, QueryResult, ScriptFacts, ScriptJobState, SlotFacts,
-                TrafficFacts,
+                CertificateProblem, DatabaseServices, Endpoint, GeoFacts, QueryResult, ScriptFacts,
+                ScriptJobState, SlotFacts,
             },
             rehearsal::{Rehearsal, RehearsalPhase},
         },
@@ -28,12 +28,12 @@ use crate::{
         upgrade::{JobView, ServiceView},
     },
     model::{
-        ReplicaName, Slot,
+        GroupName, ReplicaName, Slot,
         upgrade::{self as model, DesiredUpgrade, Place},
     },
     resources::{
         OWN_IMAGE, PASSWORD,
-        upgrade::{STANDBY, UPGRADE, job_name, script_name},
+        upgrade::{job_name, script_name},
     },
     sql::{self, Secret},
 };
@@ -47,6 +47,8 @@ use tokio::time::Instant;
 
 /// While no step depends on the endpoints and the script, they are read again after this time.
 const SURROUNDINGS: Duration = Duration::from_secs(5);
+/// How often certificates that were alike are compared again.
+const GOOD_CERTIFICATES: Duration = Duration::from_secs(30);
 /// Time limit for a query in `spec.verify`.
 const VERIFY: Duration = Duration::from_secs(30);
 
@@ -91,6 +93,8 @@ pub struct Observer {
     /// The generation of the spec for which `surroundings` was read.
     generation: Option<i64>,
     surroundings: Option<(Instant, Surroundings)>,
+    /// When the certificates were compared, and what was wrong.
+    certificate: Option<(Instant, Option<CertificateProblem>)>,
     /// When the verification began, and the answers to its queries.
     answers: (i64, Vec<QueryResult>),
     /// Milliseconds that they took.
@@ -164,20 +168,29 @@ impl Observer {
                 SlotFacts {
                     group: group.to_string(),
                     found,
-                    endpoint: endpoint(&surroundings, service),
+                    endpoint: service.as_ref().map(|service| endpoint(&surroundings, service)),
                 }
             });
         let mut copies = copies.into_iter();
         let mut copy = |slot, place: &Place| {
             let (found, access) = copies.next().flatten().unzip();
             instances.extend(access.map(|access| (slot, access)));
-            let endpoint = endpoint(&surroundings, &service_name(&desired, place));
+            let endpoint = Some(endpoint(&surroundings, &service_name(&desired, place)));
             SlotFacts { group: place.group.to_string(), found, endpoint }
         };
         let geo = desired.geo.as_ref().map(|geo| GeoFacts {
             production: copy(Slot::ProductionDr, &geo.production),
             stage: copy(Slot::StageDr, &geo.stage),
         });
+        let mut database = None;
+        if let Some(name) = &desired.database {
+            let certificate =
+                Box::pin(self.certificate(shared, name, &instances, record.as_ref())).await;
+            database = Some(DatabaseServices {
+                holders: traffic::holders(&surroundings.services, name),
+                certificate,
+            });
+        }
         let mut observation = UpgradeObservation {
             at: shared.wall().as_millisecond(),
             heard: shared
@@ -187,7 +200,8 @@ impl Observer {
             production,
             stage,
             geo,
-            traffic: traffic(&surroundings, &desired),
+            traffic: traffic::service(&surroundings.services, &desired),
+            database,
             script: surroundings.script,
             script_files: surroundings.script_files,
             job,
@@ -212,6 +226,29 @@ impl Observer {
         observation.quiesced_passes = self.quiesced_passes;
         observation.in_sync_passes = self.in_sync_passes;
         Ok(ObservedUpgrade { observation, instances, services: surroundings.services })
+    }
+
+    /// Compares the certificates while an attempt may begin or is being prepared.
+    async fn certificate(
+        &mut self,
+        shared: &Shared,
+        name: &GroupName,
+        instances: &BTreeMap<Slot, Instances>,
+        record: Option<&Record>,
+    ) -> Option<CertificateProblem> {
+        let matters =
+            record.is_none_or(|it| it.is_preparing() || it.step == UpgradeStep::RolledBack);
+        let production = instances.get(&Slot::Production).filter(|_| matters)?;
+        let stage = instances.get(&Slot::Stage)?;
+        let is_due = |(at, problem): &(Instant, Option<_>)| {
+            at.elapsed() >= if problem.is_some() { SURROUNDINGS } else { GOOD_CERTIFICATES }
+        };
+        if self.certificate.as_ref().is_none_or(is_due) {
+            let checked =
+                traffic::check_certificates(shared, name, &production.group, &stage.group).await;
+            self.certificate = Some((Instant::now(), checked.err()));
+        }
+        self.certificate.as_ref()?.1.clone()
     }
 
     /// Why one of the groups of the last observation may not be touched.
@@ -245,8 +282,10 @@ impl Observer {
         {
             return Ok(surroundings.clone());
         }
-        let endpoints = desired.slots.iter().map(|(_, endpoint)| endpoint);
-        let names: Vec<_> = [&desired.traffic].into_iter().chain(endpoints).cloned().collect();
+        let endpoints = desired.slots.iter().flat_map(|(_, endpoint)| endpoint);
+        let of_database = desired.database.iter().flat_map(GroupName::client_services);
+        let names: Vec<_> =
+            desired.traffic.iter().chain(endpoints).cloned().chain(of_database).collect();
         let mut services = shared.kube.services_with_pods(&desired.namespace, &names).await?;
         for place in copies {
             let found = shared
@@ -305,6 +344,7 @@ impl Observer {
     /// Makes the next reconcile read the Services and the script.
     pub fn expire(&mut self) {
         self.surroundings = None;
+        self.certificate = None;
     }
 }
 
@@ -352,26 +392,6 @@ fn endpoint(surroundings: &Surroundings, name: &str) -> Endpoint {
     }
 }
 
-fn traffic(surroundings: &Surroundings, desired: &DesiredUpgrade) -> Option<TrafficFacts> {
-    let here = |name: &String| surroundings.services.get(name);
-    let service = here(&desired.traffic)?;
-    let mut leads_to = BTreeMap::new();
-    for pod in service.pods.iter().filter(|(_, ready)| **ready).map(|(pod, _)| pod) {
-        let mut endpoints = desired.slots.iter().map(|(_, endpoint)| endpoint);
-        let whose = endpoints
-            .find(|name| here(name).is_some_and(|endpoint| endpoint.pods.contains_key(pod)));
-        *leads_to.entry(whose.cloned().unwrap_or_default()).or_insert(0) += 1;
-    }
-    let label = |name: &str| service.labels.get(name).map(String::as_str);
-    let ours = label("app.kubernetes.io/managed-by") == Some("quorate") && label(UPGRADE).is_some();
-    Some(TrafficFacts {
-        selector: service.selector.clone(),
-        standby: service.annotations.get(STANDBY).cloned(),
-        ours,
-        leads_to,
-    })
-}
-
 /// The state of the script's Job, and whether it has another image of Quorate than a new one.
 async fn job(
     shared: &Shared,
@@ -386,6 +406,9 @@ async fn job(
         .is_ok_and(|(_, annotations)| annotations.get(OWN_IMAGE) != Some(&shared.prepare_image));
     let state = match found.map(|(view, _)| view) {
         Ok(JobView::Absent) => ScriptJobState::Absent,
+        Ok(JobView::Running(Ok(pod))) if pod_errors::lacks_own_image(&pod) => {
+            ScriptJobState::LacksOwnImage(pod_errors::why_it_waits(&pod))
+        }
         Ok(JobView::Running(pod)) => {
             match pod.map_or_else(|refused| refused, |pod| pod_errors::why_it_waits(&pod)) {
                 why if why.is_empty() => ScriptJobState::Running,

@@ -1,6 +1,6 @@
 //! Reports to users what the reconcile of an upgrade observed.
 
-use super::{spec, state::UpgradeState, status};
+use super::{metrics, spec, state::UpgradeState, status};
 use crate::{
     api::{RollingUpgrade, condition::find, v1alpha1::upgrade_status::RollingUpgradeStatus},
     controller::{
@@ -15,6 +15,12 @@ use crate::{
     },
     model::condition::ConditionType,
 };
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// The least time between two writes of the status while production is read-only. Each one delays
+/// the next step.
+const STATUS_WHILE_READ_ONLY: Duration = Duration::from_secs(1);
 
 /// Writes status, event, metrics and log. `object` has the status from before this reconcile, and
 /// the record from after it.
@@ -44,19 +50,23 @@ pub async fn report(
     let record = spec::record_of(object).ok().flatten();
     let failing = warnings::failing(&state.failures.all());
     let besides: Vec<_> = spec_error.into_iter().chain(failing.as_deref()).collect();
-    write(
-        shared,
-        object,
-        status::status(object, observation, record.as_ref(), plan, &besides, shared.wall()),
-        state,
-    )
-    .await;
+    let writers_wait = record.as_ref().is_some_and(|record| record.step.is_read_only());
+    if !writers_wait || state.written_at.is_none_or(|at| at.elapsed() >= STATUS_WHILE_READ_ONLY) {
+        let status =
+            status::status(object, observation, record.as_ref(), plan, &besides, shared.wall());
+        write(shared, object, status, state).await;
+    }
     let namespace = &observation.desired.namespace;
     let upgrade = &observation.desired.name;
     if is_new && warns {
         let json = saved::write(&observation.reportable());
         shared.health.store_observation(namespace, &format!("rollingupgrade/{upgrade}"), json);
     }
+    shared.health.metrics.upgrade(
+        namespace,
+        upgrade,
+        metrics::samples(observation, record.as_ref(), plan.reason),
+    );
     shared.health.metrics.upgrade_pass(plan.reason);
     if !done.steps.is_empty() || is_new {
         let step = plan.upgrade_step(observation.record.as_ref());
@@ -111,5 +121,6 @@ async fn write(
     if let Err(error) = &written {
         state.errors.failed(shared, object, UNWRITTEN, error);
     }
+    state.written_at = Some(Instant::now());
     state.last_status = written.is_ok().then_some(status);
 }

@@ -19,7 +19,7 @@ pub async fn read(
     desired: &DesiredUpgrade,
 ) -> (ScriptFacts, Option<ScriptStatus>) {
     let without_files = match &desired.script {
-        Script::Files { config_map, variables, .. } => match shared
+        Script::Files { config_map, files: listed, variables, .. } => match shared
             .kube
             .files(&desired.namespace, config_map)
             .await
@@ -28,7 +28,7 @@ pub async fn read(
             Ok(None) => {
                 ScriptFacts::Wrong(format!("ConfigMap {config_map} does not exist; apply it"))
             }
-            Ok(Some(files)) => match ParsedScript::with_variables(files, variables) {
+            Ok(Some(files)) => match ParsedScript::read(files, listed, variables) {
                 Ok(script) => {
                     let files =
                         script.files.into_iter().map(|file| file.name).take(MOST_NAMES).collect();

@@ -112,6 +112,15 @@ impl SlotObserver {
                 has_keys: condition_of(object.status.as_ref(), ConditionType::KeysAvailable)
                     .is_some_and(is_true),
                 time_zone: desired.time_zone(),
+                stage_of: desired.stage_of.as_deref().cloned(),
+                held: snapshot.held.clone(),
+                databases: desired.databases.iter().map(|it| it.name.clone()).collect(),
+                passwords: desired
+                    .logins
+                    .iter()
+                    .filter(|it| it.name.as_str() != model::backup::LOGIN)
+                    .map(|it| (it.name.clone(), it.password_secret.clone()))
+                    .collect(),
             },
             readers: snapshot.selects_readers(),
         };

@@ -7,7 +7,10 @@ use crate::{
         observation::upgrade::UpgradeStep,
         upgrade::{Reason, Record},
     },
-    model::upgrade::{DesiredUpgrade, Geo},
+    model::{
+        GroupName,
+        upgrade::{DesiredUpgrade, Geo},
+    },
 };
 
 /// The record in a status. The record says what was done already, so nothing may happen while it
@@ -72,7 +75,7 @@ pub fn read(
     let ignored = (mine != desired).then(|| {
         format!(
             "spec was changed after the attempt began: only approved, abort, discardStageWrites, \
-             added approvals and rehearsal settings apply now, {rest}"
+             oldPods, added approvals and rehearsal settings apply now, {rest}"
         )
     });
     Ok((record, mine, ignored))
@@ -84,11 +87,12 @@ fn is_of(object: &RollingUpgrade, desired: &DesiredUpgrade) -> bool {
     let meta = &object.metadata;
     let spec = &object.spec;
     let named = [&spec.production, &spec.stage]
-        .map(|slot| (slot.availability_group.as_str(), slot.endpoint.trim()));
+        .map(|slot| (slot.availability_group.as_str(), slot.endpoint.as_deref().map(str::trim)));
     let specified =
-        desired.slots.each_ref().map(|(group, endpoint)| (group.as_str(), endpoint.as_str()));
+        desired.slots.each_ref().map(|(group, endpoint)| (group.as_str(), endpoint.as_deref()));
     let identity = (Some(&desired.name), Some(&desired.namespace), Some(&desired.uid));
     identity == (meta.name.as_ref(), meta.namespace.as_ref(), meta.uid.as_ref())
         && desired.traffic == spec.traffic.service
+        && desired.database.as_ref().map(GroupName::as_str) == spec.traffic.database.as_deref()
         && specified == named
 }

@@ -10,6 +10,7 @@ use crate::{
     },
     decide::upgrade::{Action, Reason},
 };
+use tokio::time::Instant;
 
 #[derive(Default)]
 pub struct UpgradeState {
@@ -20,6 +21,7 @@ pub struct UpgradeState {
     pub running: Vec<RunningStep<Action>>,
     pub failures: Failures,
     pub last_status: Option<RollingUpgradeStatus>,
+    pub written_at: Option<Instant>,
     /// Whether an event has said that the spec has a deprecated field.
     pub has_warned: bool,
     pub errors: ErrorEvents,

@@ -1,30 +1,30 @@
 //! Builds the status of an upgrade that users see.
 
+use super::conditions;
 use crate::{
     api::{
         RollingUpgrade,
-        condition::{condition, renew, stalled},
+        condition::{renew, stalled},
         v1alpha1::upgrade_status::{
-            ApprovalStatus, CopyStatus, EndpointStatus, ReadOnlyStatus, RehearsalStatus,
-            RollingUpgradeStatus, StepStatus,
+            ApprovalStatus, CopyStatus, EndpointStatus, OldClient, ReadOnlyStatus, RehearsalStatus,
+            RollingUpgradeStatus, StepStatus, WithoutBackup,
         },
     },
     decide::{
         distributed::{CopyFacts, link_name},
         observation::upgrade::UpgradeStep,
-        reason::Effect,
         upgrade::{
-            Plan, Reason, Record, UpgradeObservation,
+            Plan, Reason, Record, UpgradeObservation, left_behind,
             observation::SlotFacts,
-            protected,
+            online,
             rehearsal::{RehearsalOutcome, RehearsalPhase},
         },
     },
-    model::{self, DatabaseName, FenceState, condition::ConditionType, upgrade::RehearsalMode},
+    model::{self, DatabaseName},
 };
 use jiff::Timestamp;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
-use std::collections::BTreeMap;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use std::{cmp::Reverse, collections::BTreeMap};
 
 /// The status after a reconcile. `record` is the record as it is written now, and `besides` has
 /// messages that are not part of the plan.
@@ -41,20 +41,17 @@ pub fn status(
     let generation = object.metadata.generation.unwrap_or_default();
     let step = UpgradeStep::of(record);
     let own = record.filter(|record| record.cutover.leader().is_none());
-    let sentences = [&[plan.message.as_str()], besides].concat().into_iter();
+    let left = record.and_then(|record| left_behind::in_words(observation, record));
+    let sentences =
+        [plan.message.as_str()].into_iter().chain(left.as_deref()).chain(besides.iter().copied());
     let message =
         sentences.map(|sentence| sentence.trim_end_matches('.')).collect::<Vec<_>>().join("; ");
-    RollingUpgradeStatus {
+    let mut status = RollingUpgradeStatus {
         observed_generation: Some(generation),
-        conditions: renew(
-            before,
-            conditions(observation, record, plan.reason, &message),
-            generation,
-            wall,
-        ),
+        conditions: Vec::new(),
         step: Some(step.to_string()),
         attempt: record.and_then(|record| i32::try_from(record.attempt).ok()),
-        online: online(observation),
+        online: online(observation).map(|slot| observation.slot(slot).name().into()),
         endpoints: endpoints(observation),
         read_only: record.and_then(|record| read_only(record, observation.at)),
         // Later changes of the ConfigMap are not what this attempt has run.
@@ -67,8 +64,13 @@ pub fn status(
         databases: own.map(|record| databases(observation, record)).unwrap_or_default(),
         approvals: record.map(approvals).unwrap_or_default(),
         steps: record.map(steps).unwrap_or_default(),
+        without_backup: own.and_then(|record| without_backup(object, observation, record)),
+        old_clients: record.map(|record| old_clients(observation, record)).unwrap_or_default(),
         record: None,
-    }
+    };
+    let conditions = conditions::all(observation, record, plan.reason, &message, &status);
+    status.conditions = renew(before, conditions, generation, wall);
+    status
 }
 
 /// The status of an upgrade for which the operator does nothing.
@@ -88,110 +90,66 @@ pub fn refused(
     }
 }
 
-fn conditions(
-    observation: &UpgradeObservation,
-    record: Option<&Record>,
-    reason: Reason,
-    message: &str,
-) -> Vec<Condition> {
-    let step = UpgradeStep::of(record);
-    let made = |kind, holds: bool| condition(kind, holds, reason, message);
-    let switched =
-        matches!(step, UpgradeStep::Soaking | UpgradeStep::Retiring | UpgradeStep::Succeeded);
-    // With `rehearsal: Only`, this is all that was asked for.
-    let rehearsed = (step, reason) == (UpgradeStep::Rehearsing, Reason::Rehearsed)
-        && observation.desired.rehearsal == Some(RehearsalMode::Only);
-    let mut all = vec![made(ConditionType::Ready, switched || rehearsed)];
-    let stalled = step == UpgradeStep::RolledBack
-        || (step, reason) == (UpgradeStep::RunningScript, Reason::ScriptFailed)
-        || reason.has(Effect::StallsUpgrade);
-    if !stalled && !rehearsed && !step.is_last() && step != UpgradeStep::Soaking {
-        all.push(condition(ConditionType::Progressing, true, step, message));
-        // For Flux and Argo CD the upgrade is done once users are on the new version.
-        all.extend((!switched).then(|| condition(ConditionType::Reconciling, true, step, message)));
-    }
-    all.extend(stalled.then(|| made(ConditionType::Stalled, true)));
-    let fact = |kind, holds: bool, [yes, no]: [&str; 2]| {
-        condition(kind, holds, step, if holds { yes } else { no })
+/// Most clients that are listed, and most characters of each of their names.
+const MOST_CLIENTS: usize = 20;
+const LONGEST_NAME: usize = 64;
+
+/// The clients with the most sessions on the old group.
+fn old_clients(observation: &UpgradeObservation, record: &Record) -> Vec<OldClient> {
+    let group = observation.production.found.as_ref().filter(|_| record.is_switched());
+    let mut clients = Vec::from_iter(group.map(left_behind::clients).unwrap_or_default());
+    clients.sort_by_key(|(_, sessions)| Reverse(*sessions));
+    let short = |name: &str| format!("{name:.LONGEST_NAME$}");
+    let line = |((login, host, program), sessions)| OldClient {
+        login: short(login),
+        host: short(host),
+        program: short(program),
+        sessions: i32::try_from(sessions).unwrap_or(i32::MAX),
     };
-    let Some(record) = record else { return all };
-    if record.cutover.leader().is_none() {
-        let claim = observation
-            .production
-            .found
-            .as_ref()
-            .and_then(|group| group.claim(&observation.desired.uid));
-        let kept = claim
-            .and_then(|claim| claim.fence.as_ref())
-            .is_some_and(|fence| fence.state == FenceState::Kept);
-        let fenced = kept
-            || record.cutover.window().is_some_and(|window| switched || window.until.is_none());
-        let read_only = ["production is read-only", "production accepts writes"];
-        all.push(fact(ConditionType::ProductionReadOnly, fenced, read_only));
-        let is_in_sync = observation.in_sync_passes > 0 || record.cutover.barrier().is_some();
-        let sync = ["the stage is in sync with production", "the stage is not in sync yet"];
-        all.push(fact(ConditionType::StageSynchronized, is_in_sync, sync));
-        let possible = match record.has_opened_stage() {
-            true => {
-                "spec.abort makes production writable again; commits on the stage are not copied \
-                 back"
-            }
-            false => "spec.abort makes production writable again, with no data loss",
-        };
-        let back = [possible, "users were switched, or the attempt has ended"];
-        all.push(fact(
-            ConditionType::RollbackPossible,
-            !record.cutover.has_switched() && !step.is_last(),
-            back,
-        ));
-    }
-    if let Some((follows, why)) = protected(observation, record) {
-        all.push(condition(
-            ConditionType::DrProtected,
-            follows,
-            if follows { "Follows" } else { "Behind" },
-            &why,
-        ));
-    }
-    let retire =
-        ["the old version is no longer needed", "a rollback may still need the old version"];
-    all.push(fact(
-        ConditionType::SafeToRetire,
-        matches!(step, UpgradeStep::Retiring | UpgradeStep::Succeeded),
-        retire,
-    ));
-    all.extend(
-        step.is_last().then(|| made(ConditionType::Succeeded, step == UpgradeStep::Succeeded)),
-    );
-    all
+    clients.into_iter().take(MOST_CLIENTS).map(line).collect()
 }
 
-/// The endpoint whose pods users reach.
-fn online(observation: &UpgradeObservation) -> Option<String> {
-    let traffic = observation.traffic.as_ref().filter(|traffic| traffic.ours)?;
-    let mut endpoints = observation.slots().map(|(_, slot)| &slot.endpoint);
-    Some(
-        endpoints
-            .find(|endpoint| endpoint.selector.as_ref() == Some(&traffic.selector))?
-            .name
-            .clone(),
-    )
+/// It begins only if the new group was seen without a backup.
+fn without_backup(
+    object: &RollingUpgrade,
+    observation: &UpgradeObservation,
+    record: &Record,
+) -> Option<WithoutBackup> {
+    let since = record.cutover.window()?.until.filter(|_| record.is_switched())?;
+    let before = object.status.as_ref().and_then(|status| status.without_backup.clone());
+    let before = before.filter(|before| before.since == time(since));
+    let stage = observation.stage.found.as_ref();
+    match (before, stage.and_then(|stage| stage.recoverable.as_ref())) {
+        (Some(before), Some(Ok(()))) if before.until.is_none() => {
+            Some(WithoutBackup { until: time(observation.at), ..before })
+        }
+        (None, Some(Err(_))) if record.step == UpgradeStep::Soaking => {
+            Some(WithoutBackup { since: time(since), until: None })
+        }
+        (before, _) => before,
+    }
 }
 
 fn endpoints(observation: &UpgradeObservation) -> Vec<EndpointStatus> {
     let online = online(observation);
     let standby = observation.traffic.as_ref().and_then(|traffic| traffic.standby.as_ref());
-    let traffic = |slot, name: &String| match observation.desired.copy(slot) {
-        None if online.as_ref() == Some(name) => "Online",
+    let traffic = |slot| match observation.desired.copy(slot) {
+        None if online == Some(slot) => "Online",
         Some(copy) if standby == Some(&copy.address()) => "Standby",
         _ => "Offline",
     };
-    let line = |(slot, SlotFacts { endpoint, .. }): (model::Slot, &SlotFacts)| EndpointStatus {
-        name: endpoint.name.clone(),
-        traffic: traffic(slot, &endpoint.name).into(),
-        ready: endpoint.selector.as_ref().map(|_| format!("{}/{}", endpoint.ready, endpoint.pods)),
+    let line = |(slot, facts): (model::Slot, &SlotFacts)| {
+        let endpoint = facts.endpoint.as_ref()?;
+        Some(EndpointStatus {
+            name: endpoint.name.clone(),
+            traffic: traffic(slot).into(),
+            ready: endpoint
+                .selector
+                .as_ref()
+                .map(|_| format!("{}/{}", endpoint.ready, endpoint.pods)),
+        })
     };
-    observation.slots().chain(observation.copies()).map(line).collect()
+    observation.slots().chain(observation.copies()).filter_map(line).collect()
 }
 
 /// The name of the part of the read-only time to which a step belongs (docs/design/upgrades.md,
@@ -274,6 +232,7 @@ fn rehearsal(record: &Record, at: i64) -> Option<RehearsalStatus> {
             seconds: measured.parts(desired).map(|(part, seconds)| (part.into(), seconds)).into(),
             log_bytes: Some(measured.log_bytes),
             bytes_per_second: measured.rate,
+            expected: Some(measured.expected(desired)),
             predicted: Some(measured.predicted(desired)),
             slowest: measured.slowest.clone(),
             ..plain(&format!("{}s/{allowed}s", measured.predicted(desired)))

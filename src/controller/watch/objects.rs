@@ -7,7 +7,10 @@
 use crate::{
     api::{AvailabilityGroup, size},
     controller::runtime::wakeups::Key,
-    model::format::{self, TooNew},
+    model::{
+        GroupName,
+        format::{self, TooNew},
+    },
     resources,
 };
 use jiff::Timestamp;
@@ -78,6 +81,8 @@ impl Owned {
 pub struct WatchedService {
     pub owned: Owned,
     pub name: String,
+    /// The `spec.traffic.database` that it belongs to.
+    pub database: Option<GroupName>,
     /// The pod that it selects by name.
     pub pod: Option<String>,
     /// Whether it selects the readable secondaries.
@@ -105,6 +110,10 @@ impl WatchedService {
             service.namespace().map(|namespace| format!("{name}.{namespace}.svc"))
         };
         Self {
+            database: service
+                .labels()
+                .get(resources::DATABASE)
+                .and_then(|it| GroupName::new(it).ok()),
             pod: selector(resources::POD_NAME).cloned(),
             selects_readers: selector(resources::READABLE).is_some(),
             waits: is_balanced && ingress.is_none(),

@@ -1,6 +1,6 @@
 //! Explains why a pod does not run, in Kubernetes' words.
 
-use crate::model::upgrade::WAIT_CONTAINER;
+use crate::model::upgrade::{COPY_CONTAINER, WAIT_CONTAINER};
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
 
 /// Explains it from a pod and the status of its main container. Problems of init containers come
@@ -91,6 +91,15 @@ pub fn why_it_waits(pod: &Pod) -> String {
     } else {
         why_not_running(pod, status)
     }
+}
+
+/// Whether the node of a user's own Job cannot pull Quorate's image.
+pub fn lacks_own_image(pod: &Pod) -> bool {
+    let mut inits =
+        pod.status.iter().flat_map(|status| status.init_container_statuses.iter().flatten());
+    let copy = inits.find(|init| init.name == COPY_CONTAINER);
+    let reason = copy.and_then(|it| it.state.as_ref()?.waiting.as_ref()?.reason.as_deref());
+    matches!(reason, Some("ErrImagePull" | "ImagePullBackOff" | "ErrImageNeverPull"))
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use super::{
 use crate::{
     api::{Backup, Failover, v1alpha1::FailoverRequestMode},
     decide::observation::Routed,
-    model::{Group, ReplicaName, Writers},
+    model::{Group, GroupName, ReplicaName, Writers},
     resources,
 };
 use std::{collections::BTreeMap, sync::Arc};
@@ -27,6 +27,13 @@ pub struct Snapshot {
     pub primary: Option<Arc<WatchedService>>,
     /// The Service for the twin.
     pub twin: Option<Arc<WatchedService>>,
+    /// Whether an upgrade has given the group's `-rw` to another group.
+    is_given_away: bool,
+    /// The `spec.traffic.database` whose Services the group has besides its own.
+    pub held: Option<GroupName>,
+    /// The `-rw` of that name, or of `spec.stageOf.database`. `Some(None)`: it does not exist.
+    /// `None`: there is no such name, or another group has the Service.
+    held_read_write: Option<Option<Arc<WatchedService>>>,
     /// The oldest unfinished `Failover` that asks for a primary.
     pub request: Option<Failover>,
     /// The oldest one that asks for another leader of the twins. A forced one comes first.
@@ -50,9 +57,26 @@ impl Snapshot {
         let requests: Vec<_> = readable
             .filter(|request| request.spec.availability_group == group.name.as_str())
             .collect();
+        let is_held = |service: &WatchedService| {
+            service.owned.group.as_ref().is_some_and(|(_, name)| name == group.name.as_str())
+        };
+        let is_shared =
+            |it: &WatchedService| it.database.as_ref().is_some_and(|name| *name != group.name);
+        let shared = stores.services.within(&group.namespace, |it| is_shared(it) && is_held(it));
+        let held = shared.first().and_then(|service| service.database.clone());
+        let held_read_write = held.as_ref().or(group.database_name()).map(|name| {
+            let [read_write, _] = name.client_services();
+            service(read_write)
+        });
+        let read_write = service(resources::read_write_service(group));
         Self {
+            is_given_away: read_write
+                .as_ref()
+                .is_some_and(|it| it.database.is_some() && !is_held(it)),
+            held,
+            held_read_write: held_read_write.filter(|it| it.as_deref().is_none_or(is_held)),
             pods: named.collect(),
-            read_write: service(resources::read_write_service(group)),
+            read_write,
             read_only: service(resources::read_only_service(group)),
             primary: service(group.name.primary_service()),
             twin: service(resources::twin_service(group)),
@@ -72,7 +96,9 @@ impl Snapshot {
     pub fn routed(&self) -> Routed {
         let [read_write, primary, twin] = [&self.read_write, &self.primary, &self.twin]
             .map(|service| service.as_ref()?.pod.as_ref());
-        let writers = if self.selects_readers() {
+        let writers = if self.is_given_away {
+            Writers::Nobody
+        } else if self.selects_readers() {
             Writers::Readers
         } else if read_write.is_some_and(|pod| pod == resources::NOBODY) {
             Writers::Nobody
@@ -80,10 +106,20 @@ impl Snapshot {
             Writers::Primary
         };
         let read_write = if writers == Writers::Primary { read_write } else { primary };
-        let for_clients = [&self.read_write, &self.read_only].into_iter().flatten();
+        let for_clients =
+            [&self.read_write, &self.read_only].into_iter().chain(&self.held_read_write).flatten();
+        let selector = |service: &Option<Arc<WatchedService>>| {
+            service.as_ref().map(|it| (it.pod.clone(), it.selects_readers))
+        };
         Routed {
             read_write: read_write.and_then(|name| ReplicaName::new(name).ok()),
             writers,
+            is_given_away: self.is_given_away,
+            held: self.held.clone(),
+            held_differs: self
+                .held_read_write
+                .as_ref()
+                .is_some_and(|it| selector(it) != selector(&self.read_write)),
             twin_differs: self.twin.is_some() && twin != primary,
             without_address: for_clients
                 .filter(|service| service.waits)

@@ -1,22 +1,85 @@
 //! Which parts of the spec apply now. `spec.databases`, `spec.logins` and
-//! `spec.twin.leaderAnnotations` count only while the group takes writes.
+//! `spec.twin.leaderAnnotations` count only while the group takes writes. On a stage, databases and
+//! logins come from its upgrade.
 
-use super::{Observation, twin::takes_writes};
-use crate::model::{DatabaseName, Group, Management};
+use super::{Observation, observation::JobState, role, twin::takes_writes};
+use crate::model::{
+    DatabaseName, Group, GroupName, GroupRole, Management, backup::JobOutcome,
+    backup_spec::JobKind, stage_fence::StageState,
+};
 use std::borrow::Cow;
 
 /// A follower has the databases that its leader has sent.
 pub fn databases(observation: &Observation) -> Vec<(&DatabaseName, Management)> {
-    if takes_writes(observation) {
-        return observation
-            .group
-            .databases
-            .iter()
-            .map(|it| (observation.spelled(&it.name), it.management))
-            .collect();
+    let present = observation.primary().and_then(|facts| facts.group.as_ref());
+    if !takes_writes(observation) {
+        let names = present.into_iter().flat_map(|group| group.databases.keys());
+        return names.map(|name| (name, Management::Managed)).collect();
     }
-    let group = observation.primary().into_iter().flat_map(|facts| &facts.group);
-    group.flat_map(|group| group.databases.keys()).map(|name| (name, Management::Managed)).collect()
+    let listed = observation.group.databases.iter();
+    let listed = listed.map(|it| (observation.spelled(&it.name), it.management));
+    match stage_role(observation) {
+        Some(GroupRole::Stage) => Vec::new(),
+        // Its upgrade may have been given up before every database had arrived.
+        Some(GroupRole::Retired) => listed
+            .filter(|(name, _)| present.is_some_and(|it| it.databases.contains_key(*name)))
+            .collect(),
+        _ if awaits_upgrade(observation) => Vec::new(),
+        _ => listed.collect(),
+    }
+}
+
+/// The role of a group with `spec.stageOf`.
+fn stage_role(observation: &Observation) -> Option<GroupRole> {
+    observation.group.stage_of.as_ref().map(|_| role::of(observation))
+}
+
+/// Whether a group with `spec.stageOf` is empty, and has no backups of its own to restore.
+pub fn awaits_upgrade(observation: &Observation) -> bool {
+    let restore = observation.backups.jobs.get(&JobKind::Restore).and_then(Option::as_ref);
+    let has_no_backups = observation.restore_from().is_none()
+        || observation.backups.was_restored
+        || restore.is_some_and(|job| job.state == JobState::Ended(JobOutcome::NothingToRestore));
+    observation.group.stage_of.is_some() && !observation.has_had_databases() && has_no_backups
+}
+
+/// The group whose CA and `sa` password a stage takes, so that its clients need no new settings. A
+/// group that has data makes its own, or they could never be replaced.
+pub fn inherits_from(observation: &Observation) -> Option<&GroupName> {
+    let stage_of = observation.group.stage_of.as_ref()?;
+    (stage_of.database.is_some() && !observation.has_had_databases()).then_some(&stage_of.group)
+}
+
+/// How much of `spec.logins` applies.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum LoginScope {
+    Nothing,
+    /// The logins, but not their users.
+    Logins,
+    Everything,
+}
+
+/// A stage must get production's logins first, with their SIDs. It has them when its fence closes.
+pub fn login_scope(observation: &Observation) -> LoginScope {
+    let fence = observation.upgrade.as_ref().and_then(|it| it.stage_fence.as_ref());
+    match (stage_role(observation), fence.map(|fence| fence.state)) {
+        _ if !takes_writes(observation) => LoginScope::Nothing,
+        (None, _) | (Some(GroupRole::Stage), Some(StageState::Open)) => LoginScope::Everything,
+        (Some(GroupRole::Stage), Some(_)) => LoginScope::Logins,
+        (Some(GroupRole::Stage | GroupRole::Retired), _) => LoginScope::Nothing,
+        _ if observation.has_had_databases() => LoginScope::Everything,
+        _ => LoginScope::Nothing,
+    }
+}
+
+/// The `spec.traffic.database` whose Services the group keeps besides its own. An upgrade hands
+/// them over, and a group that users are on re-creates them.
+pub fn held_name(observation: &Observation) -> Option<&GroupName> {
+    let has_users = |_: &&GroupName| {
+        matches!(role::of(observation), GroupRole::Production | GroupRole::Follower)
+            && observation.has_had_databases()
+    };
+    observation.routed.held.as_ref().or(observation.group.database_name().filter(has_users))
 }
 
 /// The databases that the operator creates and adds to the group.

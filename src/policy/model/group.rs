@@ -50,6 +50,8 @@ pub struct Group {
     pub managed: ManagedSpec,
     /// The group that leads or follows this one.
     pub twin: Option<Box<Twin>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stage_of: Option<Box<StageOf>>,
     /// Any text that the user chooses. When it changes, every instance gets a new certificate for
     /// its mirroring endpoint.
     pub certificate_rotation: Option<String>,
@@ -65,6 +67,15 @@ pub struct Group {
     pub pods: Pods,
 }
 
+/// `spec.stageOf`: the group gets its databases from an upgrade.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StageOf {
+    /// The group that it replaces.
+    pub group: GroupName,
+    /// The name by which clients reach whichever version is online.
+    pub database: Option<GroupName>,
+}
+
 /// The names of objects that other modules need, too. All others are in `resources/names.rs`.
 impl GroupName {
     /// The StatefulSet that holds the replicas of one mode.
@@ -74,6 +85,11 @@ impl GroupName {
             Mode::Asynchronous => format!("{self}-a"),
             Mode::ConfigurationOnly => format!("{self}-c"),
         }
+    }
+
+    /// The Service for clients that write, and the one for clients that only read.
+    pub fn client_services(&self) -> [String; 2] {
+        [format!("{self}-rw"), format!("{self}-ro")]
     }
 
     /// The Service of the primary's mirroring endpoint.
@@ -382,6 +398,11 @@ pub fn is_standard(edition: &str) -> bool {
 }
 
 impl Group {
+    /// `spec.stageOf.database`
+    pub fn database_name(&self) -> Option<&GroupName> {
+        self.stage_of.as_ref()?.database.as_ref()
+    }
+
     /// The variable `TZ` of the synchronous replicas.
     pub fn time_zone(&self) -> String {
         let variables =

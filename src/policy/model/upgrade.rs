@@ -4,6 +4,7 @@
 use super::{DatabaseName, GroupName, LoginName, ReplicaName, name::hash, stage_fence::StageFence};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use serde_with::{As, NoneAsEmptyString, Same};
 use std::{collections::BTreeSet, time::Duration};
 use strum::{Display, VariantArray};
 
@@ -163,13 +164,22 @@ pub struct DesiredUpgrade {
     pub namespace: String,
     pub uid: String,
     /// The group and the Service of each version of the application: first production, then the
-    /// stage.
-    pub slots: [(GroupName, String); 2],
+    /// stage. Format 3 requires a text for each Service, also for `traffic`.
+    #[serde(with = "As::<[(Same, NoneAsEmptyString); 2]>")]
+    #[schemars(with = "[(GroupName, String); 2]")]
+    pub slots: [(GroupName, Option<String>); 2],
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub geo: Option<Geo>,
     /// The name of the Service that users reach.
-    #[serde(alias = "front")]
-    pub traffic: String,
+    #[serde(alias = "front", with = "As::<NoneAsEmptyString>")]
+    #[schemars(with = "String")]
+    pub traffic: Option<String>,
+    /// The name whose Services lead to the group that is online.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub database: Option<GroupName>,
+    /// Whether the application pods that users have left are restarted.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub restarts_old_pods: bool,
     pub script: Script,
     /// How long the script may run.
     pub script_time: Duration,
@@ -237,7 +247,7 @@ impl DesiredUpgrade {
 
     /// The Service that takes the place of this endpoint when the region is lost.
     pub fn standby(&self, endpoint: &str) -> Option<String> {
-        let slot = if endpoint == self.slot(Slot::Production).1 {
+        let slot = if self.slot(Slot::Production).1.as_deref() == Some(endpoint) {
             Slot::ProductionDr
         } else {
             Slot::StageDr
@@ -246,7 +256,7 @@ impl DesiredUpgrade {
     }
 
     /// The group and the Service of one version.
-    pub fn slot(&self, slot: Slot) -> &(GroupName, String) {
+    pub fn slot(&self, slot: Slot) -> &(GroupName, Option<String>) {
         let [production, stage] = &self.slots;
         if matches!(slot, Slot::Production | Slot::ProductionDr) { production } else { stage }
     }
@@ -284,6 +294,7 @@ impl DesiredUpgrade {
             abort: now.abort,
             discards: now.discards,
             rehearsal: now.rehearsal,
+            restarts_old_pods: now.restarts_old_pods,
             // A step that waits for an approval goes on waiting, so that no edit approves it by
             // accident.
             manual: &self.manual | &now.manual,
@@ -311,6 +322,13 @@ impl DesiredUpgrade {
     }
 }
 
+/// The label by which a user's Service lets an upgrade set its selector.
+pub const OFFERED: &str = "quorate.dev/traffic";
+/// The field manager of an upgrade's writes.
+pub const FIELD_MANAGER: &str = "quorate-upgrade";
+
+/// The first init container of a user's own Job, which has Quorate's image.
+pub const COPY_CONTAINER: &str = "quorate-copy";
 /// The init container in which a user's own Job waits for the stage.
 pub const WAIT_CONTAINER: &str = "quorate-wait";
 
@@ -333,6 +351,9 @@ pub enum Script {
         /// The database in which the first file starts. `None`: the first database of production's
         /// group.
         database: Option<DatabaseName>,
+        /// The files that run, in their order. Empty: their names decide.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        files: Vec<String>,
         #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
         variables: std::collections::BTreeMap<String, String>,
     },

@@ -5,14 +5,14 @@ pub mod own;
 pub mod watchdog;
 
 use super::{
-    INSTANCE, OWN_IMAGE, OWN_NAMESPACE, PASSWORD, manifest, merged, namespace_variable, owners,
-    read_write_service, replicas_service,
+    INSTANCE, OWN_IMAGE, OWN_NAMESPACE, PASSWORD, manifest, merged, namespace_variable,
+    node_selector, owners, read_write_service, replicas_service,
     secrets::password,
     server_secret_name, verbatim, with,
     workload::{LAST_WORDS, confined, mount, pod_spec, secret_volume},
 };
 use crate::model::{
-    Group,
+    Group, Mode,
     group::PodSettings,
     service::SQL_PORT,
     upgrade::{DesiredUpgrade, ScriptOrder},
@@ -130,15 +130,29 @@ fn complete(object: &mut Value, metadata: &str, field: &str, wanted: &BTreeMap<S
 /// It stays when the upgrade is deleted, because users still connect through it.
 pub fn traffic_service(
     desired: &DesiredUpgrade,
+    name: &str,
     endpoint: &str,
     selector: &BTreeMap<String, String>,
     ports: &[Value],
 ) -> Value {
-    let mut service = unowned(desired, "v1", "Service", &desired.traffic);
-    if let Some(standby) = desired.standby(endpoint) {
-        service = merged(service, json!({ "metadata": { "annotations": { STANDBY: standby } } }));
-    }
-    with(service, "spec", json!({ "type": "ClusterIP", "selector": selector, "ports": ports }))
+    let service = merged(
+        unowned(desired, "v1", "Service", name),
+        traffic_selector(desired, name, endpoint, selector),
+    );
+    merged(service, json!({ "spec": { "type": "ClusterIP", "ports": ports } }))
+}
+
+/// The fields that the switch changes. Of a user's own Service, Quorate sets no others.
+pub fn traffic_selector(
+    desired: &DesiredUpgrade,
+    name: &str,
+    endpoint: &str,
+    selector: &BTreeMap<String, String>,
+) -> Value {
+    let annotations = desired.standby(endpoint).map(|standby| json!({ STANDBY: standby }));
+    let service =
+        manifest("v1", "Service", &desired.namespace, name, json!({ "annotations": annotations }));
+    with(service, "spec", json!({ "selector": selector }))
 }
 
 /// Secret with the password of the script's login.
@@ -160,6 +174,7 @@ pub fn bare_job(desired: &DesiredUpgrade, attempt: u32, rehearses: bool) -> Valu
 pub fn script_job(
     run: &ScriptRun<'_>,
     config_map: &str,
+    files: &[String],
     variables: &BTreeMap<String, String>,
 ) -> Value {
     let order = run.order;
@@ -184,6 +199,7 @@ pub fn script_job(
     arguments.extend(
         variables.iter().map(|(name, value)| verbatim(&format!("--variable={name}={value}"))),
     );
+    arguments.extend(files.iter().map(|name| verbatim(&format!("--file={name}"))));
     arguments.extend(order.waits.iter().map(|id| format!("--wait={id}")));
     let mounts = [
         mount("script", SCRIPT),
@@ -197,12 +213,27 @@ pub fn script_job(
         authorities(run.stage),
     ];
     let pod = json!({ "restartPolicy": "Never", "containers": [container], "volumes": volumes });
-    let pod = pod_spec(run.stage, &PodSettings::default(), pod);
+    let pod = helper_pod(run.stage, pod);
     let spec = json!({
         "backoffLimit": 0,
         "template": { "metadata": { "labels": { UPGRADE: run.desired.name }, "annotations": stays() }, "spec": pod },
     });
     run.job(spec, seconds + GRACE)
+}
+
+/// The settings of the stage's synchronous replicas.
+fn settings(stage: &Group) -> PodSettings {
+    stage.pods.by_mode.get(&Mode::Synchronous).cloned().unwrap_or_default()
+}
+
+/// The spec of a pod with Quorate's image. It runs where the stage may, with its pull Secrets.
+fn helper_pod(stage: &Group, own: Value) -> Value {
+    let settings = settings(stage);
+    let placement = json!({
+        "nodeSelector": node_selector(&settings),
+        "tolerations": settings.pod.get("tolerations"),
+    });
+    pod_spec(stage, &settings, merged(own, placement))
 }
 
 /// A container with Quorate's program.

@@ -2,10 +2,13 @@
 
 use super::{
     AUTHORITIES, CREDENTIALS, ScriptRun, UPGRADE, authorities, complete, credentials,
-    own_container, stays,
+    own_container, settings, stays,
 };
 use crate::{
-    model::upgrade::WAIT_CONTAINER,
+    model::{
+        Group,
+        upgrade::{COPY_CONTAINER, WAIT_CONTAINER},
+    },
     resources::{
         PASSWORD, merged, namespace_variable, verbatim,
         workload::{USER, mount},
@@ -15,13 +18,20 @@ use serde_json::{Map, Value, json};
 
 /// A folder for Quorate's program, which is static and therefore runs in any image.
 const FOLDER: &str = "/quorate";
+const PULL_SECRETS: &str = "imagePullSecrets";
 /// The fields that can keep a container from starting.
 const TRIED: [&str; 6] =
     ["image", "imagePullPolicy", "env", "envFrom", "securityContext", "resources"];
 
 /// The Job from the user's own template. It learns from its environment where the stage is, and is
 /// only tried once. Therefore only the operator deletes it, see [`super::script_job`].
-pub fn job(run: &ScriptRun<'_>, template: &Map<String, Value>) -> Value {
+///
+/// `of_account` has the pull Secrets of [`account_to_read`]. `None`: they are not known.
+pub fn job(
+    run: &ScriptRun<'_>,
+    template: &Map<String, Value>,
+    of_account: Option<Vec<Value>>,
+) -> Value {
     let mut spec = template.clone();
     spec.remove("ttlSecondsAfterFinished");
     spec.insert("backoffLimit".into(), json!(0));
@@ -58,6 +68,7 @@ pub fn job(run: &ScriptRun<'_>, template: &Map<String, Value>) -> Value {
                 [mount("credentials", CREDENTIALS), mount("authorities", AUTHORITIES)],
             );
         }
+        add_pod_settings(pod, run.stage, of_account);
         if let Some(id) = &run.order.waits {
             add_waiting(pod, run, id);
         }
@@ -80,7 +91,7 @@ fn add_waiting(pod: &mut Map<String, Value>, run: &ScriptRun<'_>, id: &str) {
     let program = format!("{FOLDER}/quorate");
     let shared = json!({ "name": "quorate-program", "mountPath": FOLDER });
     let copy = ["stage".into(), "copy".into(), program.clone()];
-    let mut inits = vec![container(run, "quorate-copy", &copy, std::slice::from_ref(&shared))];
+    let mut inits = vec![container(run, COPY_CONTAINER, &copy, std::slice::from_ref(&shared))];
     for (number, theirs) in their_inits.iter().chain(&listed("containers")).enumerate() {
         let mut same = theirs.as_object().cloned().unwrap_or_default();
         same.retain(|field, _| TRIED.contains(&field.as_str()));
@@ -113,9 +124,30 @@ fn add_waiting(pod: &mut Map<String, Value>, run: &ScriptRun<'_>, id: &str) {
         readable(authorities(run.stage), "quorate-authorities"),
     ];
     add(pod, "volumes", volumes);
-    let secrets =
-        run.stage.pods.by_mode.values().find_map(|it| it.pod.get("imagePullSecrets")?.as_array());
-    add(pod, "imagePullSecrets", secrets.cloned().unwrap_or_default());
+}
+
+/// The service account whose pull Secrets the Job's pod needs. Kubernetes adds them only to a pod
+/// that has none, and this one gets the stage's.
+pub fn account_to_read<'a>(stage: &Group, template: &'a Map<String, Value>) -> Option<&'a str> {
+    settings(stage).items(PULL_SECRETS).next()?;
+    let pod = template.get("template")?.get("spec")?.as_object()?;
+    pod.get("serviceAccountName")?.as_str().filter(|_| !has_items(pod, PULL_SECRETS))
+}
+
+fn has_items(pod: &Map<String, Value>, list: &str) -> bool {
+    pod.get(list).and_then(Value::as_array).is_some_and(|items| !items.is_empty())
+}
+
+/// Adds the stage's pull Secrets, and its tolerations unless the template has some.
+fn add_pod_settings(pod: &mut Map<String, Value>, stage: &Group, of_account: Option<Vec<Value>>) {
+    let settings = settings(stage);
+    if has_items(pod, PULL_SECRETS) || of_account.is_some() {
+        let secrets = of_account.into_iter().flatten().chain(settings.items(PULL_SECRETS));
+        add(pod, PULL_SECRETS, secrets);
+    }
+    if !has_items(pod, "tolerations") && has_items(&settings.pod, "tolerations") {
+        add(pod, "tolerations", settings.items("tolerations"));
+    }
 }
 
 /// A container that meets the Pod Security Standard `restricted`, whatever the pod around it sets.

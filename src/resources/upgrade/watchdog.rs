@@ -1,11 +1,11 @@
 //! The Job that ends the sessions on a stage whose time is over.
 
-use super::{AUTHORITIES, CREDENTIALS, UPGRADE, authorities, own_container, unowned};
+use super::{AUTHORITIES, CREDENTIALS, UPGRADE, authorities, helper_pod, own_container, unowned};
 use crate::{
     model::{Group, upgrade::DesiredUpgrade},
     resources::{
         OWN_NAMESPACE, merged, operator_secret_name, owners, replicas_service, with,
-        workload::{mount, pod_spec, secret_volume},
+        workload::{mount, secret_volume},
     },
 };
 use serde_json::{Value, json};
@@ -42,18 +42,15 @@ pub fn job(desired: &DesiredUpgrade, attempt: u32, stage: &Group, until: i64) ->
     let mounts = [mount("credentials", CREDENTIALS), mount("authorities", AUTHORITIES)];
     let credentials =
         secret_volume("credentials", &operator_secret_name(stage.name.as_str()), &["admin"]);
-    // It runs where the stage may.
-    let settings = stage.pods.by_mode.values().next().cloned().unwrap_or_default();
     let pod = json!({
         "restartPolicy": "OnFailure",
-        "tolerations": settings.pod.get("tolerations").cloned().unwrap_or(json!([])),
         "containers": [own_container(stage, "watchdog", &arguments, &mounts)],
         "volumes": [credentials, authorities(stage)],
     });
     let spec = json!({
         "activeDeadlineSeconds": desired.read_only_limit() + GRACE_SECONDS,
         "ttlSecondsAfterFinished": 60,
-        "template": { "metadata": { "labels": { UPGRADE: desired.name } }, "spec": pod_spec(stage, &settings, pod) },
+        "template": { "metadata": { "labels": { UPGRADE: desired.name } }, "spec": helper_pod(stage, pod) },
     });
     with(bare(desired, attempt, stage), "spec", spec)
 }

@@ -187,7 +187,7 @@ fn sessions_batch() -> String {
     format!(
         "\
 SELECT TOP ({MOST_SESSIONS}) s.session_id, {SINCE} AS since, s.original_login_name, s.program_name, s.host_name, s.open_transaction_count,
-       d.name AS database_name,
+       d.name AS database_name, DATEDIFF(second, s.login_time, GETDATE()) AS age,
        (SELECT DATEDIFF(second, MIN(a.transaction_begin_time), GETDATE())
         FROM sys.dm_tran_session_transactions AS t
         JOIN sys.dm_tran_active_transactions AS a ON a.transaction_id = t.transaction_id

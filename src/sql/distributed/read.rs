@@ -264,6 +264,7 @@ fn read_sessions(rows: &[Row]) -> Result<BTreeMap<i64, ClientSession>, String> {
             database: row.text("database_name")?,
             transactions: row.number("open_transaction_count")?.unwrap_or(0),
             oldest_transaction: oldest,
+            age: row.duration("age")?,
             rolling_back: row.number("rolling_back")?.unwrap_or(0) > 0,
         };
         sessions.insert(id, session);

@@ -71,21 +71,3 @@ pub fn separator(line: &str) -> Option<Result<u32, String>> {
         )
     }))
 }
-
-/// goose, sql-migrate, dbmate, MyBatis and Play keep a migration and its undo in one file. Whether
-/// the undo begins at this line, or ends.
-pub fn begins_undo(line: &str) -> Option<bool> {
-    let comment = line.trim_start().strip_prefix("--")?.trim_start();
-    match comment.trim_end() {
-        "//@UNDO" | "!Downs" => return Some(true),
-        "!Ups" => return Some(false),
-        _ => {}
-    }
-    let rest =
-        ["+goose ", "+migrate ", "migrate:"].iter().find_map(|tool| comment.strip_prefix(tool))?;
-    match rest.split_whitespace().next()?.to_ascii_lowercase().as_str() {
-        "down" => Some(true),
-        "up" => Some(false),
-        _ => None,
-    }
-}

@@ -29,7 +29,8 @@ pub struct ParsedScript {
     pub files: Vec<File>,
     /// The names of `*.sql` files that do not run, such as undo files.
     pub skipped: Vec<String>,
-    /// [`sha256`] of the files, in which each variable counts as a file `$NAME.sql`.
+    /// [`sha256`] of the files, in which each variable counts as a file `$NAME.sql`, and the
+    /// nth listed name as a file `#n.sql`.
     pub sha256: String,
 }
 
@@ -38,21 +39,25 @@ impl ParsedScript {
     pub fn new<N: AsRef<str>, B: AsRef<[u8]>>(
         files: impl IntoIterator<Item = (N, B)>,
     ) -> Result<Self, Vec<String>> {
-        Self::with_variables(files, &BTreeMap::new())
+        Self::read(files, &[], &BTreeMap::new())
     }
 
-    /// Selects the files that belong to the script (see [`counts`]) and checks those that run.
-    /// Errors: a sentence for each of the first faults.
-    pub fn with_variables<N: AsRef<str>, B: AsRef<[u8]>>(
+    /// Selects the files that run, and checks them. `listed` names them in their order; if it is
+    /// empty, their names decide. Errors: a sentence for each of the first faults.
+    pub fn read<N: AsRef<str>, B: AsRef<[u8]>>(
         files: impl IntoIterator<Item = (N, B)>,
+        listed: &[String],
         given: &BTreeMap<String, String>,
     ) -> Result<Self, Vec<String>> {
-        let all = in_order(files);
-        let sequence = names::sequence(all.keys().map(String::as_str)).map_err(first_faults)?;
-        if sequence.is_empty() {
-            let apart = if all.is_empty() { "" } else { " except undo files" };
-            return Err(vec![format!("*.sql: no files found{apart}: a script needs at least one")]);
-        }
+        let (all, others): (BTreeMap<_, _>, BTreeMap<_, _>) = files
+            .into_iter()
+            .map(|(name, bytes)| (name.as_ref().to_owned(), bytes))
+            .partition(|(name, _)| counts(name));
+        let sequence = match listed {
+            [] => by_name(&all, &others),
+            _ => by_list(&all, listed),
+        };
+        let sequence = sequence.map_err(first_faults)?;
         let mut variables = Variables::new(given);
         let mut files = Vec::new();
         let mut faults = Vec::new();
@@ -71,12 +76,51 @@ impl ParsedScript {
         if !faults.is_empty() {
             return Err(first_faults(faults));
         }
-        let skipped =
-            all.keys().filter(|name| !seen.contains(&name.to_ascii_lowercase())).cloned().collect();
+        if files.iter().all(|file| file.batches.is_empty()) {
+            let fault = "*.sql: the files have no statement to run: a script needs at least one";
+            return Err(vec![fault.into()]);
+        }
+        let runs = |name: &String| files.iter().any(|file| file.name == *name);
+        let skipped = all.keys().filter(|name| !runs(name)).cloned().collect();
         let contents = all.iter().map(|(name, bytes)| (name.clone(), bytes.as_ref()));
         let values = given.iter().map(|(name, value)| (format!("${name}.sql"), value.as_bytes()));
-        Ok(Self { files, skipped, sha256: sha256(contents.chain(values)) })
+        let list = listed.iter().zip(1..).map(|(name, at)| (format!("#{at}.sql"), name.as_bytes()));
+        Ok(Self { files, skipped, sha256: sha256(contents.chain(values).chain(list)) })
     }
+}
+
+fn by_name<'a, B: AsRef<[u8]>>(
+    all: &'a BTreeMap<String, B>,
+    others: &BTreeMap<String, B>,
+) -> Result<Vec<&'a str>, Vec<String>> {
+    let faults: Vec<_> =
+        others.iter().filter_map(|(name, bytes)| names::other_file(name, bytes.as_ref())).collect();
+    if !faults.is_empty() {
+        return Err(faults);
+    }
+    let sequence = names::sequence(&all.keys().map(String::as_str).collect::<Vec<_>>())?;
+    if sequence.is_empty() {
+        let apart = if all.is_empty() { "" } else { " except undo files" };
+        return Err(vec![format!("*.sql: no files found{apart}: a script needs at least one")]);
+    }
+    Ok(sequence)
+}
+
+fn by_list<'a, B>(
+    all: &BTreeMap<String, B>,
+    listed: &'a [String],
+) -> Result<Vec<&'a str>, Vec<String>> {
+    let mut seen = BTreeSet::new();
+    let fault = |name: &'a String| match (all.contains_key(name), seen.insert(name)) {
+        (false, _) => Some(format!(
+            "{name} is in spec.script.configMap.files, but is no *.sql key of the ConfigMap: add \
+             it there, or correct the name"
+        )),
+        (_, false) => Some(format!("{name} is in spec.script.configMap.files twice: remove one")),
+        _ => None,
+    };
+    let faults: Vec<_> = listed.iter().filter_map(fault).collect();
+    if faults.is_empty() { Ok(listed.iter().map(String::as_str).collect()) } else { Err(faults) }
 }
 
 fn first_faults(mut faults: Vec<String>) -> Vec<String> {
@@ -177,13 +221,42 @@ mod tests {
             ("U9__a.sql", "SELECT '"),
         ];
         let plain = ParsedScript::new(all).unwrap();
-        let given = ParsedScript::with_variables(all, &[("a".into(), "2".into())].into()).unwrap();
+        let given = ParsedScript::read(all, &[], &[("a".into(), "2".into())].into()).unwrap();
         assert_eq!(
             [&plain, &given].map(|it| it.files[1].batches[0].text.as_str()),
             ["SELECT 1", "SELECT 2"]
         );
         assert_ne!(plain.sha256, given.sha256);
         assert_eq!(plain.skipped, ["U9__a.sql"]);
+    }
+
+    #[test]
+    fn a_list_decides_what_runs_whatever_the_names_say() {
+        let all = [
+            ("1_a.sql", "SELECT 1"),
+            ("1_a_down.sql", "SELECT 2"),
+            ("2.env.test.sql", "SELECT '"),
+            ("1_a.sql.conf", "shouldExecute=false"),
+        ];
+        let read = |listed: &str| {
+            let listed: Vec<_> = listed.split(' ').map(String::from).collect();
+            ParsedScript::read(all, &listed, &BTreeMap::new())
+        };
+        let script = read("1_a_down.sql 1_a.sql").unwrap();
+        let names: Vec<_> = script.files.iter().map(|file| &file.name).collect();
+        assert_eq!(names, ["1_a_down.sql", "1_a.sql"]);
+        assert_eq!(script.skipped, ["2.env.test.sql"]);
+        assert_ne!(script.sha256, read("1_a.sql 1_a_down.sql").unwrap().sha256);
+        assert!(read("1_A.sql").unwrap_err()[0].contains("is no *.sql key"));
+        assert!(read("1_a.sql 1_a.sql").unwrap_err()[0].contains("twice"));
+        assert!(ParsedScript::new(all).unwrap_err()[0].starts_with("1_a.sql.conf: "));
+    }
+
+    #[test]
+    fn a_script_without_a_statement_is_refused() {
+        let empty = [("a.sql", "-- later\nGO\n"), ("b.sql", "")];
+        assert!(ParsedScript::new(empty).unwrap_err()[0].contains("no statement to run"));
+        assert!(ParsedScript::new([empty[0], ("b.sql", "SELECT 1")]).is_ok());
     }
 
     #[test]
@@ -205,7 +278,8 @@ mod tests {
             ("ä.sql", "SELECT 1"),
             (&long, ""),
         ];
-        let faults = ParsedScript::new(files(&bad)).unwrap_err();
+        let listed = [0, 2, 1, 3, 4].map(|at| bad[at].0.to_owned());
+        let faults = ParsedScript::read(files(&bad), &listed, &BTreeMap::new()).unwrap_err();
         assert_eq!(faults.len(), 4, "{faults:#?}");
         assert!(faults[0].starts_with("a.sql:1: unterminated string"), "{faults:#?}");
         assert!(

@@ -3,7 +3,7 @@
 //!
 //! | File | What it holds |
 //! |---|---|
-//! | `split.rs`, `directive.rs`, `variables.rs` | cuts a file into batches, as sqlcmd does; pure |
+//! | `split.rs`, `directive.rs`, `tools.rs`, `variables.rs` | cuts a file into batches, as sqlcmd does; pure |
 //! | `files.rs`, `names.rs` | which files belong to the script, their order and their hash; pure |
 //! | `statements.rs` | guard, lock and journal as T-SQL |
 //! | `client.rs` | the single session, which ends at its deadline and at SIGTERM |
@@ -36,6 +36,7 @@ mod order;
 mod run;
 mod split;
 mod statements;
+mod tools;
 mod variables;
 mod wait;
 

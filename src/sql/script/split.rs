@@ -5,6 +5,7 @@
 
 use super::{
     directive::{self, Directive},
+    tools::{self, Annotation},
     variables::Variables,
 };
 use crate::text::{BOM, unicode};
@@ -102,6 +103,10 @@ struct Cut {
     /// The file is not Unicode, so only ASCII is known to be read right.
     has_code_page: bool,
     is_in_undo: bool,
+    /// Each statement is a batch, as for goose.
+    is_by_statement: bool,
+    /// The line of a `StatementBegin` that has not ended.
+    statement_began: Option<u32>,
 }
 
 impl Cut {
@@ -120,8 +125,11 @@ impl Cut {
             self.first = self.number;
         }
         let is_code = self.within == Within::Code;
-        self.is_in_undo =
-            directive::begins_undo(line).filter(|_| is_code).unwrap_or(self.is_in_undo);
+        match if is_code { tools::annotation(line) } else { Ok(None) } {
+            Ok(Some(annotation)) => self.annotate(annotation),
+            Err(what) if !self.is_in_undo => self.fault(self.number, what),
+            Ok(None) | Err(_) => {}
+        }
         match if is_code { directive::read(line) } else { Ok(None) } {
             _ if self.is_in_undo => {}
             Ok(None) => self.scan(line, variables),
@@ -137,6 +145,31 @@ impl Cut {
             self.text.push_str(end);
         } else if end == "\r" || !line.is_empty() {
             self.text.push('\n');
+        }
+        let may_end = self.is_by_statement && self.statement_began.is_none();
+        if may_end && self.within == Within::Code && tools::ends_statement(line) {
+            self.close(1);
+        }
+    }
+
+    fn annotate(&mut self, annotation: Annotation) {
+        match annotation {
+            Annotation::Up { by_statement } => {
+                if !self.code.is_empty() || !self.batches.is_empty() {
+                    let what = "statements stand before the Up annotation: move them below it";
+                    self.fault(self.number, what.into());
+                }
+                self.is_in_undo = false;
+                self.is_by_statement = by_statement;
+            }
+            Annotation::Down => self.is_in_undo = true,
+            _ if self.is_in_undo => {}
+            Annotation::StatementBegin => self.statement_began = Some(self.number),
+            Annotation::StatementEnd => {
+                self.statement_began = None;
+                self.close(1);
+                self.first = self.number;
+            }
         }
     }
 
@@ -172,6 +205,7 @@ impl Cut {
             Within::Quoted(end) => Some(end),
             Within::Code => None,
         };
+        tools::check_token(rest).unwrap_or_else(|what| self.fault(self.number, what));
         let (length, value) = variables.replace(self.text.chars().next_back(), rest, quote)?;
         match value {
             Ok(value) => self.text.push_str(&value),
@@ -235,6 +269,9 @@ impl Cut {
     }
 
     fn end(&mut self) {
+        if let Some(line) = self.statement_began {
+            self.fault(line, "StatementBegin has no StatementEnd: add one".into());
+        }
         let (open, end) = match self.within {
             Within::Code => return self.close(1),
             Within::Comment(_) => ("comment", "*/"),

@@ -61,11 +61,21 @@ impl Variables {
     ) -> Option<(usize, Result<String, String>)> {
         let (written, name) = placeholder(rest)?;
         let key = name.to_lowercase();
+        let doubled = quote.map(|end| format!("{end}{end}"));
+        let given = self.given.get(&key);
+        if let Some(doubled) = doubled.filter(|it| given.is_some_and(|value| value.contains(it))) {
+            // Other tools insert a value as it is, so its author may have escaped it already.
+            let fault = format!(
+                "the value of {name} has {doubled}, which Quorate would double again: write it \
+                 unescaped, or put it into the file"
+            );
+            return Some((written.len(), Err(fault)));
+        }
         let escaped = |value: &String| {
             quote.map_or_else(|| value.clone(), |end| value.replace(end, &format!("{end}{end}")))
         };
         let set = || self.set.get(&key).filter(|_| written.starts_with("$(")).cloned();
-        let Some(value) = self.given.get(&key).map(escaped).or_else(set) else {
+        let Some(value) = given.map(escaped).or_else(set) else {
             // Names such as `Shop$Item$1` and hashes such as `$argon2id$v=19` are text.
             let after = rest.get(written.len()..)?.chars().next();
             let is_word =

@@ -26,6 +26,7 @@ pub(in crate::sql) fn group() -> Group {
         name: GroupName::new("orders").unwrap(),
         namespace: "shop".into(),
         uid: "u".into(),
+        stage_of: None,
         generation: 1,
         replicas: [
             (replica("orders-0"), Mode::Synchronous),

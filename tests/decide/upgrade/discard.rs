@@ -172,7 +172,7 @@ fn users_stay_where_they_are_while_nobody_can_lead_them_back() {
         "orders is gone: cannot roll back",
     );
     stays(
-        &|observation| observation.production.endpoint.ready = 0,
+        &|observation| observation.production.endpoint.as_mut().unwrap().ready = 0,
         Reason::EndpointsMissing,
         "no pod of Service shop-v1 is ready",
     );

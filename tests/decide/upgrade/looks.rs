@@ -34,12 +34,13 @@ impl World {
         let slot = |side: usize, endpoint| SlotFacts {
             group: SIDES[side].into(),
             found: Some(self.group(side)),
-            endpoint,
+            endpoint: Some(endpoint),
         };
         let traffic = self.traffic.as_ref().map(|endpoint| TrafficFacts {
             standby: None,
             selector: selector(if endpoint == "shop-v1" { "v1" } else { "v2" }),
             ours: true,
+            selector_managers: None,
             leads_to: BTreeMap::from([(endpoint.clone(), 2)]),
         });
         let mut observation = UpgradeObservation {
@@ -52,6 +53,7 @@ impl World {
             stage: slot(STAGE, endpoint("shop-v2", "v2", self.stage_ready)),
             heard: None,
             traffic,
+            database: None,
             script: self.script.clone(),
             script_files: None,
             job_has_other_image: false,

@@ -371,7 +371,7 @@ fn what_is_missing_before_it_begins_is_said_and_nothing_is_touched() {
     world.script = ScriptFacts::Ready("hash".into());
     let mut observation = world.observe();
     observation.stage.found = None;
-    observation.production.endpoint.selector = None;
+    observation.production.endpoint.as_mut().unwrap().selector = None;
     let plan = quorate_policy::decide::upgrade::decide(&observation);
     assert_eq!(
         plan.reason,

@@ -61,6 +61,29 @@ fn script_runs(world: &mut World) {
 }
 
 #[test]
+fn the_expected_time_follows_what_was_measured() {
+    let mut desired = World::new().desired;
+    desired.drain = Duration::from_secs(10);
+    // Milliseconds of the fence, of the longest transaction and to the other region and back.
+    let expected = |fence, transaction, round_trip| {
+        let measured = Measured {
+            script: 21_000,
+            fence: Some(fence),
+            transaction,
+            round_trip,
+            ..Measured::default()
+        };
+        (measured.expected(&desired), measured.predicted(&desired))
+    };
+    let (plain, worst) = expected(300, None, None);
+    assert!((21..=24).contains(&plain) && worst > 40, "{plain}, {worst}");
+    assert_eq!(expected(1_300, None, None), (plain + 3, worst));
+    assert_eq!(expected(300, Some(4_000), None), (plain + 4, worst));
+    assert_eq!(expected(300, Some(90_000), None), (plain + 10, worst));
+    assert_eq!(expected(300, None, Some(2_000)), (plain + 6, worst + 7));
+}
+
+#[test]
 fn the_prediction_is_the_sum_of_the_parts_and_thirty_percent() {
     let mut desired = World::new().desired;
     desired.drain = Duration::from_secs(10);
@@ -76,7 +99,7 @@ fn the_prediction_is_the_sum_of_the_parts_and_thirty_percent() {
         (0, 0, 0, None, (1, 0, 24)),
     ] {
         let measured =
-            Measured { script, verify: 1_200, log_bytes, lag_bytes, rate, slowest: None };
+            Measured { script, verify: 1_200, log_bytes, lag_bytes, rate, ..Measured::default() };
         let parts = measured.parts(&desired);
         assert_eq!((parts[1].1, parts[3].1, measured.predicted(&desired)), wanted, "{measured:?}");
     }

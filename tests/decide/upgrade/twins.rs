@@ -91,6 +91,7 @@ fn with_twins(mut observation: UpgradeObservation) -> UpgradeObservation {
         marks: [Mark::Barrier, Mark::Completion, Mark::Superseded].into(),
         urgent: true,
         switched: false,
+        ping: None,
     }));
     observation
 }
@@ -357,7 +358,7 @@ fn a_follower_that_is_applied_again_leaves_the_traffic_service_of_a_later_upgrad
     let mut observation = follower(UpgradeStep::Succeeded);
     observation.record = None;
     observation.traffic.as_mut().unwrap().selector =
-        observation.production.endpoint.selector.clone().unwrap();
+        observation.production.selector().cloned().unwrap();
     assert_eq!(led_to(&decide(&observation)), Some("shop-v2"));
     observation.traffic.as_mut().unwrap().selector.insert("app".into(), "v3".into());
     assert_eq!(led_to(&decide(&observation)), None);

@@ -117,11 +117,14 @@ impl World {
             namespace: "shop".into(),
             uid: "u".into(),
             slots: [SIDES[PRODUCTION], SIDES[STAGE]]
-                .map(|name| (GroupName::new(name).unwrap(), String::new())),
-            traffic: "shop".into(),
+                .map(|name| (GroupName::new(name).unwrap(), None)),
+            traffic: Some("shop".into()),
+            database: None,
+            restarts_old_pods: false,
             script: upgrade::Script::Files {
                 config_map: "shop-v2-sql".into(),
                 database: None,
+                files: Vec::new(),
                 variables: Default::default(),
             },
             script_time: Duration::from_secs(600),
@@ -375,6 +378,9 @@ impl World {
             }
             Action::ForgetRehearsal => self.lent.job = None,
             Action::StartWatchdog { .. } | Action::ForgetWatchdog | Action::EmitEvent(..) => {}
+            Action::LeadDatabase { .. } | Action::RestartPods { .. } => {
+                self.fail("the spec does not ask for that")
+            }
             Action::Sql(at, statement) => return self.tell(at, statement),
         }
         true

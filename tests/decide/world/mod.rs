@@ -200,6 +200,7 @@ pub fn group(synchronous: u32, configuration_only: bool) -> Group {
         name: GroupName::new("orders").unwrap(),
         namespace: "shop".into(),
         uid: "u".into(),
+        stage_of: None,
         generation: 1,
         replicas,
         commit_quorum: None,

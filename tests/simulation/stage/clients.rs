@@ -57,7 +57,6 @@ pub struct Connection {
     target: Target,
     led_to: Arc<Mutex<String>>,
     host: SqlHost,
-    group: String,
     /// Whether every error ends the connection, so that the next one may lead to another replica.
     fickle: bool,
 }
@@ -73,6 +72,25 @@ impl Connection {
     pub fn kept(mut self) -> Self {
         self.fickle = false;
         self
+    }
+
+    /// Trusts the CA of another group than the one that its name says.
+    pub fn trusting(mut self, group: &str) -> Self {
+        let namespace = namespace_at(&self.target.host);
+        let authority = self.host.secret(namespace, &format!("{group}-tls"), "ca.crt").unwrap();
+        self.target.authorities = authority.into();
+        self
+    }
+
+    /// Connects by another name, with the same settings.
+    pub fn by_name(mut self, name: &str) -> Self {
+        self.target.host = name.into();
+        self
+    }
+
+    /// The pod that it has connected to last.
+    pub fn pod(&self) -> String {
+        self.led_to.lock().unwrap().clone()
     }
 
     /// Keeps the connection as the operator does.
@@ -206,7 +224,7 @@ impl Work {
         let pod = connection.led_to.lock().unwrap().clone();
         match answer {
             Ok(_) => {
-                if frozen && self.is_frozen(connection) {
+                if frozen && self.is_frozen(connection) && group_of(&pod) == "orders" {
                     self.stage
                         .break_rule(format!("{pod} acknowledged row {row} though it is fenced"));
                 }
@@ -223,11 +241,9 @@ impl Work {
         }
     }
 
-    /// Whether an upgrade forbids users to write in this group at the moment.
+    /// Whether an upgrade forbids users to write on production at the moment.
     fn is_frozen(&self, connection: &Connection) -> bool {
-        connection.group == "orders"
-            && namespace_at(&connection.target.host) == "shop"
-            && upgrade::is_frozen(connection.host.api())
+        namespace_at(&connection.target.host) == "shop" && upgrade::is_frozen(connection.host.api())
     }
 
     /// Checks that a replica that acknowledges a row has every row that was acknowledged before.
@@ -280,7 +296,7 @@ impl Stage {
             target,
             led_to,
             host: self.host.clone(),
-            group: group.into(),
+
             fickle: ["rw", "ro"]
                 .iter()
                 .any(|service| name.ends_with(&format!("-{service}.{}.svc", self.namespace))),
@@ -322,6 +338,11 @@ impl Stage {
         let name = format!("client-{number}");
         let connection = self.connection(&name, &self.read_write());
         self.write(&name, number * 1_000_000, pause, Place::Here(connection))
+    }
+
+    /// A client that writes through this connection.
+    pub fn client_with(&self, number: i64, pause: Duration, connection: Connection) -> Writer {
+        self.write(&format!("client-{number}"), number * 1_000_000, pause, Place::Here(connection))
     }
 
     /// A user who writes through the traffic Service of an upgrade. Both groups have to exist.

@@ -7,6 +7,10 @@ use super::{
     seconds,
 };
 use crate::world::apiserver::ApiServer;
+use quorate::cli::{
+    KubeSession,
+    print_upgrade::{UpgradeArguments, print_upgrade},
+};
 use serde_json::{Value, json};
 use std::{sync::Arc, time::Duration};
 use tokio::time::sleep;
@@ -128,6 +132,15 @@ impl Stage {
         let user = stage.user(1, OFTEN);
         stage.until("the first rows", seconds(10), |stage| stage.ledger.acknowledged() > 10).await;
         (stage, user)
+    }
+
+    /// What `kubectl quorate print-upgrade` prints for a group, and the stage and the upgrade in it.
+    pub async fn printed(&self, wanted: UpgradeArguments) -> (String, [Value; 2]) {
+        let person =
+            KubeSession { client: self.plane.api.client("person"), namespace: "shop".into() };
+        let text = print_upgrade(person, wanted).await.unwrap();
+        let manifests = serde_saphyr::from_multiple::<Value>(&text).unwrap();
+        (text, manifests.try_into().unwrap())
     }
 
     /// Applies an object with one field besides its metadata.

@@ -119,9 +119,12 @@ impl Containers {
             .iter()
             .filter_map(|it| it.split_once('='))
             .map(|(name, value)| (name.into(), value.into()));
-        let script =
-            ParsedScript::with_variables(self.files(container, &folder)?, &given.collect())
-                .map_err(|faults| format!("{faults:?}"))?;
+        let script = ParsedScript::read(
+            self.files(container, &folder)?,
+            &values(container, "file"),
+            &given.collect(),
+        )
+        .map_err(|faults| format!("{faults:?}"))?;
         if argument("sha256")? != script.sha256 {
             return Err("nothing was run: the files changed after the upgrade started".into());
         }

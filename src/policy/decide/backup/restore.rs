@@ -335,6 +335,15 @@ pub fn why_nothing(observation: &Observation) -> Option<String> {
     };
     let why = match observation.backups.jobs.get(&JobKind::Restore)?.as_ref().map(|job| &job.state)
     {
+        Some(JobState::Ended(JobOutcome::NothingToRestore))
+            if observation.group.stage_of.is_some() =>
+        {
+            return Some(format!(
+                "{}/{} has no backups, as is usual before a switch",
+                from.store.place(),
+                from.group
+            ));
+        }
         Some(JobState::Ended(JobOutcome::NothingToRestore)) => {
             format!(
                 "the databases start empty because {}/{} has no backups",

@@ -300,6 +300,9 @@ pub struct ClientSession {
     /// `login_time` as the instance writes it, without a time zone. SQL Server reuses session
     /// numbers: only number and login time together identify a session.
     pub since: String,
+    /// The time since its login.
+    #[serde(default)]
+    pub age: Option<Duration>,
     /// The login (`original_login_name`).
     pub login: String,
     /// `program_name`, which the client chooses freely.

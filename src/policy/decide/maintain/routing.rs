@@ -2,6 +2,7 @@
 
 use super::fence;
 use crate::decide::{
+    desired,
     diagnose::View,
     observation::{Failing, Work},
 };
@@ -11,7 +12,8 @@ use std::time::Duration;
 pub fn is_routed(view: &View<'_>) -> bool {
     let routed = &view.observation.routed;
     routed.read_write.as_ref() == Some(view.record.primary())
-        && routed.writers == fence::writers(view.observation)
+        && (routed.is_given_away || routed.writers == fence::writers(view.observation))
+        && !(routed.held_differs && desired::held_name(view.observation).is_some())
         && !routed.twin_differs
 }
 

@@ -6,30 +6,37 @@ use crate::{
     decide::{
         Observation, Reason, Step,
         backup::recoverable,
+        desired::{self, LoginScope},
         diagnose::{View, list},
         maintain::fence,
         observation::Facts,
-        twin,
+        role,
     },
-    model::{DatabaseName, Login, ReplicaName, backup, group::unwanted_roles},
+    model::{DatabaseName, GroupRole, Login, ReplicaName, backup, group::unwanted_roles},
 };
 
 /// The logins that apply now. A follower gets its leader's instead. The backup login has its role
 /// in every database of the group, whether the spec lists that or not.
 pub fn desired(observation: &Observation) -> Vec<Login> {
+    let scope = desired::login_scope(observation);
+    // A database that only the new version has is created then.
+    let is_after_switch = |name: &DatabaseName| {
+        observation.group.stage_of.is_some()
+            && role::of(observation) == GroupRole::Stage
+            && !observation.has_arrived(name)
+    };
     let in_force = |login: &Login| {
         let databases = if login.name.as_str() == backup::LOGIN {
             let all = recoverable::databases(observation)
                 .filter(|_| recoverable::paused(observation).is_none());
             all.map(|name| (name.clone(), vec!["db_backupoperator".into()])).collect()
-        } else if twin::takes_writes(observation) {
-            login
-                .databases
-                .iter()
-                .map(|(name, roles)| (observation.spelled(name).clone(), roles.clone()))
-                .collect()
-        } else {
+        } else if scope == LoginScope::Nothing {
             return None;
+        } else {
+            let all = login.databases.iter();
+            all.map(|(name, roles)| (observation.spelled(name).clone(), roles.clone()))
+                .filter(|(name, _)| scope == LoginScope::Everything && !is_after_switch(name))
+                .collect()
         };
         Some(Login { databases, ..login.clone() })
     };

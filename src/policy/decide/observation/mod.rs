@@ -26,8 +26,8 @@ pub use replica::{Diagnosis, InstanceHealth, LoginRefusal, Probe, Replica, Unask
 
 use super::Election;
 use crate::model::{
-    ActiveUpgrade, DatabaseName, Group, GroupRole, LoginName, ReplicaName, Role, SequenceNumber,
-    Writers,
+    ActiveUpgrade, DatabaseName, Group, GroupName, GroupRole, LoginName, ReplicaName, Role,
+    SequenceNumber, Writers,
     backup::{Source, Store},
     backup_spec::{Backup, ImportFrom, RestoreFrom},
     cutover::CutoverRecord,
@@ -275,6 +275,17 @@ pub struct Routed {
     /// Whether Service `-twin` exists and selects another pod than `-primary`.
     #[serde(default)]
     pub twin_differs: bool,
+    /// Whether an upgrade has given `-rw` to another group, because `spec.traffic.database` was
+    /// this group's name.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_given_away: bool,
+    /// The `spec.traffic.database` whose Services this group has besides its own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub held: Option<GroupName>,
+    /// Whether the `-rw` of that name, or of `spec.stageOf.database`, is missing or leads elsewhere
+    /// than the group's own.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub held_differs: bool,
     /// The label for the role, by pod.
     pub roles: BTreeMap<ReplicaName, String>,
     /// The pods that Service `-ro` selects.

@@ -39,6 +39,9 @@ pub struct Following {
     pub urgent: bool,
     /// Whether its users are on the new version.
     pub switched: bool,
+    /// The [`Leading::ping`] that it has heard last.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ping: Option<i64>,
 }
 
 impl Progress {
@@ -48,7 +51,9 @@ impl Progress {
         match self {
             // The pass that begins the fence still reports the step before it.
             Self::Leads(leading, reason) => {
-                leading.step.is_read_only() || matches!(reason, Reason::Starting | Reason::Fencing)
+                leading.step.is_read_only()
+                    || leading.ping.is_some()
+                    || matches!(reason, Reason::Starting | Reason::Fencing)
             }
             Self::Follows(following) => following.urgent,
         }
@@ -69,6 +74,9 @@ pub struct Leading {
     pub switched: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<Failure>,
+    /// A number that the other object sends back at once. A rehearsal times that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ping: Option<i64>,
 }
 
 /// Why an attempt was given up.

@@ -68,9 +68,10 @@ super::reasons! {
         "Waits.",
         "Deploy the new application version; its pods need not be ready yet.";
     NameTaken: Warning [Announced],
-        "The traffic Service is not owned by this upgrade.",
-        "Leaves it alone.",
-        "Choose another `spec.traffic.service`, or delete the Service.";
+        "A Service of `spec.traffic` is not Quorate's to route, or another tool applies its \
+         selector.",
+        "Leaves it alone, and waits.",
+        "Label the Service or change its manifest, as the message says.";
     AwaitingApproval: Note [],
         "A step needs approval.",
         "Keeps everything ready.",
@@ -84,8 +85,8 @@ super::reasons! {
         "Starts the script pod, notifies the other region, and closes the stage to clients.";
     ScriptNotStarted: Warning [Announced],
         "The script pod cannot start or cannot reach the stage.",
-        "Waits with production writable. If only init containers cannot connect, starts the Job \
-         later.",
+        "Waits with production writable. If only Quorate's init containers fail in your own Job, \
+         starts it later.",
         "Fix the reported error. Changes to `spec.script` apply at once.";
     Fencing: Note [],
         "Production is being fenced; clients are routed to its readable secondaries.",
@@ -112,7 +113,7 @@ super::reasons! {
         "Production stays fenced.",
         "Watch the new version; approve Retire when done with the old one.";
     Retired: Note [],
-        "The old version is no longer needed.",
+        "The old version may be removed. `SafeToRetire` names the clients that still use it.",
         "Deletes nothing you applied; production stays fenced.",
         "Remove the old version's manifests.";
     Aborted: Note [],

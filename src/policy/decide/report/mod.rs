@@ -9,6 +9,7 @@ pub mod warnings;
 use super::{
     Election, Observation, Plan, Reason, Step,
     backup::restore,
+    desired,
     diagnose::View,
     failover::unhealthy,
     maintain::{commit_quorum, connection, databases, fence, migration, routing},
@@ -197,6 +198,10 @@ fn conditions(
         && in_sync.status == Some(true)
         && quorum.status == Some(true);
     let message = match (why.is_empty(), failing) {
+        (true, _) if desired::awaits_upgrade(view.observation) => format!(
+            "{}; the group has no databases until a RollingUpgrade copies them here; to begin with empty ones, apply it without spec.stageOf",
+            available.message
+        ),
         (true, _) => format!("{}; {}", available.message, in_sync.message),
         (false, Some(failing)) if reason == plan.reason => format!("{why}; {failing}"),
         (false, _) => why.clone(),

@@ -28,7 +28,13 @@ checks! {
     InstanceSilent: "Every data replica is reachable.";
     EndpointMissing: "Every endpoint's Service exists and has a selector.";
     EndpointsAlike: "The Services of the two versions select different pods.";
-    TrafficServiceTaken: "The traffic Service does not exist yet, or an upgrade created it.";
+    TrafficServiceTaken: "The traffic Service does not exist yet, an upgrade created it, or it has \
+        the label `quorate.dev/traffic`. The Services of `spec.traffic.database` do not exist yet, \
+        or are production's.";
+    DatabaseNameDiffers: "`spec.traffic.database` is the stage's `spec.stageOf.database`, and the \
+        name that an earlier upgrade gave production.";
+    CertificateDiffers: "With `spec.traffic.database`, both certificates are valid for that name, \
+        and production's CA vouches for the stage's.";
     ScriptWrong: "The script can be read and split into batches, or the Job template is valid.";
     Edition: "Every instance has an edition with distributed availability groups.";
     VersionDiffers: "The stage runs production's SQL Server version, as automatic seeding \
@@ -44,10 +50,13 @@ checks! {
     DatabaseUnfit: "Every production database is writable, with FULL recovery and a log chain.";
     DatabaseOutside: "Production's primary has no database outside the group, which would be \
                       fenced too.";
-    DatabasesInSpec: "The stage has no databases in its spec.";
+    DatabasesInSpec: "The stage lists no databases, or has `spec.stageOf` and lists all of \
+        production's.";
     DatabaseInTheWay: "The stage has no databases on its instances.";
-    LoginDiffers: "Logins on both sides have the same SID, which database users are mapped to.";
-    KeysMissing: "The stage lists production's certificates, and has them on every replica.";
+    LoginDiffers: "Logins on both sides have the same SID, which database users are mapped to, and \
+        the same password Secret.";
+    KeysMissing: "The stage lists production's certificates, and has them on every replica. It lists \
+        the passwords of production's database master keys.";
     JobsIgnored: "If production synchronizes Agent jobs, so does the stage.";
     TwinMissing: "Production and stage both have a twin, or neither has.";
     TwinNotReady: "Both twins follow, and their cluster has a healthy `RollingUpgrade` with the \

@@ -63,7 +63,7 @@ pub fn hint(observation: &UpgradeObservation) -> String {
 /// Records the decision as soon as users can be routed back. Until then they stay on the stage.
 pub fn begin(view: &UpgradeView<'_>) -> Plan {
     let production = view.production;
-    let endpoint = &view.observation.production.endpoint;
+    let endpoint = view.observation.production.endpoint.as_ref();
     let ours = &view.observation.desired.uid;
     let other = view.stage.upgrade.as_ref().filter(|upgrade| upgrade.uid != *ours);
     let stays = |reason, why: String| view.wait(reason, format!("users stay on the stage: {why}"));
@@ -85,7 +85,7 @@ pub fn begin(view: &UpgradeView<'_>) -> Plan {
             format!("the primary of {} is unreachable", production.name),
         );
     }
-    if endpoint.ready == 0 {
+    if let Some(endpoint) = endpoint.filter(|endpoint| endpoint.ready == 0) {
         let why =
             format!("no pod of Service {} is ready; deploy the old version again", endpoint.name);
         return stays(Reason::EndpointsMissing, why);

@@ -5,7 +5,7 @@
 use super::{
     Action, Cutover, Failure, Mark, Plan, Reason, Record, UpgradeObservation, UpgradeStep, links,
     observation::{Participant, SlotFacts},
-    preflight, prepare,
+    preflight, prepare, traffic,
     view::SOON,
 };
 use crate::{
@@ -37,13 +37,14 @@ pub fn plan(observation: &UpgradeObservation) -> Plan {
         UpgradeStep::Synchronizing | UpgradeStep::Verifying | UpgradeStep::Switching
     ) && !record.cutover.has_switched();
     let pause = match &observation.heard {
+        Some(Progress::Leads(Leading { ping: Some(_), .. }, _)) => super::view::QUICK,
         Some(heard) if heard.is_urgent() && awaits_mark => super::view::quick_pause(observation),
         Some(heard) if heard.is_urgent() => SOON / 2,
         _ if record.step.is_last() => Duration::from_secs(10),
         _ => Duration::from_secs(1),
     };
     let plan = Plan::new(reason, message)
-        .wave(traffic(observation, &record))
+        .wave(routes(observation, &record))
         .wave(claims(observation, &record))
         .wave(old_links(observation));
     match observation.record.as_ref() == Some(&record) {
@@ -191,26 +192,19 @@ fn new_version_is_whole(observation: &UpgradeObservation, record: &Record) -> bo
 
 /// Leads the users of this cluster to the version that is online. An upgrade that has not begun, or
 /// is over, leaves the Service to others.
-fn traffic(observation: &UpgradeObservation, next: &Record) -> Option<Action> {
+fn routes(observation: &UpgradeObservation, next: &Record) -> Vec<Action> {
     let goes_on = |record: &Record| record.step != UpgradeStep::Preflight && !record.step.is_last();
     let was = observation.record.as_ref();
-    let traffic = observation.traffic.as_ref().map(|traffic| &traffic.selector);
-    let is_ours = traffic.is_none()
-        || observation.slots().any(|(_, slot)| slot.endpoint.selector.as_ref() == traffic);
+    let is_ours = observation.traffic.is_none() || traffic::online(observation).is_some();
     let changes =
         is_ours && was.is_some_and(|was| was.cutover.has_switched()) != next.cutover.has_switched();
     let may = changes || was.is_some_and(goes_on) || goes_on(next);
-    let endpoint = if next.cutover.has_switched() {
-        &observation.stage.endpoint
-    } else {
-        &observation.production.endpoint
-    };
-    let selector = endpoint.target().filter(|_| may)?;
-    let is_due = observation
-        .traffic
-        .as_ref()
-        .is_none_or(|traffic| traffic.ours && traffic.selector != selector);
-    is_due.then(|| Action::Lead { endpoint: endpoint.name.clone(), selector })
+    let slot = if next.cutover.has_switched() { Slot::Stage } else { Slot::Production };
+    // Another value would be set back at once. `problem` reports that.
+    let is_contested = !next.cutover.has_switched()
+        && traffic::rivals(observation).is_some()
+        && traffic::online(observation).is_none();
+    if may && !is_contested { traffic::steps(observation, slot) } else { vec![] }
 }
 
 /// Tells the stage that it is one: until the switch, it gives up its copies when its leader begins
@@ -274,7 +268,9 @@ fn problem(observation: &UpgradeObservation, record: &Record) -> Option<String> 
         return None;
     }
     stage.primary()?;
-    behind(record, stage).or_else(|| prepare::without_pods(&observation.stage.endpoint))
+    behind(record, stage)
+        .or_else(|| prepare::without_pods(&observation.stage))
+        .or_else(|| traffic::rivals(observation))
 }
 
 /// Says which database does not follow on every replica of a group, according to its primary.
@@ -312,6 +308,7 @@ pub fn progress_to_send(observation: &UpgradeObservation) -> Option<Following> {
         marks: arrived(observation, record),
         urgent: matches!(&observation.heard, Some(heard @ Progress::Leads(..)) if heard.is_urgent()),
         switched: record.cutover.has_switched(),
+        ping: record.cutover.leader().and_then(|leader| leader.ping),
     })
 }
 
@@ -319,7 +316,7 @@ fn report(observation: &UpgradeObservation, record: &Record) -> (Reason, String)
     let old = &observation.production.group;
     let new = &observation.stage.group;
     if record.step == UpgradeStep::Succeeded {
-        return (Reason::Retired, format!("users are on {}", observation.stage.endpoint.name));
+        return (Reason::Retired, format!("users are on {}", observation.stage.name()));
     }
     // In a region that was lost and has returned, the stage still leads.
     let has_returned = record.failed_for(Reason::RegionLost) && observation.stage.leads();

@@ -282,6 +282,7 @@ pub fn translated(observation: &UpgradeObservation) -> Option<UpgradeObservation
         token: attempt.map(Record::token).unwrap_or_default(),
         marks: attempt.map(|record| arrived(observation, record)).unwrap_or_default(),
         urgent: true,
+        ping: None,
         switched: false,
     };
     // Copies get no mark that they are superseded, and have no users to switch.
@@ -310,7 +311,7 @@ pub fn prepare(view: &UpgradeView<'_>, plan: Plan) -> Plan {
     let wait = |pair: &GeoPair<'_>| match record.step {
         UpgradeStep::Seeding => Some(view.wait(Reason::Seeding, pair.behind(record)?)),
         UpgradeStep::EndpointsOffline if pair.copy.found.is_some() => {
-            Some(view.wait(Reason::EndpointsMissing, prepare::without_pods(&pair.copy.endpoint)?))
+            Some(view.wait(Reason::EndpointsMissing, prepare::without_pods(pair.copy)?))
         }
         _ => None,
     };

@@ -10,6 +10,7 @@
 //! | `script.rs` | RunningScript, and the early start of its pod |
 //! | `stage_fence.rs`, `stage_writes.rs` | who may write on the stage before the switch; what a rollback leaves there |
 //! | `release.rs` | Verifying to Succeeded: the stage becomes production |
+//! | `traffic.rs`, `left_behind.rs` | the Services that the switch routes; the connections that stay behind |
 //! | `logins.rs` | until the switch: the stage gets production's logins and their permissions |
 //! | `rollback.rs` | RollingBack: production gets its writers back |
 //! | `discard.rs` | the way back to production after the switch |
@@ -25,6 +26,7 @@ mod freeze;
 mod geo;
 mod give_up;
 mod inputs;
+pub mod left_behind;
 mod links;
 mod logins;
 pub mod observation;
@@ -42,6 +44,7 @@ mod sessions;
 mod stage_fence;
 mod stage_writes;
 mod superseded;
+mod traffic;
 mod twins;
 mod view;
 
@@ -55,6 +58,7 @@ pub use observation::UpgradeObservation;
 pub use plan::{Action, Plan};
 pub use record::{Approved, Cutover, Record};
 pub use stage_writes::commits_to_check as stage_commits_to_check;
+pub use traffic::online;
 
 use super::{
     diagnose::list,
@@ -73,7 +77,10 @@ const AGAIN: &str = "correct the script or the spec to retry on a fresh copy";
 pub fn decide(observation: &UpgradeObservation) -> Plan {
     let translated = geo::translated(observation);
     let observation = translated.as_ref().unwrap_or(observation);
-    let mut plan = plan(observation).wave(geo::upkeep(observation));
+    let plan = plan(observation).wave(geo::upkeep(observation));
+    let leads = plan.steps().any(|step| matches!(step, Action::Lead { .. }));
+    let plan = plan.wave(traffic::fill_selector(observation).filter(|_| !leads));
+    let mut plan = left_behind::add_steps(observation, plan);
     // Writers wait, and the next pass will find the effect of these steps.
     if plan.recheck == view::QUICK && !plan.waves.is_empty() {
         plan.recheck = Duration::ZERO;
@@ -277,11 +284,7 @@ fn over(observation: &UpgradeObservation, record: &Record) -> Plan {
                 .unwrap_or_default();
             format!("{} in {}: {}; {kept}{next}", failure.reason, failure.step, failure.message)
         }
-        None => format!(
-            "users are on {}{}",
-            observation.stage.endpoint.name,
-            discard::hint(observation)
-        ),
+        None => format!("users are on {}{}", observation.stage.name(), discard::hint(observation)),
     };
     let reason = match &record.failure {
         Some(failure) if failure.reason == Reason::RegionLost => Reason::RegionLost,

@@ -7,13 +7,18 @@ use crate::{
         observation::upgrade::Progress,
     },
     model::{
-        ActiveUpgrade, GroupName, GroupRole, Mode, ReplicaName, SecondaryConnections, Slot,
+        ActiveUpgrade, DatabaseName, GroupName, GroupRole, LoginName, Mode, ReplicaName,
+        SecondaryConnections, Slot,
+        group::StageOf,
         managed::ManagedSpec,
         upgrade::{DesiredUpgrade, ScriptStatus},
     },
 };
 use serde::{Deserialize, Serialize};
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct UpgradeObservation {
@@ -38,6 +43,9 @@ pub struct UpgradeObservation {
     pub heard: Option<Progress>,
     /// The traffic Service. `None`: it does not exist.
     pub traffic: Option<TrafficFacts>,
+    /// The Services of `spec.traffic.database`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub database: Option<DatabaseServices>,
     /// The script as it is now, which may differ from the one that the attempt began with.
     pub script: ScriptFacts,
     /// The names of its files, for the status.
@@ -82,8 +90,8 @@ pub struct SlotFacts {
     pub group: String,
     /// The group. `None`: it does not exist.
     pub found: Option<Participant>,
-    /// The Service of the application.
-    pub endpoint: Endpoint,
+    /// The Service of the application. `None`: the spec names none.
+    pub endpoint: Option<Endpoint>,
 }
 
 /// A group that takes part in an upgrade, or is to do so.
@@ -128,6 +136,17 @@ pub struct ObjectSummary {
     /// Whether condition KeysAvailable is True.
     pub has_keys: bool,
     pub time_zone: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stage_of: Option<StageOf>,
+    /// The `spec.traffic.database` whose Services it has besides its own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub held: Option<GroupName>,
+    /// The names in `spec.databases`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub databases: Vec<DatabaseName>,
+    /// The Secrets of `spec.logins`, each with its key.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub passwords: BTreeMap<LoginName, (String, String)>,
 }
 
 /// The twin of a group, as the status of that group shows it.
@@ -161,10 +180,43 @@ pub struct TrafficFacts {
     pub selector: BTreeMap<String, String>,
     /// The endpoint that it names for the loss of this region, `namespace/name`.
     pub standby: Option<String>,
-    /// Quorate created it for an upgrade.
+    /// Quorate created it for an upgrade, or its owner has offered it by a label.
     pub ours: bool,
+    /// For a Service that was offered: the field managers that have set its selector.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub selector_managers: Option<BTreeSet<String>>,
     /// Number of ready pods that it selects, by the endpoint to which they belong.
     pub leads_to: BTreeMap<String, u32>,
+}
+
+/// The Services of `spec.traffic.database`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DatabaseServices {
+    /// Who has `-rw`, and who has `-ro`.
+    pub holders: [ServiceHolder; 2],
+    /// Why a client that checks certificates would not get through the switch.
+    pub certificate: Option<CertificateProblem>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ServiceHolder {
+    /// The Service does not exist.
+    #[default]
+    Nobody,
+    /// `is_routed`: it selects pods of that group.
+    Group { name: String, is_routed: bool },
+    /// Quorate did not create it.
+    Stranger,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CertificateProblem {
+    /// A Secret could not be read, for this reason.
+    Unread(String),
+    /// Production's certificate is valid for none of these host names.
+    NotOnProduction(Vec<String>),
+    /// A client that trusts production would reject the stage's, for this reason.
+    RejectedOnStage(String),
 }
 
 /// The script as it could be read.
@@ -186,6 +238,8 @@ pub enum ScriptJobState {
     Running,
     /// It exists, but its pod does not run yet, for this reason.
     Waiting(String),
+    /// The same for a user's own Job whose node cannot pull Quorate's image.
+    LacksOwnImage(String),
     /// It ended successfully.
     Complete {
         /// The termination message of its pod.
@@ -233,6 +287,11 @@ impl UpgradeObservation {
         self.production.found.iter().chain(&self.stage.found)
     }
 
+    /// Production or the stage.
+    pub fn slot(&self, slot: Slot) -> &SlotFacts {
+        if slot == Slot::Production { &self.production } else { &self.stage }
+    }
+
     /// The distributed AG between production and the stage.
     pub fn link(&self) -> GroupName {
         link_name(&self.desired.uid)
@@ -276,6 +335,16 @@ impl UpgradeObservation {
 }
 
 impl SlotFacts {
+    /// What messages call this version: its endpoint, or else its group.
+    pub fn name(&self) -> &str {
+        self.endpoint.as_ref().map_or(&self.group, |endpoint| &endpoint.name)
+    }
+
+    /// The selector of its endpoint, if that Service exists.
+    pub fn selector(&self) -> Option<&BTreeMap<String, String>> {
+        self.endpoint.as_ref()?.selector.as_ref()
+    }
+
     /// The facts of its group's primary.
     pub fn primary(&self) -> Option<&LinkProbe> {
         self.found.as_ref()?.primary_facts()

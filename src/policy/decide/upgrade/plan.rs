@@ -3,7 +3,7 @@
 use super::{Instance, LinkStep, Reason, Record, UpgradeStep};
 use crate::{
     decide::plan,
-    model::{ActiveUpgrade, Slot, upgrade::ScriptOrder},
+    model::{ActiveUpgrade, ReplicaName, Slot, upgrade::ScriptOrder},
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -57,6 +57,17 @@ pub enum Action {
         endpoint: String,
         selector: BTreeMap<String, String>,
     },
+    /// Give the Services of `spec.traffic.database` to the group in this slot, with writers routed
+    /// to this replica.
+    LeadDatabase {
+        slot: Slot,
+        writers: Option<ReplicaName>,
+    },
+    /// Delete the application pods with these labels that were created before this second.
+    RestartPods {
+        selector: BTreeMap<String, String>,
+        before: i64,
+    },
     /// Create the Job that runs the script.
     RunScript(ScriptOrder),
     /// Delete the Job of this attempt.
@@ -89,6 +100,8 @@ impl Action {
             Self::Record(_) => "writing the upgrade record",
             Self::Claim(..) => "recording the upgrade on a group",
             Self::Lead { endpoint, .. } => return format!("routing users to Service {endpoint}"),
+            Self::LeadDatabase { .. } => "routing the Services of spec.traffic.database",
+            Self::RestartPods { .. } => "restarting the pods that users have left",
             Self::RunScript(_) => "starting the script Job",
             Self::ForgetScript => "deleting the script Job",
             Self::StartWatchdog { .. } => "creating the watchdog Job",

@@ -3,13 +3,13 @@
 use super::{
     Check, Inputs, LinkProbe, Plan, Reason, Record, UpgradeObservation,
     observation::{Participant, ScriptFacts, SlotFacts},
-    twins,
+    traffic, twins,
 };
 use crate::{
     decide::{diagnose::list, observation::upgrade::Progress},
     model::{
-        DatabaseName, FenceState, LoginName, ReplicaName, SecondaryConnections,
-        managed::ObjectKind, version::major,
+        DatabaseName, FenceState, GroupRole, LoginName, ReplicaName, SecondaryConnections,
+        managed::ObjectKind, name::is_same, version::major,
     },
 };
 use std::{collections::BTreeSet, time::Duration};
@@ -75,7 +75,8 @@ pub fn reason(observation: &UpgradeObservation) -> Reason {
                 group.twin.as_ref().is_none_or(|twin| twin.problem.is_none() && is_heard);
             group.ready && group.silent().is_empty() && is_linked
         };
-        slot.found.as_ref().is_some_and(is_ready) && slot.endpoint.selector.is_some()
+        slot.found.as_ref().is_some_and(is_ready)
+            && slot.endpoint.as_ref().is_none_or(|it| it.selector.is_some())
     };
     if observation.slots().chain(observation.copies()).all(|(_, slot)| is_there(slot)) {
         Reason::PreflightFailed
@@ -144,11 +145,11 @@ pub fn local_problems(observation: &UpgradeObservation) -> Vec<String> {
     let mut problems = slot_problems(&observation.production, "spec.production", namespace);
     problems.extend(slot_problems(&observation.stage, "spec.stage", namespace));
     if let (Some(old), Some(new)) =
-        (&observation.production.endpoint.selector, &observation.stage.endpoint.selector)
+        (observation.production.selector(), observation.stage.selector())
         && !old.is_empty()
         && old == new
     {
-        let [old, new] = [&observation.production.endpoint.name, &observation.stage.endpoint.name];
+        let [old, new] = [observation.production.name(), observation.stage.name()];
         problems.push(Check::EndpointsAlike.says(format_args!(
             "spec.stage.endpoint: Services {old} and {new} select the same pods; give each \
              version a label of its own"
@@ -164,11 +165,7 @@ pub fn local_problems(observation: &UpgradeObservation) -> Vec<String> {
         }
         ScriptFacts::Ready(_) => {}
     }
-    if observation.traffic.as_ref().is_some_and(|traffic| !traffic.ours) {
-        let sentence = "spec.traffic.service exists and is not owned by this upgrade; choose \
-                        another name, or delete it";
-        problems.push(Check::TrafficServiceTaken.says(sentence));
-    }
+    problems.extend(traffic::problems(observation));
     problems
 }
 
@@ -212,7 +209,7 @@ fn unknown_databases(observation: &UpgradeObservation) -> Vec<String> {
 /// `field` is the field of the spec that names the slot.
 pub fn slot_problems(slot: &SlotFacts, field: &str, namespace: &str) -> Vec<String> {
     let name = &slot.group;
-    let service = &slot.endpoint.name;
+    let service = slot.name();
     let group = match &slot.found {
         None => Some(Check::GroupMissing.says(format_args!(
             "{field}.availabilityGroup: AvailabilityGroup {name} does not exist in namespace \
@@ -230,7 +227,8 @@ pub fn slot_problems(slot: &SlotFacts, field: &str, namespace: &str) -> Vec<Stri
         }
         Some(_) => None,
     };
-    let lack = match &slot.endpoint.selector {
+    let lack = match slot.selector() {
+        None if slot.endpoint.is_none() => None,
         None => Some(format!("does not exist in namespace {namespace}; apply it")),
         Some(selector) => selector.is_empty().then(|| "has no selector; add one".into()),
     };
@@ -293,11 +291,28 @@ fn production_problems(group: &Participant) -> Vec<String> {
 pub fn copy_problems(production: &Participant, copy: &Participant, field: &str) -> Vec<String> {
     let subject = format!("{field}.availabilityGroup: {}", copy.name);
     let mut problems = Vec::new();
-    if copy.databases > 0 {
+    let is_listed = |name: &DatabaseName| {
+        copy.objects.databases.iter().any(|listed| is_same(listed.as_str(), name.as_str()))
+    };
+    let unlisted = list(databases(production).iter().filter(|name| !is_listed(name)));
+    if copy.databases > 0 && copy.objects.stage_of.is_none() {
         problems.push(Check::DatabasesInSpec.says(format_args!(
-            "{subject} has databases in its spec, but will get production's; remove \
-             spec.databases there"
+            "{subject} has databases in its spec, but will get production's; create it with \
+             spec.stageOf, or without spec.databases"
         )));
+    } else if let Some(unlisted) = unlisted.filter(|_| copy.databases > 0) {
+        problems.push(Check::DatabasesInSpec.says(format_args!(
+            "{subject} would not restore {unlisted} after a disaster; add that to its \
+             spec.databases"
+        )));
+    }
+    let has_data = copy.facts.values().any(|facts| !facts.databases.is_empty());
+    if has_data && copy.objects.stage_of.is_some() && copy.role == Some(GroupRole::Production) {
+        problems.push(Check::DatabaseInTheWay.says(format_args!(
+            "{subject} has data of its own, so users may have been switched to it already; if so, \
+             delete this upgrade and the old group; otherwise use a stage of another name"
+        )));
+        return problems;
     }
     let of =
         |group: &Participant| group.primary_facts().and_then(|facts| major(&facts.server.version));
@@ -369,6 +384,25 @@ fn object_problems(production: &Participant, stage: &Participant) -> Vec<String>
     } else if !old.certificates.is_empty() && !stage.objects.has_keys {
         problems.push(Check::KeysMissing.says(format_args!(
             "{name} has not installed its certificates; see its condition KeysAvailable"
+        )));
+    }
+    let has_key = |database: &&DatabaseName| {
+        new.master_keys.keys().any(|listed| is_same(listed.as_str(), database.as_str()))
+    };
+    if let Some(databases) = list(old.master_keys.keys().filter(|name| !has_key(name))) {
+        problems.push(Check::KeysMissing.says(format_args!(
+            "{name} could not open the master key of {databases}; give it spec.stageOf, and \
+             production's spec.databases with masterKeyPasswordSecret"
+        )));
+    }
+    // A copied login has production's password until its Secret changes.
+    let others = stage.objects.passwords.iter().filter(|(login, secret)| {
+        stage.objects.stage_of.is_some()
+            && production.objects.passwords.get(*login).is_some_and(|its| its != *secret)
+    });
+    if let Some(logins) = list(others.map(|(login, _)| login)) {
+        problems.push(Check::LoginDiffers.says(format_args!(
+            "{name} has another passwordSecret for {logins}; use production's until the switch"
         )));
     }
     if old.copies(ObjectKind::Jobs) && !new.copies(ObjectKind::Jobs) {

@@ -5,11 +5,11 @@ use super::{
     Action, Cutover, Inputs, LinkProbe, LinkStep, Plan, Reason, Record, UpgradeStep,
     give_up::give_up,
     logins,
-    observation::{Endpoint, Participant, ScriptFacts, ScriptJobState},
+    observation::{Participant, ScriptFacts, ScriptJobState, SlotFacts},
     preflight::{databases, script_problems},
     record::ReadOnlyWindow,
     rehearsal::RehearsalNeed,
-    script, sessions, stage_fence, twins,
+    script, sessions, stage_fence, traffic, twins,
     view::{SOON, UpgradeView, at, sql},
 };
 use crate::{
@@ -221,30 +221,19 @@ fn progress(sender: &LinkProbe, database: &DatabaseName) -> String {
     }
 }
 
-/// Routes the traffic Service to production, and waits until the new version has pods.
+/// Routes the Services of `spec.traffic` to production, and waits until the new version has pods.
 pub fn endpoints(view: &UpgradeView<'_>) -> Plan {
-    let production = &view.observation.production.endpoint;
-    let stage = &view.observation.stage.endpoint;
-    let Some(selector) = production.target() else {
+    let production = view.observation.production.endpoint.as_ref();
+    if let Some(missing) = production.filter(|endpoint| endpoint.target().is_none()) {
         return view.wait(
             Reason::EndpointsMissing,
-            format!("Service {} does not exist; apply it", production.name),
-        );
-    };
-    if view.observation.traffic.as_ref().is_some_and(|traffic| !traffic.ours) {
-        return view.wait(
-            Reason::NameTaken,
-            "spec.traffic.service exists and is not owned by this upgrade; delete it",
+            format!("Service {} does not exist; apply it", missing.name),
         );
     }
-    if view.led(Slot::Production, &selector).is_none() {
-        let lead = view.lead(Slot::Production, selector);
-        return view
-            .wait(Reason::EndpointsMissing, "creating the traffic Service")
-            .wave([lead])
-            .recheck(SOON);
+    if let Some(plan) = route_to_production(view) {
+        return plan;
     }
-    if let Some(message) = without_pods(stage) {
+    if let Some(message) = without_pods(&view.observation.stage) {
         return view.wait(Reason::EndpointsMissing, message);
     }
     view.next(
@@ -254,7 +243,27 @@ pub fn endpoints(view: &UpgradeView<'_>) -> Plan {
     )
 }
 
-pub fn without_pods(endpoint: &Endpoint) -> Option<String> {
+/// `None`: the Services lead there, and nothing else would set them back after the switch.
+fn route_to_production(view: &UpgradeView<'_>) -> Option<Plan> {
+    let observation = view.observation;
+    if let Some(taken) = traffic::taken(observation) {
+        return Some(view.wait(Reason::NameTaken, taken));
+    }
+    let steps = traffic::steps(observation, Slot::Production);
+    if let Some(message) = traffic::rivals(observation) {
+        // Another value would be set back at once.
+        let is_same = traffic::online(observation) == Some(Slot::Production);
+        return Some(
+            view.wait(Reason::NameTaken, message).wave(steps.into_iter().filter(|_| is_same)),
+        );
+    }
+    let message = "routing the Services of spec.traffic to production";
+    (!steps.is_empty())
+        .then(|| view.wait(Reason::EndpointsMissing, message).wave(steps).recheck(SOON))
+}
+
+pub fn without_pods(slot: &SlotFacts) -> Option<String> {
+    let endpoint = slot.endpoint.as_ref()?;
     (endpoint.pods == 0).then(|| {
         format!("Service {} has no pods; deploy that version of the application", endpoint.name)
     })
@@ -271,6 +280,9 @@ pub fn ready(view: &UpgradeView<'_>) -> Plan {
         return view
             .next(UpgradeStep::Rehearsing, Reason::Rehearsing, "the rehearsal blocks the upgrade")
             .wave(started);
+    }
+    if let Some(plan) = route_to_production(view) {
+        return plan;
     }
     if let Some(why) = late(view) {
         return view.wait(Reason::NotReady, why);
@@ -351,6 +363,7 @@ fn late(view: &UpgradeView<'_>) -> Option<String> {
         );
     }
     let lag = behind(view).map(|lag| lag.to_string());
+    let lag = lag.or_else(|| traffic::certificate(view.observation));
     if let Some(what) = lag.or_else(|| twins::late(view)).or_else(|| logins::differ(view)) {
         return Some(what);
     }

@@ -8,7 +8,7 @@ use super::{
 use crate::{
     decide::observation::upgrade::{Failure, Leading, UpgradeStep},
     model::{
-        DatabaseName, Lsn,
+        DatabaseName, Lsn, Slot,
         position::Position,
         stage_fence::StageState,
         upgrade::{Approval, DesiredUpgrade},
@@ -76,10 +76,21 @@ pub struct Record {
     /// `spec.discardStageWrites` was set for an earlier attempt, and has not been taken out since.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stale_discard: bool,
-    /// The init containers of the user's own Job did not reach the stage, so it is created without
-    /// them.
+    /// Quorate's init containers did not work in the user's own Job, so it is created without them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub starts_late: bool,
+    /// The last time that users were moved, if the spec asks to end their old connections.
+    pub departure: Option<Departure>,
+}
+
+/// Users have left a version.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Departure {
+    pub from: Slot,
+    /// When the Services led to the other version, in milliseconds since 1970.
+    pub at: i64,
+    pub has_restarted_pods: bool,
 }
 
 /// Who has been let in to a promoted stage.
@@ -265,6 +276,7 @@ impl Record {
             stage: None,
             stale_discard: false,
             starts_late: false,
+            departure: None,
         }
     }
 
@@ -301,6 +313,7 @@ impl Record {
             last_commits,
             switched: self.is_switched(),
             failure,
+            ping: self.open_rehearsal().and_then(|it| it.ping).map(|it| it.sent),
         }
     }
 

@@ -18,6 +18,11 @@ pub const COUNTS: i64 = 7 * 24 * 3_600_000;
 const SYNCHRONIZE: i64 = 1;
 const TERMINATE: i64 = 3;
 const SWITCH: i64 = 2;
+/// Seconds of `terminate` as measured. A rehearsal promotes nothing, so it cannot time that.
+const PROMOTION: i64 = 2;
+/// Milliseconds that are added to the time of the Job: Kubernetes counts whole seconds, and the real
+/// step also creates a login.
+pub const AROUND_THE_JOB: i64 = 1_000;
 /// Percent that are added to the sum of the parts.
 const MARGIN: i64 = 30;
 
@@ -36,6 +41,20 @@ pub struct Rehearsal {
     /// The secondary of the stage on which it runs.
     pub lent: ReplicaName,
     pub phase: RehearsalPhase,
+    /// How long the stage took to close that replica to clients.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fence: Option<i64>,
+    /// The message to the other region whose answer is being timed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ping: Option<Ping>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Ping {
+    pub sent: i64,
+    /// The first one only makes the other region poll often, as it does during the cutover.
+    pub is_first: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -80,6 +99,12 @@ pub struct Measured {
     pub rate: Option<i64>,
     /// The file that took longest. `None`: the Job is the user's own.
     pub slowest: Option<String>,
+    /// Milliseconds from asking a group for a fence until that was seen in force.
+    pub fence: Option<i64>,
+    /// Milliseconds of the longest open transaction on production.
+    pub transaction: Option<i64>,
+    /// Milliseconds until the other region had answered. `None`: there is none.
+    pub round_trip: Option<i64>,
 }
 
 /// A hash of what a rehearsal tries. Time limits are not in it: they change no measurement.
@@ -122,17 +147,34 @@ impl Measured {
     /// Predicted seconds of each part of the read-only time, by the names of
     /// `status.readOnly.parts`.
     pub fn parts(&self, desired: &DesiredUpgrade) -> [(&'static str, i64); 6] {
+        // The other region confirms the barrier, the script's end and the superseded mark.
+        let round_trip = seconds(self.round_trip.unwrap_or(0), 1_000);
         [
             ("drain", desired.drain.as_secs() as i64),
-            ("synchronize", self.sending(self.lag_bytes).saturating_add(SYNCHRONIZE)),
+            ("synchronize", self.sending(self.lag_bytes).saturating_add(SYNCHRONIZE + round_trip)),
             ("terminate", TERMINATE),
             ("script", self.script_seconds()),
-            ("verify", seconds(self.verify, 1_000)),
-            ("switch", SWITCH),
+            ("verify", seconds(self.verify, 1_000) + round_trip),
+            ("switch", SWITCH + round_trip),
         ]
     }
 
-    /// Predicted seconds for which production is read-only.
+    /// Seconds for which production is read-only if all goes as in the rehearsal. Draining,
+    /// synchronizing and switching each take about as long as closing a fence did.
+    pub fn expected(&self, desired: &DesiredUpgrade) -> i64 {
+        let fence = self.fence.unwrap_or(1_000);
+        let parts = [
+            self.transaction.unwrap_or(0).min(desired.drain.as_millis() as i64),
+            fence.saturating_add(self.round_trip.unwrap_or(0)).saturating_mul(3),
+            self.sending(self.lag_bytes).saturating_add(PROMOTION).saturating_mul(1_000),
+            (self.script - AROUND_THE_JOB)
+                .max(self.sending(self.log_bytes).saturating_sub(1).saturating_mul(1_000)),
+            self.verify,
+        ];
+        seconds(parts.into_iter().fold(0, i64::saturating_add), 1_000).min(self.predicted(desired))
+    }
+
+    /// Seconds for which production is read-only at worst.
     pub fn predicted(&self, desired: &DesiredUpgrade) -> i64 {
         let sum = self
             .parts(desired)
@@ -145,7 +187,10 @@ impl Measured {
     pub fn in_words(&self, desired: &DesiredUpgrade) -> String {
         let predicted = self.predicted(desired);
         let allowed = desired.read_only.as_secs();
-        format!("the rehearsal predicts {predicted} s without writes (limit {allowed} s)")
+        let expected = self.expected(desired);
+        format!(
+            "the rehearsal predicts {predicted} s without writes (limit {allowed} s) at worst, and expects {expected} s"
+        )
     }
 
     /// Says which limit the real run would exceed, with the remedy.

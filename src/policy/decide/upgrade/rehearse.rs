@@ -7,11 +7,12 @@ use super::{
     observation::{Participant, ScriptFacts, ScriptJobState},
     prepare,
     rehearsal::{
-        self, Measured, Rehearsal, RehearsalNeed, RehearsalOutcome, RehearsalPhase, subject,
+        self, AROUND_THE_JOB, Measured, Ping, Rehearsal, RehearsalNeed, RehearsalOutcome,
+        RehearsalPhase, subject,
     },
     release::{self, Unverified},
-    script, stage_fence,
-    view::{UpgradeView, at, sql},
+    script, sessions, stage_fence, twins,
+    view::{QUICK, UpgradeView, at, quick_pause, sql},
 };
 use crate::{
     decide::{
@@ -28,9 +29,8 @@ use std::collections::BTreeSet;
 
 /// Characters of a file's name that are recorded. A key of a ConfigMap has no more.
 const LONGEST_NAME: usize = 253;
-/// Seconds that are added to the time of the Job: Kubernetes counts whole ones, and the real step
-/// also creates a login.
-const AROUND_THE_JOB: i64 = 1;
+/// Milliseconds after which a region that has not answered counts as this slow.
+const SLOWEST_ANSWER: i64 = 15_000;
 
 pub fn rehearse(view: &UpgradeView<'_>) -> Plan {
     if let Some(plan) = prepare::held_back(view) {
@@ -104,6 +104,8 @@ fn begin(view: &UpgradeView<'_>) -> Plan {
         timeout,
         lent: lent.clone(),
         phase: RehearsalPhase::TakingOut,
+        fence: None,
+        ping: None,
     };
     Plan::write(
         Record { rehearsal: Some(rehearsal), ..view.record.clone() },
@@ -126,8 +128,12 @@ impl RehearsalRun<'_> {
     }
 
     fn to(&self, phase: RehearsalPhase, message: &str) -> Plan {
-        let rehearsal = Some(Rehearsal { phase, ..self.rehearsal.clone() });
-        Plan::write(Record { rehearsal, ..self.view.record.clone() }, Reason::Rehearsing, message)
+        self.write(Rehearsal { phase, ping: None, ..self.rehearsal.clone() }, message)
+    }
+
+    fn write(&self, rehearsal: Rehearsal, message: &str) -> Plan {
+        let record = Record { rehearsal: Some(rehearsal), ..self.view.record.clone() };
+        Plan::write(record, Reason::Rehearsing, message)
     }
 
     fn wait(&self, message: impl ToString) -> Plan {
@@ -173,10 +179,16 @@ impl RehearsalRun<'_> {
         if let Some(claim) = view.claim_stage(Some(lent.clone())) {
             return self
                 .wait(format!("detaching {lent} for rehearsal and closing it to clients"))
-                .wave([claim]);
+                .wave([claim])
+                .recheck(QUICK);
         }
         if let Some(why) = stage_fence::lacks(view, StageState::Closed) {
-            return self.wait(why);
+            return self.wait(why).recheck(quick_pause(view.observation));
+        }
+        if self.rehearsal.fence.is_none() {
+            let fence = Some(view.observation.at.saturating_sub(self.rehearsal.at).max(0));
+            return self
+                .write(Rehearsal { fence, ..self.rehearsal.clone() }, "detaching the copies");
         }
         let is_out = |name: &&DatabaseName| self.facts.has_mark(name, Mark::Stage, &mark);
         let take_out = |database: &DatabaseName| {
@@ -232,12 +244,12 @@ impl RehearsalRun<'_> {
             ScriptJobState::Running => self.wait(format!(
                 "the script is running on {lent}; kubectl logs of its Job shows progress"
             )),
-            ScriptJobState::Waiting(why) => {
+            ScriptJobState::Waiting(why) | ScriptJobState::LacksOwnImage(why) => {
                 self.wait(format!("the script pod is not running: {why}. To fix: correct that"))
             }
             ScriptJobState::Failed(words) => self.fail(words),
             ScriptJobState::Complete { words, seconds } => {
-                let script = seconds.saturating_add(AROUND_THE_JOB).saturating_mul(1_000);
+                let script = seconds.saturating_mul(1_000).saturating_add(AROUND_THE_JOB);
                 let Some(log_after) = self.log_bytes() else {
                     let waits = self
                         .wait(format!("the script ended, but a database on {lent} cannot be read"));
@@ -322,6 +334,12 @@ impl RehearsalRun<'_> {
         }
         let outcome = match outcome {
             RehearsalOutcome::Passed(measured) => RehearsalOutcome::Passed(Measured {
+                round_trip: match self.round_trip() {
+                    Ok(took) => took,
+                    Err(plan) => return plan,
+                },
+                fence: self.rehearsal.fence,
+                transaction: longest_transaction(view),
                 rate: self.rate(),
                 lag_bytes: lag(view),
                 ..measured.clone()
@@ -329,6 +347,27 @@ impl RehearsalRun<'_> {
             other => other.clone(),
         };
         with_outcome(self.to(RehearsalPhase::Over(outcome), "the stage is back in sync"))
+    }
+
+    /// Milliseconds that the other region takes to answer. `None`: there is none. Errors: the plan
+    /// that goes on timing it.
+    fn round_trip(&self) -> Result<Option<i64>, Plan> {
+        let message = "timing the answers of the other region";
+        let now = self.view.observation.at;
+        let send = |is_first| {
+            let ping = Some(Ping { sent: now, is_first });
+            Err(self.write(Rehearsal { ping, ..self.rehearsal.clone() }, message))
+        };
+        if self.view.production.twin.is_none() {
+            return Ok(None);
+        }
+        let Some(Ping { sent, is_first }) = self.rehearsal.ping else { return send(true) };
+        let took = now.saturating_sub(sent).clamp(0, SLOWEST_ANSWER);
+        match twins::echo(self.view) == Some(sent) {
+            true if is_first => send(false),
+            false if took < SLOWEST_ANSWER => Err(self.wait(message).recheck(QUICK)),
+            _ => Ok(Some(took)),
+        }
     }
 
     /// Bytes a second at which the largest database was copied to the replica.
@@ -346,6 +385,12 @@ impl RehearsalRun<'_> {
         let (bytes, took) = self.view.databases().iter().filter_map(last).max()?;
         Some(bytes.saturating_mul(1_000) / took.max(1))
     }
+}
+
+/// Milliseconds for which the oldest transaction on production has been open.
+fn longest_transaction(view: &UpgradeView<'_>) -> Option<i64> {
+    let open = sessions::foreign(view, view.production).into_values();
+    Some(open.filter_map(|session| session.oldest_transaction).max()?.as_millis() as i64)
 }
 
 /// Bytes of log that the stage has not received or redone yet.

@@ -6,7 +6,7 @@ use super::{
     logins,
     observation::{QueryResult, REPORTED},
     record::{Barrier, ReadOnlyWindow},
-    script, stage_fence, twins,
+    script, stage_fence, traffic, twins,
     view::UpgradeView,
 };
 use crate::{
@@ -77,14 +77,14 @@ pub fn verify(view: &UpgradeView<'_>) -> Plan {
             Mark::Completion,
         ));
     }
-    let endpoint = &view.observation.stage.endpoint;
+    let unready = view.observation.stage.endpoint.as_ref().filter(|endpoint| endpoint.ready == 0);
     // If nothing is waited for, the stage opens with the switch, and no rollback can leave rows on
     // it.
-    let waits = endpoint.ready == 0 || !view.record.allows(Approval::Switch);
+    let waits = unready.is_some() || !view.record.allows(Approval::Switch);
     if waits && let Some(plan) = stage_fence::admit(view, StageState::Open, Reason::Verifying) {
         return plan;
     }
-    if endpoint.ready == 0 {
+    if let Some(endpoint) = unready {
         let message = format!(
             "{} of {} pods of Service {} are ready",
             endpoint.ready, endpoint.pods, endpoint.name
@@ -131,8 +131,8 @@ pub fn switch(
     if let Some(plan) = unchanged(view, primary, on_production, window, barrier) {
         return plan;
     }
-    if view.observation.stage.endpoint.target().is_none() {
-        return view.wait(Reason::Switching, "the stage's Service is gone; apply it again");
+    if let Some(why) = cannot_route(view) {
+        return view.wait(Reason::Switching, why);
     }
     if view.stage.primary().is_none() {
         return view.unreachable("the stage's primary is unreachable");
@@ -199,9 +199,17 @@ fn unchanged(
     Some(view.wait(Reason::Switching, message).wave(marks))
 }
 
+/// Says why the Services of `spec.traffic` cannot be routed to the stage.
+fn cannot_route(view: &UpgradeView<'_>) -> Option<String> {
+    let endpoint = view.observation.stage.endpoint.as_ref();
+    let is_gone = endpoint.is_some_and(|endpoint| endpoint.target().is_none());
+    let gone = is_gone.then(|| "the stage's Service is gone; apply it again".into());
+    gone.or_else(|| Some(traffic::taken(view.observation)?.to_string()))
+}
+
 /// The switch is recorded: whatever happens now, production stays fenced and users go to the stage.
 pub fn lead(view: &UpgradeView<'_>) -> Plan {
-    let endpoint = &view.observation.stage.endpoint;
+    let online = view.observation.stage.name();
     if !view.asked_for(FenceState::Kept) {
         return view
             .wait(Reason::Switching, "fencing production permanently")
@@ -210,36 +218,31 @@ pub fn lead(view: &UpgradeView<'_>) -> Plan {
     if let Some(plan) = twins::shuts_out(view) {
         return plan;
     }
-    let Some(selector) = endpoint.target() else {
-        return view.wait(Reason::Switching, "the stage's Service is gone; apply it again");
-    };
+    if let Some(why) = cannot_route(view) {
+        return view.wait(Reason::Switching, why);
+    }
     if let Some((primary, _)) =
         view.stage.primary().filter(|(_, facts)| view.stage.leads() && facts.fence.is_some())
     {
         return view
             .wait(Reason::Switching, format!("waiting for {primary} to drop its logon trigger"));
     }
-    let Some(traffic) = view.led(Slot::Stage, &selector) else {
-        return view
-            .wait(Reason::Switching, "routing users to the stage")
-            .wave([view.lead(Slot::Stage, selector)]);
-    };
-    let others: u32 = traffic
-        .leads_to
-        .iter()
-        .filter(|(name, _)| **name != endpoint.name)
-        .map(|(_, pods)| pods)
-        .sum();
-    let ours = traffic.leads_to.get(&endpoint.name).copied().unwrap_or_default();
-    if others > 0 || ours == 0 {
-        let message = format!(
-            "the traffic Service routes to {ours} pods of {} and {others} others",
-            endpoint.name
-        );
-        return view.wait(Reason::Switching, message);
+    let steps = traffic::steps(view.observation, Slot::Stage);
+    if !steps.is_empty() {
+        return view.wait(Reason::Switching, "routing users to the stage").wave(steps);
+    }
+    if let Some(traffic) = &view.observation.traffic {
+        let ours = traffic.leads_to.get(online).copied().unwrap_or_default();
+        let others = traffic.leads_to.values().sum::<u32>() - ours;
+        if others > 0 || ours == 0 {
+            let message = format!(
+                "the traffic Service routes to {ours} pods of {online} and {others} others"
+            );
+            return view.wait(Reason::Switching, message);
+        }
     }
     let record = view.record_in(UpgradeStep::Soaking).writable(view.observation.at);
-    Plan::write(record, Reason::Switched, format!("users are on {}", endpoint.name))
+    Plan::write(record, Reason::Switched, format!("users are on {online}"))
         .announce()
         .wave(script::forget(view))
 }
@@ -247,7 +250,7 @@ pub fn lead(view: &UpgradeView<'_>) -> Plan {
 /// Waits for the approval `Retire`, while users are on the new version and production stays fenced.
 /// A production that was deleted needs no approval.
 pub fn soak(view: &UpgradeView<'_>) -> Plan {
-    let online = &view.observation.stage.endpoint.name;
+    let online = view.observation.stage.name();
     // The mark is missing if a person has gone on with the new version in the other region.
     let marks = twins::marks(view, view.production, Mark::Superseded);
     if !marks.is_empty() {
@@ -273,7 +276,7 @@ pub fn soak(view: &UpgradeView<'_>) -> Plan {
             true => format!(
                 "{online}; {old} may have taken writes that the new version lacks: save them"
             ),
-            false => online.clone(),
+            false => online.into(),
         };
         let message = format!(
             "users are on {online}; to retire the old version, add Retire to spec.approved{hint}"

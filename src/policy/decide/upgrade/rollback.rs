@@ -4,7 +4,7 @@
 use super::{
     Plan, Reason, UpgradeStep, discard,
     give_up::{give_up, lift_fence},
-    links, rehearse, script, stage_fence, stage_writes,
+    links, rehearse, script, stage_fence, stage_writes, traffic,
     view::UpgradeView,
 };
 use crate::model::Slot;
@@ -41,14 +41,15 @@ pub fn roll(view: &UpgradeView<'_>) -> Plan {
     if let Some(open) = lift_fence(view) {
         return view.wait(Reason::RollingBack, "lifting the fence").wave([open]);
     }
-    let mut steps = Vec::new();
-    let endpoint = &view.observation.production.endpoint;
-    if let (Some(traffic), Some(selector)) =
-        (view.observation.traffic.as_ref().filter(|traffic| traffic.ours), &endpoint.selector)
-        && traffic.selector != *selector
-    {
-        steps.push(view.lead(Slot::Production, selector.clone()));
-    }
+    // A Service that was never created is not needed now.
+    let observation = view.observation;
+    let service = traffic::service(observation, Slot::Production).filter(|_| {
+        observation.traffic.is_some()
+            && (view.record.cutover.has_switched() || traffic::rivals(observation).is_none())
+    });
+    let database = traffic::database(observation, Slot::Production)
+        .filter(|_| view.record.cutover.has_switched());
+    let mut steps: Vec<_> = database.into_iter().chain(service).collect();
     steps.extend(links::drops(view.production, &view.link()));
     if view.claimed_fence().is_some() || view.production.readers {
         return view.wait(Reason::RollingBack, "waiting for production to be writable").wave(steps);

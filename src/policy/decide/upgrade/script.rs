@@ -60,12 +60,14 @@ pub fn prepare(view: &UpgradeView<'_>) -> Option<Plan> {
     let id = hash(&serde_json::json!([order, desired.script, desired.script_time]).to_string());
     let waiting = waiting(view, primary);
     let starting = |message: &str| view.wait(Reason::Starting, message).recheck(SOON);
+    let is_slow = view.observation.lasting >= AGAIN / 3;
     let is_overdue = view.observation.lasting >= AGAIN;
     let stuck = |what: String| {
         let message =
             format!("{what}; production is writable. To fix: correct that, or set spec.abort");
         view.wait(Reason::ScriptNotStarted, message)
     };
+    let is_own = matches!(desired.script, Script::Job(_));
     let replace = is_overdue.then_some(Action::ForgetScript);
     Some(match &view.observation.job {
         ScriptJobState::Unknown(why) => {
@@ -82,34 +84,47 @@ pub fn prepare(view: &UpgradeView<'_>) -> Option<Plan> {
             let job = Action::RunScript(ScriptOrder { waits: Some(id), ..order });
             starting("creating the script pod").wave(view.stage.answering().map(login)).wave([job])
         }
+        // The user's containers have not begun, so one of Quorate's has failed.
+        ScriptJobState::Failed(words) if is_own => {
+            start_late(view, &format!("have failed, as on Arm nodes ({words})"))
+        }
+        ScriptJobState::LacksOwnImage(why) if is_slow => {
+            start_late(view, &format!("cannot start ({why})"))
+        }
         ScriptJobState::Failed(words) | ScriptJobState::Complete { words, .. } => {
             stuck(format!("the script pod ended early, and is replaced each minute: {words}"))
                 .wave(replace)
         }
         _ if !waiting.is_empty() => return None,
-        ScriptJobState::Waiting(why) => {
+        ScriptJobState::Waiting(why) | ScriptJobState::LacksOwnImage(why) => {
             let message = format!("the script pod is not running: {why}");
-            if view.observation.lasting < AGAIN / 3 {
+            if !is_slow {
                 starting(&message)
             } else {
                 stuck(message).wave(replace.filter(|_| view.observation.job_has_other_image))
             }
         }
-        ScriptJobState::Running if view.observation.lasting < AGAIN / 3 => {
+        ScriptJobState::Running if !is_slow => {
             starting("the script pod is connecting to the stage")
         }
-        ScriptJobState::Running if is_overdue && matches!(desired.script, Script::Job(_)) => {
-            let message = "the Job's init containers cannot reach the stage, as in some service \
-                           meshes, so it starts once production is read-only; to skip this wait, \
-                           annotate its pod template with quorate.dev/start-early: \"false\"";
-            let record = Record { starts_late: true, ..view.record.clone() };
-            Plan::write(record, Reason::Starting, message)
-                .wave([Action::EmitEvent(Reason::ScriptNotStarted, message.into())])
+        ScriptJobState::Running if is_overdue && is_own => {
+            start_late(view, "cannot reach the stage, as in some service meshes")
         }
         ScriptJobState::Running => {
             stuck("the script pod cannot reach the stage; see its log".into()).wave(replace)
         }
     })
+}
+
+/// Has a user's own Job created without Quorate's init containers, once the stage is promoted.
+fn start_late(view: &UpgradeView<'_>, why: &str) -> Plan {
+    let message = format!(
+        "Quorate's init containers in the Job {why}, so it starts once production is read-only; \
+         to skip this wait, annotate its pod template with quorate.dev/start-early: \"false\""
+    );
+    let event = Action::EmitEvent(Reason::ScriptNotStarted, message.clone());
+    let record = Record { starts_late: true, ..view.record.clone() };
+    Plan::write(record, Reason::Starting, message).wave([event])
 }
 
 /// Runs the script on the stage.
@@ -159,7 +174,7 @@ pub fn run(view: &UpgradeView<'_>) -> Plan {
             .wait(Reason::RunningScript, "starting the script")
             .wave([admit(view, primary, &order)]),
         _ if is_late => failed(view, "the Job exceeded spec.script.timeoutSeconds"),
-        (_, ScriptJobState::Waiting(why)) => {
+        (_, ScriptJobState::Waiting(why) | ScriptJobState::LacksOwnImage(why)) => {
             let message = format!(
                 "the script pod is not running: {why}. To fix: correct that, or set spec.abort to \
                  make production writable again"
@@ -171,6 +186,12 @@ pub fn run(view: &UpgradeView<'_>) -> Plan {
             "the script is running; kubectl logs of its Job shows progress",
         ),
     }
+}
+
+/// Lets the pod begin that waits on the stage's primary. `None`: none does.
+pub fn admit_waiting(view: &UpgradeView<'_>) -> Option<Action> {
+    let (primary, its) = view.stage.primary().filter(|(_, its)| !waiting(view, its).is_empty())?;
+    Some(admit(view, primary, &order(view, its)?))
 }
 
 /// Gives the script's login its rights. A pod that waits begins then.

@@ -110,6 +110,11 @@ pub fn start(view: &UpgradeView<'_>) -> Option<Plan> {
     (!urgent).then(|| view.wait(Reason::Starting, "notifying the other region of the start"))
 }
 
+/// The last ping that the other region has sent back.
+pub fn echo(view: &UpgradeView<'_>) -> Option<i64> {
+    heard_of(view)?.ok()?.ping
+}
+
 /// Says that a mark has not arrived in the other region yet.
 pub fn lacks(view: &UpgradeView<'_>, mark: Mark) -> Option<String> {
     let what = match mark {

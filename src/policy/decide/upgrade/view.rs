@@ -2,8 +2,7 @@
 
 use super::{
     Action, Instance, LinkProbe, LinkStep, Mark, Plan, Reason, Record, UpgradeObservation,
-    UpgradeStep,
-    observation::{Participant, TrafficFacts},
+    UpgradeStep, observation::Participant,
 };
 use crate::{
     decide::distributed,
@@ -15,10 +14,7 @@ use crate::{
         upgrade::NEVER,
     },
 };
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::{collections::BTreeSet, time::Duration};
 
 /// Time between two reconciles while production is read-only.
 pub const SOON: Duration = Duration::from_millis(250);
@@ -180,26 +176,6 @@ impl<'a> UpgradeView<'a> {
     pub fn release(&self, slot: Slot) -> Option<Action> {
         let group = if slot == Slot::Production { self.production } else { self.stage };
         group.claim(&self.observation.desired.uid).map(|_| Action::Claim(slot, None))
-    }
-
-    /// Routes users to the endpoint of production or of the stage, by giving the traffic Service
-    /// this selector.
-    pub fn lead(&self, slot: Slot, selector: BTreeMap<String, String>) -> Action {
-        let to = if slot == Slot::Production {
-            &self.observation.production
-        } else {
-            &self.observation.stage
-        };
-        Action::Lead { endpoint: to.endpoint.name.clone(), selector }
-    }
-
-    /// The traffic Service, if it already has this selector, and names the standby of this slot.
-    pub fn led(&self, slot: Slot, selector: &BTreeMap<String, String>) -> Option<&TrafficFacts> {
-        let desired = &self.observation.desired;
-        let standby = desired.standby(&desired.slot(slot).1);
-        let traffic =
-            self.observation.traffic.as_ref().filter(|traffic| traffic.selector == *selector);
-        traffic.filter(|traffic| standby.is_none() || traffic.standby == standby)
     }
 }
 

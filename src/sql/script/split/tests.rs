@@ -6,7 +6,8 @@ use super::*;
 type Lines = (u32, u32, u32);
 
 fn batches(file: &str, bytes: &[u8]) -> Result<Vec<ScriptBatch>, String> {
-    let given = [("Env", "prod"), ("who", "O'Brien]"), ("kept", "${kept}")];
+    let given =
+        [("Env", "prod"), ("who", "O'Brien]"), ("kept", "${kept}"), ("escaped", "O''Brien")];
     let given = given.map(|(name, value)| (name.into(), value.into())).into();
     super::batches(file, bytes, &mut Variables::new(&given)).map_err(|faults| faults.join("\n"))
 }
@@ -191,13 +192,42 @@ fn files_are_read_as_editors_and_shells_save_them() {
         (b"\xef\xbb\xbfA\nGO\xef\xbb\xbfB -- x\xef\xbb\xbfC\r\n\x1a", "A|B -- x\nC"),
         (b"-- first\rA '\r\x1a\xef\xbb\xbf'\r", "-- first\nA '\r\u{1a}\u{feff}'"),
         (b"\xff\xfeA\0\x1a", "A"),
-        (b"A\n-- //@UNDO\nB", "A"),
-        (b"-- !Ups\nA\n-- !Downs\nB", "-- !Ups\nA"),
+        (b"-- migrate:up\nA;\nB;\n-- migrate:down\nC", "-- migrate:up\nA;\nB;"),
+        (b"-- +migrate Up\nA; -- a\nB\n;\n-- +migrate Down\nC;", "-- +migrate Up\nA; -- a|B\n;"),
+        (
+            b"-- +goose up\n-- +goose StatementBegin\nA;\nB;\n-- +goose StatementEnd\nC ';\n';\nD;",
+            "-- +goose up\n-- +goose StatementBegin\nA;\nB;|-- +goose StatementEnd\nC ';\n';|D;",
+        ),
         (b"-- +goose Up\nA\n-- +goose Down\nB\nGO\nC", "-- +goose Up\nA"),
     ];
     for (bytes, expected) in table {
         assert_eq!(texts(bytes), *expected);
     }
+}
+
+#[test]
+fn what_a_tool_would_read_otherwise_is_refused_with_the_way_to_run_that_tool() {
+    for (text, tool) in [
+        ("--liquibase formatted sql\nA", "Liquibase"),
+        ("A\n--changeset ann:3 context:test\nB", "Liquibase"),
+        ("A\n-- //@UNDO\nB", "MyBatis"),
+        ("# --- !Ups\nA", "Play"),
+        ("-- +goose Up\n-- +goose ENVSUB ON\nA;", "goose"),
+        ("-- atlas:txtar\nA", "Atlas"),
+        ("A\n-- ==== DOWN ====\nB", "your tool"),
+        ("USE [{{DatabaseName}}]", "grate"),
+    ] {
+        let fault = fault(text.as_bytes());
+        assert!(fault.contains(&format!("run {tool}")), "{fault}");
+        assert!(fault.ends_with("deploy/examples/migration-jobs.yaml"), "{fault}");
+    }
+    assert!(fault(b"A;\n-- +goose Up\nB;").starts_with("a.sql:2: statements stand before"));
+    assert!(fault(b"-- +goose Up\n-- +goose StatementBegin\nA;").contains(":2: StatementBegin"));
+    assert!(fault(b"'$(escaped)'").contains("would double again"));
+    assert_eq!(
+        texts(b"-- rollback\n'{{customer}}' -- down"),
+        "-- rollback\n'{{customer}}' -- down"
+    );
 }
 
 #[test]

@@ -135,7 +135,17 @@ impl Worker {
         }
         report(self.cluster.api(), &self.container, &Phase::Waiting("PodInitializing".into()));
         let pull = self.delay(200, 900);
-        if self.pause(pull).await || self.pull().await || self.prepare().await {
+        if self.pause(pull).await || self.pull().await {
+            return;
+        }
+        let spec = &self.container.object["spec"];
+        // Quorate's image, which the init containers have, is built for amd64 only.
+        if spec["nodeSelector"]["kubernetes.io/arch"] == "arm64"
+            && spec["initContainers"].is_array()
+        {
+            return self.exited(LOST);
+        }
+        if self.prepare().await {
             return;
         }
         loop {

@@ -1,0 +1,216 @@
+//! `kubectl quorate print-upgrade`: the manifests of a group's next version.
+
+use super::{KubeSession, screen::kubectl};
+use crate::{
+    api::{
+        self, AvailabilityGroup,
+        v1alpha1::{
+            AvailabilityGroupSpec,
+            availability_group::{Database, StageOf},
+            backup::RestoreFrom,
+        },
+    },
+    model::{Group, GroupName, quantity},
+    resources::{card_name, service_hosts},
+};
+use kube::ResourceExt as _;
+use serde_json::{Value, json};
+
+/// The only label of production that its stage gets. Others may say which tool owns the object.
+const PROTECTION: &str = "quorate.dev/deletion-protection";
+const GIB: f64 = 1_073_741_824.0;
+
+#[derive(Debug, Default, clap::Args)]
+pub struct UpgradeArguments {
+    /// Production's AvailabilityGroup
+    pub group: String,
+    /// Number of the new version; defaults to the next one, as in orders-v2 for orders
+    #[arg(long, value_name = "NUMBER")]
+    pub to: Option<u32>,
+    /// ConfigMap with the migration files; defaults to the upgrade's name with -sql
+    #[arg(long, value_name = "NAME")]
+    pub script: Option<String>,
+    /// Name by which clients reach the online version; defaults to the one that they use now
+    #[arg(long, value_name = "NAME")]
+    pub database: Option<String>,
+    /// Route only the application, and leave the database Services as they are
+    #[arg(long, conflicts_with = "database", requires = "service")]
+    pub no_database: bool,
+    /// Service through which users reach the application
+    #[arg(long, value_name = "NAME", requires_all = ["old_endpoint", "new_endpoint"])]
+    pub service: Option<String>,
+    /// Service of the application's current version
+    #[arg(long, value_name = "NAME", requires = "new_endpoint")]
+    pub old_endpoint: Option<String>,
+    /// Service of the application's new version
+    #[arg(long, value_name = "NAME", requires = "old_endpoint")]
+    pub new_endpoint: Option<String>,
+}
+
+/// The stage and the `RollingUpgrade`, under comments that say what they cost and what is left to
+/// do. Both clusters of a pair of twins derive the same names.
+pub async fn print_upgrade(
+    session: KubeSession,
+    wanted: UpgradeArguments,
+) -> Result<String, String> {
+    let production: AvailabilityGroup = session.find(&wanted.group).await?;
+    let (_, version) = versioned(&wanted.group);
+    let version = wanted.to.unwrap_or(version.saturating_add(1));
+    let next = |name: &str| format!("{}-v{version}", versioned(name).0);
+    let first_leader = production.spec.twin.as_ref().map(|twin| twin.first_leader.as_str());
+    let name = next(first_leader.unwrap_or(&wanted.group));
+    let present = production.spec.stage_of.as_ref().and_then(|it| it.database.clone());
+    let database = wanted.database.clone().or(present.clone()).unwrap_or(wanted.group.clone());
+    let database = Some(database).filter(|_| !wanted.no_database);
+    if let Some(present) = present.filter(|it| Some(it) != database.as_ref()) {
+        return Err(format!(
+            "clients reach {} as {present}, and would stay on the old version; omit --database \
+             and --no-database",
+            wanted.group
+        ));
+    }
+    let mut stage = AvailabilityGroup::new(
+        &next(&wanted.group),
+        stage_spec(&production, database.clone(), &next)?,
+    );
+    stage.metadata.namespace = production.namespace();
+    stage.metadata.labels =
+        production.labels().get(PROTECTION).map(|it| [(PROTECTION.into(), it.clone())].into());
+    let group =
+        api::parse(&stage, "").map_err(|errors| format!("the stage would be invalid: {errors}"))?;
+    let script = wanted.script.clone().unwrap_or(format!("{name}-sql"));
+    let spec = json!({
+        "production": { "availabilityGroup": wanted.group, "endpoint": wanted.old_endpoint },
+        "stage": { "availabilityGroup": group.name, "endpoint": wanted.new_endpoint },
+        "traffic": {
+            "service": wanted.service, "database": database,
+            "oldPods": wanted.old_endpoint.as_ref().map(|_| "Restart"),
+        },
+        "script": { "configMap": { "name": script } },
+        "rehearsal": (group.replicas.values().filter(|mode| mode.holds_data()).count() > 1).then_some("First"),
+        "approvals": { "start": "Manual" },
+    });
+    let spec = serde_json::from_value(spec).map_err(|error| error.to_string())?;
+    let mut upgrade = api::RollingUpgrade::new(&name, spec);
+    upgrade.metadata.namespace = production.namespace();
+    api::parse_upgrade(&upgrade)
+        .map_err(|errors| format!("the upgrade would be invalid: {errors}"))?;
+    let mut notes = vec![
+        format!("Until you remove {}, the stage also takes {}.", wanted.group, cost(&group)),
+        "SQL Server's licence may count those processors, too.".into(),
+        format!("Put the migration files into ConfigMap {script}."),
+    ];
+    notes.extend(to_do(&production, &group));
+    let notes: String = notes.iter().map(|note| format!("# {note}\n")).collect();
+    let yaml = |object: Value| api::to_yaml(&object).map_err(|error| error.to_string());
+    Ok(format!("{notes}{}---\n{}", yaml(json!(stage))?, yaml(json!(upgrade))?))
+}
+
+/// `orders` and 2 for `orders-v2`. A name without a number is version 1.
+fn versioned(name: &str) -> (&str, u32) {
+    let split =
+        name.rsplit_once("-v").and_then(|(base, number)| Some((base, number.parse().ok()?)));
+    split.unwrap_or((name, 1))
+}
+
+/// Production's spec, without what was meant for that group alone.
+fn stage_spec(
+    production: &AvailabilityGroup,
+    database: Option<String>,
+    next: &dyn Fn(&str) -> String,
+) -> Result<AvailabilityGroupSpec, String> {
+    let name = production.name_any();
+    let status = production.status.clone().unwrap_or_default();
+    let mut spec = production.spec.clone();
+    spec.stage_of = Some(StageOf { group: name.clone(), database });
+    spec.import_from = None;
+    spec.paused = None;
+    spec.hibernate = None;
+    spec.restore_from = spec.backup.as_ref().map(|_| RestoreFrom {
+        store: None,
+        group: None,
+        line: None,
+        point_in_time: None,
+        or_create: Some(true),
+    });
+    if let Some(objects) = &mut spec.server_objects {
+        objects.reinstate = None;
+    }
+    spec.databases.iter_mut().for_each(|database| database.restore_from = None);
+    // A database that is not listed would not be restored.
+    let unlisted =
+        status.databases.into_iter().filter(|it| it.state.as_deref() == Some("Unlisted"));
+    spec.databases.extend(unlisted.map(|it| Database {
+        name: it.name,
+        management: None,
+        restore_from: None,
+        master_key_password_secret: None,
+    }));
+    if let Some(twin) = &mut spec.twin {
+        let record = status.election.and_then(|election| election.twin);
+        let record =
+            record.ok_or(format!("{name} has not met its twin; see its condition TwinFollows"))?;
+        twin.card = card_name(&next(record.twin.as_str()));
+        twin.first_leader = next(if record.state.leads() { &name } else { record.twin.as_str() });
+        twin.address = None;
+    }
+    Ok(spec)
+}
+
+/// What the pods of a group request.
+fn cost(group: &Group) -> String {
+    let pods = || group.replicas.values().filter_map(|mode| group.pods.by_mode.get(mode));
+    let requested = |resource: &str| -> f64 {
+        let amount = |resources: &Value| {
+            let found =
+                ["requests", "limits"].iter().find_map(|it| resources.get(it)?.get(resource))?;
+            found.as_f64().or_else(|| quantity::parse(found.as_str()?))
+        };
+        pods().filter_map(|pod| amount(&pod.resources)).sum()
+    };
+    let sizes = pods().flat_map(|pod| [Some(&pod.storage_size), pod.log_size.as_ref()]).flatten();
+    let disk: f64 = sizes.filter_map(|size| quantity::parse(size)).sum();
+    format!(
+        "{:.1} processors, {:.1} GiB of memory and {:.1} GiB of disk in {} pods",
+        requested("cpu").abs(),
+        requested("memory") / GIB,
+        disk / GIB,
+        group.replicas.len()
+    )
+}
+
+/// What the manifests cannot say.
+fn to_do(production: &AvailabilityGroup, stage: &Group) -> Vec<String> {
+    let old = production.name_any();
+    let new = &stage.name;
+    let mut notes = Vec::new();
+    if let Some(secret) = &stage.pods.tls_secret {
+        notes.push(format!(
+            "The certificate in Secret {secret} also needs the host names of {new}."
+        ));
+    }
+    let is_new = |name: &&GroupName| name.as_str() != old && production.spec.stage_of.is_none();
+    if let Some(name) = stage.database_name().filter(is_new) {
+        let hosts = service_hosts(name, &stage.namespace).join(", ");
+        notes.push(format!(
+            "The certificate of {old} needs these names, as in spec.tls.names: {hosts}."
+        ));
+    }
+    if stage.database_name().is_none() && production.spec.services.is_some() {
+        notes.push(format!("Check spec.services for ports and addresses that {old} still has."));
+    }
+    if let Some(twin) = &production.spec.twin {
+        let card = kubectl(&format!("quorate card {new} -n {}", stage.namespace));
+        notes.push(
+            "This is for one cluster. Run the same command for the twin in the other one.".into(),
+        );
+        notes.push(format!("Then give that cluster this stage's card, and the reverse: {card}"));
+        let own = format!("Give {new} an address of its own in spec.twin and spec.services.twin.");
+        let has_settings = production.spec.services.as_ref().and_then(|it| it.twin.as_ref());
+        notes.extend(
+            (twin.address.is_some() || has_settings.is_some_and(|it| !it.annotations.is_empty()))
+                .then_some(own),
+        );
+    }
+    notes
+}

@@ -1,0 +1,159 @@
+//! Reads and writes the Services of `spec.traffic`, and restarts the pods that users have left.
+
+use crate::{
+    controller::{
+        connect::{
+            access,
+            credentials::{Credentials, Urgency},
+            tls::{self, BEGIN, CA, CHAIN, KEY},
+        },
+        shared::Shared,
+        watch::snapshot::Snapshot,
+    },
+    decide::upgrade::observation::{CertificateProblem, ServiceHolder, TrafficFacts},
+    k8s::{Data, Error, Kube, text, upgrade::ServiceView},
+    model::{
+        Group, GroupName, ReplicaName,
+        upgrade::{DesiredUpgrade, OFFERED},
+    },
+    resources::{
+        self,
+        upgrade::{STANDBY, UPGRADE},
+    },
+};
+use k8s_openapi::api::core::v1::Pod;
+use kube::ResourceExt as _;
+use std::{collections::BTreeMap, sync::Arc};
+
+pub type ServicesByName = BTreeMap<String, ServiceView>;
+
+fn label<'a>(service: &'a ServiceView, name: &str) -> Option<&'a str> {
+    service.labels.get(name).map(String::as_str)
+}
+
+fn is_by_quorate(service: &ServiceView) -> bool {
+    label(service, "app.kubernetes.io/managed-by") == Some("quorate")
+}
+
+/// The traffic Service. `None`: it does not exist, or the spec names none.
+pub fn service(services: &ServicesByName, desired: &DesiredUpgrade) -> Option<TrafficFacts> {
+    let service = services.get(desired.traffic.as_ref()?)?;
+    let mut leads_to = BTreeMap::new();
+    for pod in service.pods.iter().filter(|(_, ready)| **ready).map(|(pod, _)| pod) {
+        let mut endpoints = desired.slots.iter().flat_map(|(_, endpoint)| endpoint);
+        let whose =
+            endpoints.find(|name| services.get(*name).is_some_and(|it| it.pods.contains_key(pod)));
+        *leads_to.entry(whose.cloned().unwrap_or_default()).or_insert(0) += 1;
+    }
+    let is_offered = label(service, OFFERED) == Some("true");
+    Some(TrafficFacts {
+        selector: service.selector.clone(),
+        standby: service.annotations.get(STANDBY).cloned(),
+        ours: is_offered || is_by_quorate(service) && label(service, UPGRADE).is_some(),
+        selector_managers: is_offered.then(|| service.selector_managers.clone()),
+        leads_to,
+    })
+}
+
+/// Who has the Services of this `spec.traffic.database`.
+pub fn holders(services: &ServicesByName, name: &GroupName) -> [ServiceHolder; 2] {
+    name.client_services().map(|name| {
+        let Some(service) = services.get(&name) else { return ServiceHolder::Nobody };
+        match label(service, resources::GROUP).filter(|_| is_by_quorate(service)) {
+            Some(group) => ServiceHolder::Group {
+                name: group.into(),
+                is_routed: service.selector.get(resources::GROUP).is_some_and(|it| it == group),
+            },
+            None => ServiceHolder::Stranger,
+        }
+    })
+}
+
+/// Checks the stage's certificate as a client would that trusts production's CA, for each name by
+/// which it may connect.
+pub async fn check_certificates(
+    shared: &Shared,
+    name: &GroupName,
+    production: &Arc<Group>,
+    stage: &Arc<Group>,
+) -> Result<(), CertificateProblem> {
+    let read = async |group: &Arc<Group>| {
+        let mut credentials = Credentials::default();
+        credentials.refresh(shared, group, Urgency::Working).await;
+        let snapshot = Snapshot::new(&shared.stores, group);
+        if let Some(pod) = credentials.instances(shared, group, &snapshot).older.keys().next() {
+            let why =
+                format!("{pod} still serves one of an earlier CA; wait until it has restarted");
+            return Err(CertificateProblem::Unread(why));
+        }
+        let name = resources::server_secret_name(group);
+        let found = access::named(&shared.kube, group, &name, &[CHAIN, KEY]).await;
+        let found = found.map_err(|error| error.to_string()).and_then(|found| found);
+        found.map(|(secret, _)| secret).map_err(CertificateProblem::Unread)
+    };
+    let old = read(production).await?;
+    let mut new = read(stage).await?;
+    let is_valid =
+        |host: &String| tls::check(&old, [host.clone()].into_iter(), shared.wall()).is_ok();
+    let all = resources::service_hosts(name, &production.namespace);
+    let hosts: Vec<_> = all.iter().filter(|host| is_valid(host)).cloned().collect();
+    if hosts.is_empty() {
+        return Err(CertificateProblem::NotOnProduction(all));
+    }
+    // SQL Server sends only the first certificate of its file.
+    let chain = text(&new, CHAIN).unwrap_or_default();
+    let first = format!("{BEGIN}{}", chain.split(BEGIN).nth(1).unwrap_or_default());
+    new.insert(CHAIN.into(), first.into_bytes());
+    new.insert(CA.into(), tls::authorities(&old).unwrap_or_default());
+    tls::check(&new, hosts.into_iter().chain(outside_hosts(&old)), shared.wall())
+        .map_err(CertificateProblem::RejectedOnStage)
+}
+
+/// The host names of a certificate that are not those of a group's Services or pods, such as that
+/// of a load balancer.
+fn outside_hosts(secret: &Data) -> Vec<String> {
+    let is_of_group = |host: &String| {
+        let mut labels = host.split('.').take(2);
+        labels.any(|it| ["-rw", "-ro", "-replicas"].iter().any(|end| it.ends_with(end)))
+    };
+    let all = tls::host_names(&text(secret, CHAIN).unwrap_or_default()).into_iter();
+    all.filter(|host| !is_of_group(host)).map(|host| host.replacen('*', "any", 1)).collect()
+}
+
+/// Gives the Services of this `spec.traffic.database` to a group.
+pub async fn hand_over(
+    kube: &Kube,
+    name: &GroupName,
+    (from, to): (&GroupName, &Group),
+    writers: Option<&ReplicaName>,
+) -> Result<(), Error> {
+    let services = resources::client_services(to, name);
+    for (service, patch) in services.iter().zip(resources::hand_over(to, name, writers)) {
+        kube.hand_over(service, patch, from.as_str()).await?;
+    }
+    Ok(())
+}
+
+/// Deletes the pods that only the old endpoint selects, unless nothing would re-create them, or
+/// they are Quorate's.
+pub async fn restart_pods(
+    kube: &Kube,
+    namespace: &str,
+    old: &BTreeMap<String, String>,
+    online: Option<&BTreeMap<String, String>>,
+    before: i64,
+) -> Result<(), Error> {
+    let is_due = |pod: &Pod| {
+        let labels = pod.labels();
+        let has = |(key, value): (&String, &String)| labels.get(key) == Some(value);
+        pod.creation_timestamp().is_some_and(|at| at.0.as_second() < before)
+            && pod.metadata.deletion_timestamp.is_none()
+            && pod
+                .owner_references()
+                .iter()
+                .any(|it| it.controller == Some(true) && it.kind != "Job")
+            && !labels.keys().any(|key| key.starts_with("quorate.dev/"))
+            && !online.is_some_and(|selector| selector.iter().all(has))
+    };
+    kube.delete_pods(namespace, old, is_due).await
+}

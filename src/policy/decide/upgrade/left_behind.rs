@@ -1,0 +1,113 @@
+//! Clients whose connections stay on the version that users have left. A Service routes only new
+//! connections.
+
+use super::{
+    Action, Plan, Reason, Record, UpgradeObservation, UpgradeStep, observation::Participant,
+    record::Departure, sessions, traffic, view::at,
+};
+use crate::{decide::distributed::ClientSession, model::Slot};
+use std::{collections::BTreeMap, time::Duration};
+
+/// Milliseconds for which a node may still route by the old selector. Sessions that begin later
+/// were meant for the old version.
+const ROUTES_FOLLOW: i64 = 5_000;
+
+/// The version that users have left, and the one that they are on.
+fn versions(record: &Record) -> Option<(Slot, Slot)> {
+    if record.is_switched() {
+        Some((Slot::Production, Slot::Stage))
+    } else {
+        record.failed_for(Reason::Discarded).then_some((Slot::Stage, Slot::Production))
+    }
+}
+
+/// Adds the steps that make those clients reconnect.
+pub fn add_steps(observation: &UpgradeObservation, plan: Plan) -> Plan {
+    let desired = &observation.desired;
+    let is_wanted = desired.database.is_some() || desired.restarts_old_pods;
+    let is_free = !plan.steps().any(|step| matches!(step, Action::Record(_)));
+    let Some(record) = observation.record.as_ref().filter(|_| is_wanted && is_free) else {
+        return plan;
+    };
+    let is_routed = |(_, to): &(Slot, Slot)| {
+        let is_moving = matches!(record.step, UpgradeStep::Switching | UpgradeStep::RollingBack);
+        !is_moving && traffic::online(observation) == Some(*to)
+    };
+    let Some((from, _)) = versions(record).filter(is_routed) else { return plan };
+    let with = |departure| Record { departure: Some(departure), ..record.clone() };
+    let Some(departure) = record.departure.filter(|it| it.from == from) else {
+        let departure = Departure { from, at: observation.at, has_restarted_pods: false };
+        return plan.record(with(departure)).recheck_now();
+    };
+    let left = observation.slot(from);
+    let elapsed = observation.at.saturating_sub(departure.at);
+    let group = left.found.as_ref().filter(|_| desired.database.is_some());
+    let kills = group.into_iter().flat_map(|group| end_sessions(group, elapsed));
+    let mut plan = plan.join_last_wave(kills.collect());
+    if elapsed <= ROUTES_FOLLOW {
+        plan.recheck = plan.recheck.min(Duration::from_secs(1));
+    }
+    let selector = left.endpoint.as_ref().and_then(|endpoint| endpoint.target());
+    match selector.filter(|_| desired.restarts_old_pods && !departure.has_restarted_pods) {
+        Some(selector) => plan
+            .join_last_wave(vec![Action::RestartPods { selector, before: departure.at / 1_000 }])
+            .record(with(Departure { has_restarted_pods: true, ..departure })),
+        None => plan,
+    }
+}
+
+/// Ends the sessions that may have come through `spec.traffic.database`.
+fn end_sessions(group: &Participant, elapsed: i64) -> impl Iterator<Item = Action> {
+    let is_old = move |session: &ClientSession| {
+        let age = session.age.map_or(i64::MAX, |age| age.as_millis() as i64);
+        !session.rolling_back && age >= elapsed - ROUTES_FOLLOW
+    };
+    group.answering().filter_map(move |(name, facts)| {
+        let old = facts.sessions.iter().filter(|(_, it)| is_client(it) && is_old(it));
+        let old: BTreeMap<_, _> = old.map(|(id, session)| (*id, session)).collect();
+        sessions::kill(at(group, name), old.iter())
+    })
+}
+
+/// Quorate's own logins, such as that of backups, are no clients.
+fn is_client(session: &ClientSession) -> bool {
+    !session.login.starts_with("quorate_")
+}
+
+/// Login, host and program of a client.
+pub type ClientName<'a> = (&'a str, &'a str, &'a str);
+
+/// The number of sessions of each client of a group.
+pub fn clients(group: &Participant) -> BTreeMap<ClientName<'_>, usize> {
+    let mut counts = BTreeMap::new();
+    let sessions = group.answering().flat_map(|(_, facts)| facts.sessions.values());
+    for it in sessions.filter(|session| is_client(session)) {
+        *counts.entry((it.login.as_str(), it.host.as_str(), it.program.as_str())).or_insert(0) += 1;
+    }
+    counts
+}
+
+/// A sentence about what keeps users from the version that they are meant to be on.
+pub fn in_words(observation: &UpgradeObservation, record: &Record) -> Option<String> {
+    let (from, _) = versions(record).filter(|_| record.step >= UpgradeStep::Soaking)?;
+    let left = observation.slot(from);
+    let name = left.name();
+    if traffic::online(observation) == Some(from) && record.step != UpgradeStep::RollingBack {
+        return Some(format!(
+            "but spec.traffic routes to {name} again, which takes no writes; correct the selector \
+             of its Service, and whatever has set it"
+        ));
+    }
+    let has_pods = left.endpoint.as_ref().is_some_and(|endpoint| endpoint.pods > 0);
+    // By the database's name, those pods may reach the version that is online.
+    let effect = match observation.desired.database {
+        Some(_) => "stays on that version of the application",
+        None => "still reads old data there and cannot write",
+    };
+    (has_pods && !observation.desired.restarts_old_pods).then(|| {
+        format!(
+            "a client that has kept its connection to {name} {effect}; restart those pods, or set \
+             spec.traffic.oldPods to Restart"
+        )
+    })
+}

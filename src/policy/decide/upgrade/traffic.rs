@@ -1,0 +1,181 @@
+//! The Services of `spec.traffic`: where they lead, and the writes that route them to a version.
+
+use super::{
+    Action, Check, UpgradeObservation,
+    observation::{CertificateProblem, Participant, ServiceHolder},
+};
+use crate::{
+    decide::diagnose::list,
+    model::{
+        GroupName, GroupRole, Slot,
+        upgrade::{FIELD_MANAGER, OFFERED},
+    },
+};
+
+/// The writes that are still needed to route clients to a version. None of them takes a Service
+/// from somebody else.
+pub fn steps(observation: &UpgradeObservation, slot: Slot) -> Vec<Action> {
+    database(observation, slot).into_iter().chain(service(observation, slot)).collect()
+}
+
+/// The write to the traffic Service.
+pub fn service(observation: &UpgradeObservation, slot: Slot) -> Option<Action> {
+    observation.desired.traffic.as_ref()?;
+    let endpoint = observation.slot(slot).endpoint.as_ref()?;
+    let selector = endpoint.target()?;
+    let standby = observation.desired.standby(&endpoint.name);
+    let is_due = observation.traffic.as_ref().is_none_or(|traffic| {
+        // A selector that Quorate has set, too, stays when its owner stops applying it.
+        let is_shared =
+            traffic.selector_managers.as_ref().is_none_or(|it| it.contains(FIELD_MANAGER));
+        let has_standby = standby.is_none() || traffic.standby == standby;
+        traffic.ours && !(traffic.selector == selector && has_standby && is_shared)
+    });
+    is_due.then(|| Action::Lead { endpoint: endpoint.name.clone(), selector })
+}
+
+/// The write to the Services of `spec.traffic.database`.
+pub fn database(observation: &UpgradeObservation, slot: Slot) -> Option<Action> {
+    let group = observation.slot(slot).found.as_ref()?;
+    let is_due = observation.database.is_some()
+        && holder(observation) != Some(slot)
+        && foreign_database(observation).is_none();
+    let writers = group.primary().filter(|_| group.leads()).map(|(name, _)| name.clone());
+    is_due.then_some(Action::LeadDatabase { slot, writers })
+}
+
+/// The version to which both Services of `spec.traffic.database` lead.
+fn holder(observation: &UpgradeObservation) -> Option<Slot> {
+    let holders = &observation.database.as_ref()?.holders;
+    let (slot, _) = observation.slots().find(|(_, slot)| {
+        let routed = ServiceHolder::Group { name: slot.group.clone(), is_routed: true };
+        holders.iter().all(|holder| *holder == routed)
+    })?;
+    Some(slot)
+}
+
+/// The version that users reach: by the traffic Service if the spec has one, and otherwise by the
+/// database's name.
+pub fn online(observation: &UpgradeObservation) -> Option<Slot> {
+    if observation.desired.traffic.is_none() {
+        return holder(observation);
+    }
+    let traffic = observation.traffic.as_ref().filter(|traffic| traffic.ours)?;
+    let (slot, _) = observation.slots().find(|(_, it)| it.selector() == Some(&traffic.selector))?;
+    Some(slot)
+}
+
+/// A Service of `spec.traffic` that Quorate may not route.
+#[derive(Debug, thiserror::Error)]
+pub enum TakenService {
+    #[error(
+        "spec.traffic.service exists and is not owned by this upgrade; to let Quorate set its \
+         selector, give it the label {OFFERED}=true; or choose another name"
+    )]
+    Traffic,
+    #[error(
+        "spec.traffic.database: Service {0} belongs to neither production nor the stage; choose \
+         another name, or delete it"
+    )]
+    Database(String),
+}
+
+pub fn taken(observation: &UpgradeObservation) -> Option<TakenService> {
+    let is_foreign = observation.traffic.as_ref().is_some_and(|traffic| !traffic.ours);
+    is_foreign.then_some(TakenService::Traffic).or_else(|| foreign_database(observation))
+}
+
+fn foreign_database(observation: &UpgradeObservation) -> Option<TakenService> {
+    let names = observation.desired.database.as_ref()?.client_services();
+    let is_foreign = |holder: &ServiceHolder| match holder {
+        ServiceHolder::Nobody => false,
+        ServiceHolder::Group { name, .. } => observation.slots().all(|(_, it)| it.group != *name),
+        ServiceHolder::Stranger => true,
+    };
+    let mut all = names.into_iter().zip(&observation.database.as_ref()?.holders);
+    all.find(|(_, holder)| is_foreign(holder)).map(|(name, _)| TakenService::Database(name))
+}
+
+/// Says which tools apply the selector of the users' own Service, and would route them back. kubectl
+/// does nothing unless a person asks it to.
+pub fn rivals(observation: &UpgradeObservation) -> Option<String> {
+    let managers = observation.traffic.as_ref()?.selector_managers.as_ref()?;
+    let tools =
+        list(managers.iter().filter(|it| *it != FIELD_MANAGER && !it.starts_with("kubectl")))?;
+    Some(format!(
+        "{tools} applies the selector of spec.traffic.service, and would undo the switch; remove \
+         spec.selector from that Service's manifest, and Quorate sets it"
+    ))
+}
+
+/// Gives the users' own Service a selector as soon as its manifest has none. An upgrade that is
+/// over does so only while the version that it left users on is still theirs.
+pub fn fill_selector(observation: &UpgradeObservation) -> Option<Action> {
+    let traffic = observation.traffic.as_ref()?;
+    let is_switched = observation.record.as_ref().is_some_and(|record| record.is_switched());
+    let slot = if is_switched { Slot::Stage } else { Slot::Production };
+    let group = observation.slot(slot).found.as_ref()?;
+    let is_online = group.role != Some(GroupRole::Retired)
+        && group.upgrade.as_ref().is_none_or(|claim| claim.uid == observation.desired.uid);
+    let is_empty = traffic.selector_managers.is_some() && traffic.selector.is_empty();
+    service(observation, slot).filter(|_| is_empty && is_online)
+}
+
+/// The checks of Preflight.
+pub fn problems(observation: &UpgradeObservation) -> Vec<String> {
+    let taken = taken(observation).map(|it| Check::TrafficServiceTaken.says(it));
+    let groups = observation.production.found.as_ref().zip(observation.stage.found.as_ref());
+    let of_name = groups.and_then(|(production, stage)| {
+        other_name(observation.desired.database.as_ref(), production, stage)
+            .map(|why| Check::DatabaseNameDiffers.says(why))
+            .or_else(|| Some(Check::CertificateDiffers.says(certificate(observation)?)))
+    });
+    taken.into_iter().chain(of_name).collect()
+}
+
+/// Says that production, the stage and the upgrade do not agree on the database's name.
+fn other_name(
+    wanted: Option<&GroupName>,
+    production: &Participant,
+    stage: &Participant,
+) -> Option<String> {
+    if let Some(held) = production.objects.held.as_ref().filter(|held| Some(*held) != wanted) {
+        return Some(format!(
+            "clients reach {} as {held}, and would stay there; create the upgrade with \
+             spec.traffic.database: {held}",
+            production.name
+        ));
+    }
+    let old = &production.name;
+    let new = &stage.name;
+    match (wanted, stage.objects.stage_of.as_ref().and_then(|it| it.database.as_ref())) {
+        (Some(wanted), None) => Some(format!(
+            "{new} needs production's CA and a certificate for {wanted}-rw; set its spec.stageOf \
+             to {{group: {old}, database: {wanted}}}"
+        )),
+        (wanted, Some(its)) if wanted != Some(its) => Some(format!(
+            "{new} has spec.stageOf.database {its}; create the upgrade with that name in \
+             spec.traffic.database"
+        )),
+        _ => None,
+    }
+}
+
+/// Says why a client that checks certificates would not get through the switch.
+pub fn certificate(observation: &UpgradeObservation) -> Option<String> {
+    let old = &observation.production.group;
+    let new = &observation.stage.group;
+    Some(match observation.database.as_ref()?.certificate.as_ref()? {
+        CertificateProblem::Unread(why) => format!("cannot compare the certificates: {why}"),
+        CertificateProblem::NotOnProduction(hosts) => format!(
+            "the certificate of {old} is not valid for spec.traffic.database; add {} to its \
+             spec.tls.names, or to your own certificate",
+            hosts.join(", ")
+        ),
+        CertificateProblem::RejectedOnStage(why) => format!(
+            "clients that trust {old} would reject {new}: {why}; use the same CA and host names. \
+             An empty stage takes production's CA when you delete its Secrets {new}-ca-key and \
+             {new}-tls"
+        ),
+    })
+}
