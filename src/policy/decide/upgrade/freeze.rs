@@ -7,6 +7,7 @@ use super::{
     give_up::give_up,
     links::{drops, resumes},
     record::{Barrier, ReadOnlyWindow, StageAccess},
+    script,
     sessions::{foreign, kill},
     stage_fence, twins,
     view::{UpgradeView, at, sql, write_mark},
@@ -94,6 +95,7 @@ fn drain(view: &UpgradeView<'_>) -> Plan {
                 Reason::Synchronizing,
                 "no writer sessions remain",
             )
+            .wave(barriers(view))
         } else {
             view.wait(Reason::Fencing, format!("no writers on {primary}; rechecking"))
         };
@@ -112,10 +114,21 @@ fn drain(view: &UpgradeView<'_>) -> Plan {
     view.wait(Reason::Fencing, message).wave(kill)
 }
 
+/// Writes the barrier into the databases of production that lack it.
+fn barriers(view: &UpgradeView<'_>) -> Vec<Action> {
+    let Some((primary, facts)) = view.production.primary() else { return vec![] };
+    let token = view.token();
+    let lacks = |name: &&DatabaseName| {
+        facts.marks(name).is_some_and(|marks| marks.barrier.as_ref() != Some(&token))
+    };
+    let lacking = view.databases().iter().filter(lacks);
+    lacking.map(|name| write_mark(view.production, primary, name, Mark::Barrier, &token)).collect()
+}
+
 /// Makes the link commit synchronously, writes the barrier into every database, and waits until
 /// both sides are in sync.
 pub fn synchronize(view: &UpgradeView<'_>, window: ReadOnlyWindow) -> Plan {
-    let (Some((global, on_production)), Some((_, on_stage))) =
+    let (Some((_, on_production)), Some((_, on_stage))) =
         (view.production.primary(), view.stage.primary())
     else {
         return view.unreachable("the production or stage primary is unreachable");
@@ -132,15 +145,8 @@ pub fn synchronize(view: &UpgradeView<'_>, window: ReadOnlyWindow) -> Plan {
             "the distributed AG is missing on one side".into(),
         );
     }
-    let mut steps = Vec::from_iter(make_synchronous(view));
-    let token = view.token();
+    let steps: Vec<_> = make_synchronous(view).into_iter().chain(barriers(view)).collect();
     let databases = view.databases();
-    for database in databases {
-        if on_production.marks(database).is_some_and(|marks| marks.barrier.as_ref() != Some(&token))
-        {
-            steps.push(write_mark(view.production, global, database, Mark::Barrier, &token));
-        }
-    }
     if !steps.is_empty() {
         return view
             .wait(Reason::Synchronizing, "enabling synchronous commit and writing the barrier")
@@ -174,6 +180,7 @@ pub fn synchronize(view: &UpgradeView<'_>, window: ReadOnlyWindow) -> Plan {
         Reason::Terminating,
         "the stage is in sync, with the barrier in every database",
     )
+    .wave(drops(view.production, &view.link()))
 }
 
 /// Drops the link on production, promotes the stage, and checks that it shows the barrier. Every
@@ -181,26 +188,25 @@ pub fn synchronize(view: &UpgradeView<'_>, window: ReadOnlyWindow) -> Plan {
 pub fn terminate(view: &UpgradeView<'_>) -> Plan {
     let link = view.link();
     let cuts = drops(view.production, &link);
-    if !cuts.is_empty() {
-        return view
-            .wait(Reason::Terminating, "dropping the distributed AG on production")
-            .wave(cuts);
-    }
+    let dropping = || {
+        view.wait(Reason::Terminating, "dropping the distributed AG on production")
+            .wave(cuts.clone())
+    };
     let (Some((_, on_production)), Some((forwarder, on_stage))) =
         (view.production.primary(), view.stage.primary())
     else {
-        return view.unreachable("the production or stage primary is unreachable");
+        return view.unreachable("the production or stage primary is unreachable").wave(cuts);
     };
-    if on_production.links.contains_key(&link) {
-        return view.wait(Reason::Terminating, "dropping the distributed AG on production");
-    }
     match on_stage.links.get(&link).map(|link| link.role) {
-        Some(Role::Primary) => {}
-        Some(_) => {
+        _ if on_production.links.contains_key(&link) => return dropping(),
+        Some(role) if role != Role::Primary => {
             let step =
                 sql(view.stage, forwarder, LinkStep::Promote { link, unless_connected: true });
-            return view.wait(Reason::Terminating, format!("promoting {forwarder}")).wave([step]);
+            let promoting = view.wait(Reason::Terminating, format!("promoting {forwarder}"));
+            return promoting.wave(cuts).wave([step]);
         }
+        _ if !cuts.is_empty() => return dropping(),
+        Some(_) => {}
         None if writable(view, on_stage) => {}
         None => {
             let message = format!(
@@ -222,20 +228,20 @@ pub fn terminate(view: &UpgradeView<'_>) -> Plan {
     if is_closed && !resumes(view.stage).is_empty() {
         return view.wait(Reason::Terminating, "resuming the stage's secondaries");
     }
-    if let Some(plan) = proven(view, forwarder, on_stage) {
-        return plan;
-    }
     let cuts = drops(view.stage, &link);
-    if !cuts.is_empty() {
-        return view
-            .wait(Reason::Terminating, "dropping the distributed AG on the stage")
-            .wave(cuts);
+    let marks = match stage_marks(view, forwarder, on_stage) {
+        Ok(marks) => marks,
+        Err(plan) => return plan,
+    };
+    if !marks.is_empty() || on_stage.links.contains_key(&link) {
+        let message = "the barrier is in every database; dropping the distributed AG on the stage";
+        return view.wait(Reason::Terminating, message).wave(marks).wave(cuts);
     }
-    view.next(
-        UpgradeStep::RunningScript,
-        Reason::RunningScript,
-        "the stage is independent and has the barrier",
-    )
+    Plan::new(Reason::RunningScript, "the stage is independent and has the barrier")
+        .wave(cuts)
+        .record(view.record_in(UpgradeStep::RunningScript))
+        .wave(script::admit_waiting(view))
+        .recheck_now()
 }
 
 fn writable(view: &UpgradeView<'_>, on_stage: &LinkProbe) -> bool {
@@ -244,28 +250,27 @@ fn writable(view: &UpgradeView<'_>, on_stage: &LinkProbe) -> bool {
         .all(|name| on_stage.databases.get(name).is_some_and(|database| database.writable))
 }
 
-/// Checks that every database of the promoted copy shows the barrier, and marks it as a stage.
-/// `None`: all of this is done.
-fn proven(view: &UpgradeView<'_>, forwarder: &ReplicaName, on_stage: &LinkProbe) -> Option<Plan> {
+/// The writes that mark the promoted databases as a stage. Errors: the plan for a database that
+/// does not show the barrier.
+fn stage_marks(
+    view: &UpgradeView<'_>,
+    forwarder: &ReplicaName,
+    on_stage: &LinkProbe,
+) -> Result<Vec<Action>, Plan> {
     let token = view.token();
     let mut marks = Vec::new();
     for database in view.databases() {
         let Some(inside) = on_stage.marks(database) else {
-            return Some(
-                view.wait(
-                    Reason::Terminating,
-                    format!("waiting to read {database} on {forwarder}"),
-                ),
-            );
+            return Err(view
+                .wait(Reason::Terminating, format!("waiting to read {database} on {forwarder}")));
         };
         if inside.barrier.as_ref() != Some(&token) {
             let message = format!("{database} on {forwarder} lacks this attempt's barrier");
-            return Some(give_up(view, Reason::BarrierMissing, message));
+            return Err(give_up(view, Reason::BarrierMissing, message));
         }
         if inside.stage.as_ref() != Some(&token) {
             marks.push(write_mark(view.stage, forwarder, database, Mark::Stage, &token));
         }
     }
-    let message = "the barrier is in every database of the promoted copy";
-    (!marks.is_empty()).then(|| view.wait(Reason::Terminating, message).wave(marks))
+    Ok(marks)
 }
