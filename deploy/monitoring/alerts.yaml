@@ -147,6 +147,30 @@ spec:
           labels: {severity: warning}
           annotations:
             summary: Group {{ $labels.namespace }}/{{ $labels.group }} and its twin are out of sync.
+        - alert: QuorateUpgradeReadOnlyNearLimit
+          expr: |
+            max by (namespace, upgrade) (quorate_upgrade_read_only_seconds)
+              > 0.75 * max by (namespace, upgrade) (quorate_upgrade_read_only_limit_seconds)
+          labels: {severity: critical}
+          annotations:
+            summary: Upgrade {{ $labels.namespace }}/{{ $labels.upgrade }} has used three quarters of its read-only time.
+        - alert: QuorateUpgradeRolledBack
+          expr: max by (namespace, upgrade, reason) (quorate_upgrade_rolled_back)
+          labels: {severity: warning}
+          annotations:
+            summary: Upgrade {{ $labels.namespace }}/{{ $labels.upgrade }} has rolled back ({{ $labels.reason }}).
+        - alert: QuorateUpgradeBlocksWrites
+          expr: max by (namespace, upgrade, approval) (quorate_upgrade_awaits_approval{approval=~"Switch|Script"})
+          for: 1m
+          labels: {severity: critical}
+          annotations:
+            summary: Production is read-only while upgrade {{ $labels.namespace }}/{{ $labels.upgrade }} awaits approval {{ $labels.approval }}.
+        - alert: QuorateUpgradeAwaitsApproval
+          expr: max by (namespace, upgrade, approval) (quorate_upgrade_awaits_approval{approval=~"Start|Retire"})
+          for: 1d
+          labels: {severity: warning}
+          annotations:
+            summary: Upgrade {{ $labels.namespace }}/{{ $labels.upgrade }} has awaited approval {{ $labels.approval }} for a day.
         - alert: QuorateWarning
           expr: max by (namespace, group, reason) (quorate_group_warning)
           for: 1h

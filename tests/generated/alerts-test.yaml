@@ -233,3 +233,45 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, namespace: shop, group: orders}
             exp_annotations: {summary: "The import into group shop/orders has fallen behind its source."}
+
+  # Nobody approves the switch, and the upgrade rolls back after 15 minutes.
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_upgrade_read_only_seconds{namespace="shop", upgrade="shop-v2"}', values: '0+60x15 0x5'}
+      - {series: 'quorate_upgrade_read_only_limit_seconds{namespace="shop", upgrade="shop-v2"}', values: '900x21'}
+      - {series: 'quorate_upgrade_awaits_approval{namespace="shop", upgrade="shop-v2", approval="Switch"}', values: '_ 1x14 stale'}
+      - {series: 'quorate_upgrade_rolled_back{namespace="shop", upgrade="shop-v2", reason="ReadOnlyTooLong"}', values: '_x16 1x5'}
+    alert_rule_test:
+      - {eval_time: 1m30s, alertname: QuorateUpgradeBlocksWrites}
+      - eval_time: 2m
+        alertname: QuorateUpgradeBlocksWrites
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: shop, upgrade: shop-v2, approval: Switch}
+            exp_annotations: {summary: "Production is read-only while upgrade shop/shop-v2 awaits approval Switch."}
+      - {eval_time: 11m, alertname: QuorateUpgradeReadOnlyNearLimit}
+      - eval_time: 12m
+        alertname: QuorateUpgradeReadOnlyNearLimit
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: shop, upgrade: shop-v2}
+            exp_annotations: {summary: "Upgrade shop/shop-v2 has used three quarters of its read-only time."}
+      - {eval_time: 15m, alertname: QuorateUpgradeRolledBack}
+      - eval_time: 16m
+        alertname: QuorateUpgradeRolledBack
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: shop, upgrade: shop-v2, reason: ReadOnlyTooLong}
+            exp_annotations: {summary: "Upgrade shop/shop-v2 has rolled back (ReadOnlyTooLong)."}
+      - {eval_time: 17m, alertname: QuorateUpgradeReadOnlyNearLimit}
+      - {eval_time: 17m, alertname: QuorateUpgradeBlocksWrites}
+
+  # A stage is prepared, and forgotten.
+  - interval: 4m
+    input_series:
+      - {series: 'quorate_upgrade_awaits_approval{namespace="shop", upgrade="shop-v2", approval="Start"}', values: '1x380'}
+    alert_rule_test:
+      - {eval_time: 23h, alertname: QuorateUpgradeAwaitsApproval}
+      - {eval_time: 23h, alertname: QuorateUpgradeBlocksWrites}
+      - eval_time: 25h
+        alertname: QuorateUpgradeAwaitsApproval
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: shop, upgrade: shop-v2, approval: Start}
+            exp_annotations: {summary: "Upgrade shop/shop-v2 has awaited approval Start for a day."}
