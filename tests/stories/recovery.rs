@@ -94,13 +94,19 @@ pub async fn write(stage: &Stage, writer: i64) -> (Timestamp, BTreeSet<i64>) {
 
 /// Deletes the group with its volumes and its Secrets. Only the bucket and its key are left.
 pub async fn burn(stage: &Stage) {
+    burn_group(stage, "orders").await;
+}
+
+/// The same for any group.
+pub async fn burn_group(stage: &Stage, group: &str) {
     let api = &stage.plane.api;
-    api.remove("fire", "availabilitygroups", "shop", "orders", None);
+    let pods = stage.pods().into_iter().map(|pod| pod.replacen("orders", group, 1));
+    api.remove("fire", "availabilitygroups", "shop", group, None);
     let ours = |plural: &str| {
         let is_ours = |object: &&std::sync::Arc<Value>| {
             ["quorate.dev/group", "quorate.dev/backup"]
                 .iter()
-                .any(|label| object["metadata"]["labels"][label] == "orders")
+                .any(|label| object["metadata"]["labels"][label] == group)
         };
         api.all(plural, "shop")
             .iter()
@@ -126,7 +132,7 @@ pub async fn burn(stage: &Stage) {
         ours("pods").is_empty() && ours("persistentvolumeclaims").is_empty(),
         "nothing is left",
     );
-    stage.pods().iter().for_each(|pod| stage.host.destroy(pod));
+    pods.for_each(|pod| stage.host.destroy(&pod));
 }
 
 fn ask_for_backup(stage: &Stage, name: &str, group: &str) {

@@ -7,8 +7,11 @@ mod faults;
 pub mod geo;
 mod logins;
 mod own_commits;
+mod placement;
+pub mod printed;
 mod refused;
 mod rehearsal;
+mod traffic;
 
 use crate::{
     stage::{

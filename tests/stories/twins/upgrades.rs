@@ -274,3 +274,42 @@ fn an_upgrade_survives_crashes_of_both_operators_at_their_effects() {
         });
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn printed_stages_keep_the_name_of_the_database_in_each_region() {
+    budget(150_000);
+    let setup = Setup::new(8_850).spec(|spec| spec["synchronous"]["replicas"] = 2.into());
+    let regions = Regions::linked(setup, "Asynchronous").await;
+    let mut upgrades = Vec::new();
+    for stage in [&regions.east, &regions.west] {
+        let (_, [mut copy, upgrade]) =
+            stage.printed(crate::upgrades::printed::of(&stage.name())).await;
+        copy["spec"]["twin"]["address"] = format!("{}.example", group(stage, NEW)).into();
+        stage.plane.api.kubectl_apply(&copy).unwrap();
+        ["shop-v1", "shop-v2"].iter().for_each(|service| stage.application(service, 1));
+        upgrades.push(upgrade);
+    }
+    assert_eq!(upgrades[0]["metadata"], upgrades[1]["metadata"]);
+    let versions = Versions::with_stages(regions, SCRIPT).await;
+    let regions @ Regions { east, west, .. } = &versions.regions;
+    for (stage, printed) in [east, west].into_iter().zip(&upgrades) {
+        Versions::upgrade_in(stage, |spec| {
+            spec["traffic"]["database"] = printed["spec"]["traffic"]["database"].clone();
+            spec["rehearsal"] = "First".into();
+        });
+    }
+    versions.ends_on(NEW).await;
+    versions.has_everything(NEW).await;
+    let status = &east.rolling_upgrade()["status"];
+    let took = status["readOnly"]["seconds"].as_i64().unwrap();
+    let [expected, worst] =
+        ["expected", "predicted"].map(|it| status["rehearsal"][it].as_i64().unwrap());
+    regions.check(took <= worst && (took - expected).abs() <= 3, &format!("{took} s: {status:#}"));
+    for (stage, service) in [(east, "rw"), (east, "ro"), (west, "ro")] {
+        let old = stage.name();
+        let host = format!("{old}-{service}.shop.svc");
+        let client = stage.connection(&format!("report-{old}"), &host);
+        let answer = client.run("SELECT COUNT(*) FROM dbo.invoice").await;
+        regions.check(answer.is_ok(), &format!("{host}: {answer:?}"));
+    }
+}

@@ -68,6 +68,11 @@ impl Versions {
             SLOTS.iter().for_each(|(_, service)| stage.application(service, 1));
         }
         regions.introduce().await;
+        Self::with_stages(regions, script).await
+    }
+
+    /// The same where both stages have been applied.
+    pub async fn with_stages(regions: Regions, script: &str) -> Self {
         regions.introduce_those_with("-v2").await;
         regions.follows(&regions.west).await;
         let versions = Self { regions, users: Mutex::default(), ledger: Arc::default() };
