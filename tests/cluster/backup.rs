@@ -45,7 +45,7 @@ pub(crate) fn disaster_with(offer: &[&str], store: fn(Option<&str>) -> Value, me
     let mut writer = Writer::start();
     // Both restores begin with this backup, and need the log of two primaries. It counts once a log
     // backup has followed it.
-    protected_beyond(back_up_once(limit), limit);
+    protected_beyond(back_up_once("orders", limit), limit);
     let primary =
         text(&wait_for_condition(limit, &GROUP, "Ready", "True"), "/status/primary").to_owned();
     fault("kill", NAMESPACE, &primary);
@@ -136,10 +136,10 @@ fn fill(megabytes: u64) {
 }
 
 /// Returns the second of the backup.
-pub(crate) fn back_up_once(limit: u64) -> i64 {
+pub(crate) fn back_up_once(group: &str, limit: u64) -> i64 {
     let backup = json!({
         "apiVersion": "quorate.dev/v1alpha1", "kind": "Backup", "metadata": {"name": "now", "namespace": NAMESPACE},
-        "spec": {"availabilityGroup": "orders", "keepDays": 365},
+        "spec": {"availabilityGroup": group, "keepDays": 365},
     });
     create(&backup.to_string());
     let backup = wait_for_condition(limit, &["agbk", "-n", NAMESPACE, "now"], "Succeeded", "True");

@@ -1,6 +1,6 @@
 //! The examples, applied by the engines of Flux and Argo CD (`tests/lab/platforms/gitops`).
 
-use std::process::Command;
+use std::{process::Command, thread};
 
 use crate::{backup, shop::*, support::*, upgrade};
 
@@ -158,6 +158,76 @@ fn the_other_examples_become_healthy_and_stay_in_sync() {
         assert_eq!(engine.run("diff", "shop-v2", &upgraded[3]).unwrap(), "");
         assert_eq!(engine.drift(&upgraded[..3].join("\n---\n")), "");
     }
+}
+
+#[test]
+#[ignore = "needs the lab"]
+fn one_client_has_every_row_after_two_printed_upgrades_and_the_loss_of_every_volume() {
+    let [engine, _] = Engine::both();
+    let _namespaces = ["store", NAMESPACE].map(Namespace::new);
+    lab(&["store", NAMESPACE]);
+    let store = backup::store(Some(NAMESPACE));
+    engine.sync(&format!("{}  backup: {{store: {store}, logIntervalSeconds: 30}}\n", manifest()));
+    let authority = engine.folder.path().join("ca.pem");
+    let pem = kubectl(&[
+        "get",
+        "configmap/orders-ca",
+        "-n",
+        NAMESPACE,
+        "-o",
+        r"jsonpath={.data.ca\.crt}",
+    ]);
+    std::fs::write(&authority, pem).unwrap();
+    let password = password();
+    let client = || {
+        let mut command = Command::new("lab");
+        command.args(["writer", "--host", &host((NAMESPACE, "orders")), "--database=orders"]);
+        command.arg("--ca").arg(&authority).env("LAB_PASSWORD", &password);
+        command
+    };
+    let mut writer = Writer::spawn(client(), "ledger");
+    let secret = manifest().split_once("\n---\n").unwrap().0.to_owned();
+    let mut production = String::new();
+    for (old, new) in [("orders", "orders-v2"), ("orders-v2", "orders-v3")] {
+        writer.wait_for_more("writes on the old version");
+        let printed = kubectl(&["quorate", "print-upgrade", old, "-n", NAMESPACE]);
+        let script = format!(
+            "{{apiVersion: v1, kind: ConfigMap, metadata: {{name: {new}-sql, namespace: {NAMESPACE}}}, \
+             data: {{01.sql: 'CREATE TABLE dbo.[{new}] (id int)'}}}}"
+        );
+        let all = format!("{printed}\n---\n{script}");
+        let object = ["rollingupgrade", "-n", NAMESPACE, new];
+        let reaches = |step: &str| {
+            wait_for(240, step, &object, |it| {
+                (text(it, "/status/step") == step).then(|| it["status"].clone())
+            })
+        };
+        thread::scope(|scope| {
+            scope.spawn(|| engine.run("sync", new, &all).unwrap());
+            reaches("ReadyForUpgrade");
+            kubectl(&["quorate", "approve", new, "start", "-n", NAMESPACE]);
+        });
+        let status = reaches("Succeeded");
+        upgrade::tell(&status);
+        println!("rehearsal: {}; without backup: {}", status["rehearsal"], status["withoutBackup"]);
+        assert_eq!(engine.run("diff", new, &all).unwrap(), "");
+        writer.wait_for_more("writes on the new version");
+        production = printed.split_once("\n---\n").unwrap().0.to_owned();
+        engine.run("sync", new, &production).unwrap();
+        engine.run("sync", old, if old == APPLICATION { &secret } else { "" }).unwrap();
+        let pods = format!("--selector=quorate.dev/group={old}");
+        kubectl(&["wait", "pods", &pods, "--for=delete", "-n", NAMESPACE, "--timeout=180s"]);
+    }
+    writer.wait_for_more("writes without the old groups");
+    writer.stop();
+    backup::back_up_once("orders-v3", 120);
+
+    kubectl(&["delete", "availabilitygroup/orders-v3", "-n", NAMESPACE]);
+    kubectl(&["delete", "persistentvolumeclaims", "--all", "-n", NAMESPACE]);
+    engine.run("sync", "orders-v3", &production).unwrap();
+    let report = writer.compare(client(), &[]).unwrap();
+    println!("{} acknowledged rows, and every one is restored", report["acknowledged"]);
+    sql("orders", "SELECT COUNT(*) FROM dbo.[orders-v2]; SELECT COUNT(*) FROM dbo.[orders-v3]");
 }
 
 #[test]

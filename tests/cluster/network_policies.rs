@@ -56,7 +56,7 @@ fn the_policies_of_the_guide_allow_backups_drills_failovers_and_staged_upgrades(
         &of_the_guide().replace("192.0.2.0/24", &store).replace("[{port: 443}]", "[{port: 9000}]"),
     );
     wait_for_condition(240, &GROUP, "Recoverable", "True");
-    backup::back_up_once(120);
+    backup::back_up_once("orders", 120);
     backup::drill(180);
     kill_the_primary(Writer::start());
     wait_for_condition(180, &GROUP, "Ready", "True");

@@ -122,35 +122,48 @@ pub(crate) struct Sql {
     server: Server,
     /// The batch of T-SQL
     batch: String,
+    /// Repeat the batch after this many milliseconds, on one connection for as long as it lasts
+    #[arg(long)]
+    every: Option<u64>,
 }
 
 /// How long to try to connect. A Service needs a moment to follow its selector.
 const CONNECT: Duration = Duration::from_secs(15);
 
-/// Runs one batch and prints its first result, with one JSON array for each row. The batch is never
-/// sent twice.
+/// Runs one batch and prints its first result, with one JSON array for each row. Without `--every`, the batch is
+/// never sent twice.
 pub(crate) fn sql(sql: Sql) -> Result<i32> {
     runtime()?.block_on(async move {
-        let config = sql.server.config()?;
+        let mut connection = sql.connect().await?;
+        loop {
+            match sql.server.batch(&mut connection, sql.batch.clone()).await {
+                Ok(rows) => rows.into_iter().for_each(print_row),
+                Err(_) if sql.every.is_some() => connection = sql.connect().await?,
+                Err(error) => return Err(Error::refused(error.to_string())),
+            }
+            let Some(pause) = sql.every else { return Ok(0) };
+            sleep(Duration::from_millis(pause)).await;
+        }
+    })
+}
+
+impl Sql {
+    async fn connect(&self) -> Result<Connection> {
+        let config = self.server.config()?;
         let began = Instant::now();
-        let mut connection = loop {
-            match sql.server.connect(&config).await {
-                Ok(connection) => break connection,
+        loop {
+            match self.server.connect(&config).await {
+                Ok(connection) => return Ok(connection),
                 Err(seen) if began.elapsed() > CONNECT => return Err(Error::Refused(seen)),
                 Err(_) => sleep(Duration::from_millis(50)).await,
             }
-        };
-        let rows = sql
-            .server
-            .batch(&mut connection, sql.batch)
-            .await
-            .map_err(|error| Error::refused(error.to_string()))?;
-        for row in rows {
-            let values: Vec<_> = row.into_iter().map(|value| value_as_json(&value)).collect();
-            println!("{}", serde_json::Value::Array(values));
         }
-        Ok(0)
-    })
+    }
+}
+
+fn print_row(row: tiberius::Row) {
+    let values: Vec<_> = row.into_iter().map(|value| value_as_json(&value)).collect();
+    println!("{}", serde_json::Value::Array(values));
 }
 
 fn value_as_json(value: &ColumnData<'_>) -> serde_json::Value {

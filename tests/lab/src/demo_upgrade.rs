@@ -1,11 +1,13 @@
 //! A demo on one screen: a new version of an application and its database is prepared beside the
 //! old one, and users are switched to it.
 
-use std::ffi::OsString;
-use std::process::Stdio;
-use std::thread::sleep;
+use std::io::{BufRead as _, BufReader};
+use std::process::{Child, Command, Stdio};
+use std::sync::{Arc, OnceLock};
+use std::thread::{self, sleep};
 use std::time::Duration;
 
+use jiff::Timestamp;
 use rustix::process::Signal;
 use serde_json::Value;
 
@@ -17,12 +19,14 @@ use crate::layout::Layout;
 use crate::product::{ORDERS, SHOP};
 use crate::progress::Progress;
 use crate::shell::{self, Look};
-use crate::{cli, kubectl, product};
+use crate::{cli, demo, kubectl, product};
 
 /// Names of the upgrade, of the stage's group, and of the Service that users reach.
 const UPGRADE: &str = "shop-v2";
 const STAGE: &str = "orders-v2";
 const FRONT: &str = "shop";
+/// Seconds after the switch within which every client is on the new version.
+const MOVED_WITHIN: f64 = 10.0;
 
 pub(crate) fn run(layout: &Layout, progress: Progress) -> Result<()> {
     begun(layout, progress, |layout, progress| {
@@ -53,25 +57,82 @@ fn story(layout: &Layout, progress: Progress) -> Result<()> {
     let (watch, _) = shown(watch.map_err(failed("watch"))?, progress, "  | ", 1);
     let program = std::env::current_exe().map_err(failed("find this program"))?.into_os_string();
     let page = format!("{FRONT}.{SHOP}.svc.cluster.local:80");
-    let visitor = cli::inside(layout, &[program, OsString::from("visit"), OsString::from(page)])
-        .and_then(|mut visit| {
-            visit.stdin(Stdio::null()).stdout(Stdio::piped()).spawn().map_err(failed("visit"))
-        });
-    let outcome = visitor.and_then(|visitor| {
-        let (visitor, _) = shown(visitor, progress, "  > ", 1);
-        let ended = started(layout, progress)
-            .and_then(|()| reaches(layout, UPGRADE, &["Succeeded", "RolledBack"]));
-        visitor.end(Signal::KILL);
-        ended
-    });
+    let outcome: Result<_> = (|| {
+        reaches(layout, UPGRADE, &["ReadyForUpgrade"])?;
+        let visit =
+            cli::inside(layout, &[program, "visit".into(), "--keep-alive".into(), page.into()])?;
+        let visitor =
+            Client::start("the visitor with a kept-alive connection", visit, "v2 ", progress)?;
+        let mut report = demo::client(layout, "sql", ORDERS, None)?;
+        report.args(["--every=250", "SELECT N'report from', @@SERVERNAME"]);
+        let report = Client::start("the report through orders-rw", report, STAGE, progress)?;
+        started(layout, progress)?;
+        Ok((reaches(layout, UPGRADE, &["Succeeded", "RolledBack"])?, [visitor, report]))
+    })();
     watch.end(Signal::KILL);
-    tell(&outcome?, worker)
+    let (status, clients) = outcome?;
+    tell(&status, &clients, worker)
 }
 
-/// Waits until everything is prepared, and lets users order on the old version for a while. Then it
-/// approves the start.
+/// A program that never closes its connection, and prints who answers.
+struct Client {
+    name: &'static str,
+    child: Child,
+    /// When the new version first answered.
+    moved: Arc<OnceLock<Timestamp>>,
+}
+
+impl Client {
+    /// The new version's answers contain `new`. An answer is shown if it differs before its colon.
+    fn start(
+        name: &'static str,
+        mut command: Command,
+        new: &'static str,
+        progress: Progress,
+    ) -> Result<Self> {
+        command.stdin(Stdio::null()).stdout(Stdio::piped());
+        let mut child = command.spawn().map_err(|error| shell::start_error(&command, error))?;
+        let lines = child.stdout.take().into_iter().flat_map(|it| BufReader::new(it).lines());
+        let moved = Arc::new(OnceLock::new());
+        let first = Arc::clone(&moved);
+        thread::spawn(move || {
+            let mut before = String::new();
+            for line in lines.map_while(std::result::Result::ok) {
+                if line.contains(new) {
+                    first.get_or_init(Timestamp::now);
+                }
+                if line.split(':').next() != before.split(':').next() {
+                    progress.say(format!("  > {line}"));
+                }
+                before = line;
+            }
+        });
+        Ok(Self { name, child, moved })
+    }
+
+    /// Fails unless it has followed the switch in time.
+    fn tell(&self, switch: Timestamp) -> Result<()> {
+        let what = format!("{} to be on the new version", self.name);
+        shell::wait_until(30, &what, || Ok(Look::when(self.moved.get().is_some(), String::new())))?;
+        let took =
+            self.moved.get().map_or(0.0, |at| at.duration_since(switch).as_secs_f64().max(0.0));
+        println!("{took:.1} s after the switch, {} was on the new version.", self.name);
+        if took > MOVED_WITHIN {
+            return Err(Error::refused(format!("that is more than {MOVED_WITHIN} s")));
+        }
+        Ok(())
+    }
+}
+
+impl Drop for Client {
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+/// Lets users order on the old version for a while, and approves the start.
 fn started(layout: &Layout, progress: Progress) -> Result<()> {
-    reaches(layout, UPGRADE, &["ReadyForUpgrade"])?;
     progress.say("the stage is ready; users stay on the old version until you approve");
     sleep(Duration::from_secs(4));
     let start = r#"{"spec":{"approved":["Start"]}}"#;
@@ -100,7 +161,7 @@ pub(crate) fn reaches(layout: &Layout, name: &str, steps: &[&str]) -> Result<Val
     Ok(status)
 }
 
-fn tell(status: &Value, worker: Writes) -> Result<()> {
+fn tell(status: &Value, clients: &[Client], worker: Writes) -> Result<()> {
     let text = |pointer: &str| status.pointer(pointer).map(ToString::to_string).unwrap_or_default();
     if status.get("step").and_then(Value::as_str) != Some("Succeeded") {
         return Err(Error::refused(format!(
@@ -116,9 +177,14 @@ fn tell(status: &Value, worker: Writes) -> Result<()> {
         .collect();
     println!("\nThe shop was read-only for {} s: {}.", text("/readOnly/seconds"), parts.join(", "));
     println!(
-        "The rehearsal predicted at most {} s, including time to drain transactions.",
+        "The rehearsal expected {} s, and {} s at worst.",
+        text("/rehearsal/expected"),
         text("/rehearsal/predicted")
     );
+    let switch = text("/readOnly/until").trim_matches('"').parse();
+    let switch =
+        switch.map_err(|error| Error::refused(format!("status.readOnly.until: {error}")))?;
+    clients.iter().try_for_each(|client| client.tell(switch))?;
     println!("Every order from the old version is in the new one.");
     worker.wait_for_more(10)?;
     println!(

@@ -2,10 +2,10 @@
 //! order in its database.
 
 use std::fs::File;
-use std::io::Write as _;
-use std::net::{SocketAddr, TcpListener};
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::PathBuf;
-use std::thread::sleep;
+use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
 use clap::Args;
@@ -35,29 +35,42 @@ pub(crate) struct Shop {
 }
 
 impl Shop {
-    /// Serves the page, one visit after the other. `/NUMBER` is an order, and `/alive` does
-    /// nothing.
+    /// Serves the page. `/NUMBER` is an order, and `/alive` does nothing. `/keep` keeps the
+    /// connection for orders, one in each line.
     pub(crate) fn serve(&self) -> Result<()> {
         let refused =
             |error| Error::refused(format!("cannot listen on port {}: {error}", self.listen));
         let listener = TcpListener::bind(("0.0.0.0", self.listen)).map_err(refused)?;
-        let runtime = runtime()?;
-        for mut stream in listener.incoming().flatten() {
-            let path = peer::path_of(&stream).unwrap_or_default();
-            if path == "/alive" {
-                peer::reply(&mut stream, "200 OK", "");
-                continue;
+        thread::scope(|scope| {
+            for stream in listener.incoming().flatten() {
+                scope.spawn(|| self.answer(stream));
             }
-            let Some(order) = path.strip_prefix('/').and_then(|number| number.parse().ok()) else {
-                peer::reply(&mut stream, "404 Not Found", "");
-                continue;
-            };
-            match runtime.block_on(self.page(order)) {
-                Ok(page) => peer::reply(&mut stream, "200 OK", &format!("{} {page}", self.version)),
-                Err(why) => peer::reply(&mut stream, "503 Service Unavailable", &why),
-            }
-        }
+        });
         Ok(())
+    }
+
+    fn answer(&self, mut stream: TcpStream) -> Option<()> {
+        let path = peer::path_of(&stream)?;
+        let page = |order| {
+            let page = runtime().map_err(|error| error.to_string())?.block_on(self.page(order))?;
+            Ok::<_, String>(format!("{} {page}", self.version))
+        };
+        let order = path.strip_prefix('/').and_then(|number| number.parse().ok());
+        match (path.as_str(), order.map(page)) {
+            ("/alive", _) => peer::reply(&mut stream, "200 OK", ""),
+            ("/keep", _) => {
+                writeln!(stream, "{}", self.version).ok()?;
+                for line in BufReader::new(&stream).lines() {
+                    let page = page(line.ok()?.parse().ok()?)
+                        .unwrap_or_else(|why| format!("no page: {why}"));
+                    writeln!(&stream, "{}", page.replace('\n', " ")).ok()?;
+                }
+            }
+            (_, Some(Ok(page))) => peer::reply(&mut stream, "200 OK", &page),
+            (_, Some(Err(why))) => peer::reply(&mut stream, "503 Service Unavailable", &why),
+            (_, None) => peer::reply(&mut stream, "404 Not Found", ""),
+        }
+        Some(())
     }
 
     /// Takes an order. If the database is read-only, the page says so, and earlier orders can still
@@ -99,6 +112,9 @@ pub(crate) struct Visitor {
     /// File that records each order's result and the returned page
     #[arg(long)]
     ledger: Option<PathBuf>,
+    /// Use one connection for as long as it lasts
+    #[arg(long)]
+    keep_alive: bool,
 }
 
 impl Visitor {
@@ -112,13 +128,15 @@ impl Visitor {
         };
         let (mut shown, mut at) = (String::new(), Instant::now());
         let mut known = None;
+        let mut kept = None;
         loop {
             let order = jiff::Timestamp::now().as_microsecond();
             if let Some((file, path)) = &mut ledger {
                 file.write_all(sent(order, order).as_bytes()).at(path)?;
             }
-            let page =
-                self.order(order, &mut known).unwrap_or_else(|error| format!("no page: {error}"));
+            let page = self
+                .order(order, &mut known, &mut kept)
+                .unwrap_or_else(|error| format!("no page: {error}"));
             if let Some((file, path)) = &mut ledger {
                 let now = jiff::Timestamp::now().as_microsecond();
                 file.write_all(answered(order, outcome(&page), now, &page).as_bytes()).at(path)?;
@@ -134,13 +152,46 @@ impl Visitor {
 
     /// Sends one order. The name is resolved only once, because a Service keeps its address as long
     /// as it exists.
-    fn order(&self, order: i64, known: &mut Option<SocketAddr>) -> Result<String> {
+    fn order(
+        &self,
+        order: i64,
+        known: &mut Option<SocketAddr>,
+        kept: &mut Option<BufReader<TcpStream>>,
+    ) -> Result<String> {
         let address = match known {
             Some(address) => *address,
             None => *known.insert(peer::address(&self.page)?),
         };
-        peer::fetch_from(address, &order.to_string())
+        if !self.keep_alive {
+            return peer::fetch_from(address, &order.to_string());
+        }
+        order_on_kept(address, order, kept).map_err(|error| Error::refused(error.to_string()))
     }
+}
+
+/// Sends an order on the kept connection. After an error, the next order opens another one.
+fn order_on_kept(
+    address: SocketAddr,
+    order: i64,
+    kept: &mut Option<BufReader<TcpStream>>,
+) -> std::io::Result<String> {
+    let ask = |stream: &mut BufReader<TcpStream>, request: String| {
+        stream.get_mut().write_all(request.as_bytes())?;
+        stream.lines().next().unwrap_or(Err(std::io::ErrorKind::UnexpectedEof.into()))
+    };
+    let mut stream = match kept.take() {
+        Some(stream) => stream,
+        None => {
+            let stream = TcpStream::connect_timeout(&address, Duration::from_secs(1))?;
+            stream.set_read_timeout(Some(Duration::from_secs(4)))?;
+            let mut stream = BufReader::new(stream);
+            ask(&mut stream, "GET /keep HTTP/1.1\r\n\r\n".into())?;
+            stream
+        }
+    };
+    let page = ask(&mut stream, format!("{order}\n"))?;
+    *kept = Some(stream);
+    Ok(page)
 }
 
 /// What a page says about its order. If no page came back, the order may have been taken.
