@@ -205,7 +205,8 @@ fn one_client_has_every_row_after_two_printed_upgrades_and_the_loss_of_every_vol
         thread::scope(|scope| {
             scope.spawn(|| engine.run("sync", new, &all).unwrap());
             reaches("ReadyForUpgrade");
-            kubectl(&["quorate", "approve", new, "start", "-n", NAMESPACE]);
+            let approval = r#"--patch={"spec":{"approved":["Start"]}}"#;
+            kubectl(&[&["patch", "--type=merge", approval], object.as_slice()].concat());
         });
         let status = reaches("Succeeded");
         upgrade::tell(&status);
