@@ -30,7 +30,7 @@ spec:
   stage: {availabilityGroup: orders-v2, endpoint: shop-v2}
   traffic:
     service: shop
-    database: orders   # orders-rw and orders-ro follow the switch
+    database: orders   # orders-rw and orders-ro follow the switch, for the old application too (docs/guides/upgrades.md)
     oldPods: Restart   # so do clients with an open connection to shop-v1
   script: {configMap: {name: shop-v2-sql}}
   verify:

@@ -100,6 +100,9 @@ pub async fn print_upgrade(
         "SQL Server's licence may count those processors, too.".into(),
         format!("Put the migration files into ConfigMap {script}."),
     ];
+    if let Some(old) = wanted.old_endpoint.as_ref().filter(|_| database.is_some()) {
+        notes.push(format!("If {old} connects by spec.traffic.database, it can write into the new schema after the switch."));
+    }
     notes.extend(to_do(&production, &group));
     let notes: String = notes.iter().map(|note| format!("# {note}\n")).collect();
     let yaml = |object: Value| api::to_yaml(&object).map_err(|error| error.to_string());
