@@ -101,7 +101,10 @@ pub async fn print_upgrade(
         format!("Put the migration files into ConfigMap {script}."),
     ];
     if let Some(old) = wanted.old_endpoint.as_ref().filter(|_| database.is_some()) {
-        notes.push(format!("If {old} connects by spec.traffic.database, it can write into the new schema after the switch."));
+        notes.push(format!(
+            "If {old} connects by spec.traffic.database, it can write into the new schema after \
+             the switch."
+        ));
     }
     notes.extend(to_do(&production, &group));
     let notes: String = notes.iter().map(|note| format!("# {note}\n")).collect();

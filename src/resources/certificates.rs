@@ -87,8 +87,8 @@ pub fn is_copied_authority(group: &Group, certificate: &str) -> bool {
 }
 
 /// A new CA for a group with this key, which can only sign for the names of that group and for
-/// Services of its namespace, which a stage needs. It comes with its Secret. Errors: none is expected for a key from [`new_key`], but they are returned
-/// rather than hidden.
+/// Services of its namespace, which a stage needs. It comes with its Secret. Errors: none is
+/// expected for a key from [`new_key`], but they are returned rather than hidden.
 ///
 /// The CA's key is RSA, too, because no report exists of a certificate on SQL Server that an
 /// elliptic-curve key has signed.

@@ -130,8 +130,8 @@ pub(crate) struct Sql {
 /// How long to try to connect. A Service needs a moment to follow its selector.
 const CONNECT: Duration = Duration::from_secs(15);
 
-/// Runs one batch and prints its first result, with one JSON array for each row. Without `--every`, the batch is
-/// never sent twice.
+/// Runs one batch and prints its first result, with one JSON array for each row. Without `--every`,
+/// the batch is never sent twice.
 pub(crate) fn sql(sql: Sql) -> Result<i32> {
     runtime()?.block_on(async move {
         let mut connection = sql.connect().await?;
