@@ -30,6 +30,7 @@ fn fields() -> Vec<(&'static str, Value, &'static str)> {
             json!({ "store": { "endpoint": "s3:x", "bucket": "old", "secretName": "old" } }),
             "spec.importFrom.store",
         ),
+        ("stageOf", json!({ "group": "orders" }), "spec.stageOf.group"),
         ("update.window", window, "spec.update.window"),
         (
             "logins",
