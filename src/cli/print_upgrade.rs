@@ -190,6 +190,11 @@ fn to_do(production: &AvailabilityGroup, stage: &Group) -> Vec<String> {
     let old = production.name_any();
     let new = &stage.name;
     let mut notes = Vec::new();
+    if production.spec.backup.is_none() {
+        notes.push(format!(
+            "{old} has no spec.backup, so {new} cannot be restored after a disaster."
+        ));
+    }
     if let Some(secret) = &stage.pods.tls_secret {
         notes.push(format!(
             "The certificate in Secret {secret} also needs the host names of {new}."

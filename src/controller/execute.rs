@@ -256,7 +256,7 @@ impl From<Result<(), k8s::Error>> for Ended {
             Err(
                 k8s::Error::Refused(_)
                 | k8s::Error::NameTaken(_)
-                | k8s::Error::HeldBy(..)
+                | k8s::Error::OwnedBy(..)
                 | k8s::Error::StorageChanged(_),
             ) => Outcome::Refused,
             Err(k8s::Error::Lost(_) | k8s::Error::Unreadable(_)) => Outcome::Lost,

@@ -71,17 +71,19 @@ impl Kube {
         }
     }
 
-    /// The same for the selector of a Service for writers, unless an upgrade has given that to
-    /// another group.
-    pub async fn route(&self, group: &str, fields: &Value) -> Result<(), Error> {
+    /// Sets the selector of a Service for writers, if its group label is accepted. An upgrade may
+    /// hand that Service over to another group at any time. Returns whether it exists.
+    pub async fn route(
+        &self,
+        fields: &Value,
+        accepts: impl Fn(Option<&str>) -> bool,
+    ) -> Result<bool, Error> {
         let object = self.of_manifest(fields);
-        let missing = || Error::Retry(format!("{} does not exist yet", object.what));
-        let live = object.json().await?.ok_or_else(missing)?;
-        let is_given_away = text(&live, GROUP).is_some_and(|holder| holder != group);
-        if is_given_away || contains(&live, fields) {
-            return Ok(());
+        let Some(live) = object.json().await? else { return Ok(false) };
+        if accepts(text(&live, GROUP)) && !contains(&live, fields) {
+            object.apply(manager::ROUTE, &unless_changed(fields.clone(), &live)).await?;
         }
-        object.apply(manager::ROUTE, fields).await
+        Ok(true)
     }
 
     /// Gives a Service of a `spec.traffic.database` to the group of `wanted`, by this merge patch.
@@ -218,9 +220,9 @@ async fn own(object: &Object<'_>, wanted: &Value) -> Result<Option<Value>, Error
 /// name is about to be deleted, too.
 fn ours(wanted: &Value, live: &Value, what: &str) -> Result<(), Error> {
     let marked = text(live, "/metadata/labels/app.kubernetes.io~1managed-by") == Some("quorate");
-    let holder = text(live, GROUP).filter(|holder| Some(*holder) != text(wanted, GROUP));
-    if let Some(holder) = holder.filter(|_| marked && (is_shared(live) || is_shared(wanted))) {
-        return Err(Error::HeldBy(what.into(), holder.into()));
+    let other = text(live, GROUP).filter(|group| Some(*group) != text(wanted, GROUP));
+    if let Some(other) = other.filter(|_| marked && (is_shared(live) || is_shared(wanted))) {
+        return Err(Error::OwnedBy(what.into(), other.into()));
     }
     if !marked || text(live, GROUP) != text(wanted, GROUP) {
         return Err(Error::NameTaken(what.into()));

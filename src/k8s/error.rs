@@ -25,7 +25,7 @@ pub enum Error {
         "{0} leads clients to AvailabilityGroup {1}; if they belong on this group, delete that \
          Service"
     )]
-    HeldBy(String, String),
+    OwnedBy(String, String),
     /// The claims were made for another spec.
     #[error("{0}")]
     StorageChanged(String),

@@ -87,12 +87,12 @@ pub fn is_copied_authority(group: &Group, certificate: &str) -> bool {
 }
 
 /// A new CA for a group with this key, which can only sign for the names of that group and for
-/// Services of its namespace, which a stage needs. It comes with its Secret. Errors: none is
-/// expected for a key from [`new_key`], but they are returned rather than hidden.
+/// Services of its namespace, which a stage needs. Errors: none is expected for a key from
+/// [`new_key`], but they are returned rather than hidden.
 ///
 /// The CA's key is RSA, too, because no report exists of a certificate on SQL Server that an
 /// elliptic-curve key has signed.
-pub fn authority(group: &Group, key: &KeyPair) -> Result<(Authority, Value), rcgen::Error> {
+pub fn authority(group: &Group, key: &KeyPair) -> Result<Authority, rcgen::Error> {
     let mut params = CertificateParams::new(Vec::new())?;
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::DigitalSignature];
@@ -117,9 +117,7 @@ pub fn authority(group: &Group, key: &KeyPair) -> Result<(Authority, Value), rcg
         .push(DnType::CommonName, format!("{CA_OF}{}/{}", group.namespace, group.name));
     lasts(&mut params);
     let certificate = params.self_signed(key)?;
-    let authority = Authority { certificate: certificate.pem(), key: key.serialize_pem() };
-    let secret = authority_secret(group, &authority);
-    Ok((authority, secret))
+    Ok(Authority { certificate: certificate.pem(), key: key.serialize_pem() })
 }
 
 /// The Secret with the group's CA.

@@ -30,7 +30,7 @@ pub use network_policy::{network_policy, unwanted_network_policy};
 pub use revision::revision;
 pub use secrets::{admin_secret, card, operator_history, operator_secret, own_secret};
 pub use services::{
-    client_services, hand_over, route, route_held, services, unwanted_twin_service,
+    client_services, hand_over, route, route_traffic, services, unwanted_twin_service,
 };
 pub use workload::{
     claims, disruption_budget, former, node_affinity, node_selector, pod_metadata, retired_sets,

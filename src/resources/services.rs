@@ -124,7 +124,7 @@ fn configured(service: Value, settings: &ServiceSettings, ours: Value) -> Value 
 }
 
 /// The selector of `read_write` for the `-rw` of a `spec.traffic.database`.
-pub fn route_held(read_write: &Value, name: &GroupName) -> Value {
+pub fn route_traffic(read_write: &Value, name: &GroupName) -> Value {
     let [service, _] = name.client_services();
     merged(read_write.clone(), json!({ "metadata": { "name": service } }))
 }

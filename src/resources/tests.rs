@@ -215,7 +215,8 @@ fn volumes_and_their_secrets_outlive_the_object_unless_asked() {
 #[test]
 fn the_servers_certificate_carries_every_name_that_clients_use() {
     let group = group();
-    let (authority, own) = authority(&group, &new_key().unwrap()).unwrap();
+    let authority = authority(&group, &new_key().unwrap()).unwrap();
+    let own = authority_secret(&group, &authority);
     assert_eq!(own["stringData"]["ca.crt"], authority.certificate);
     assert_eq!(
         published_authority(&group, &authority.certificate)["data"]["ca.crt"],
@@ -245,7 +246,7 @@ fn the_servers_certificate_carries_every_name_that_clients_use() {
 /// Whether clients that trust the authority of a group accept a server certificate that it signed,
 /// by the server's name.
 fn accepted(group: &Group, names: &[&str]) -> Vec<bool> {
-    let (authority, _) = authority(group, &new_key().unwrap()).unwrap();
+    let authority = authority(group, &new_key().unwrap()).unwrap();
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_slice(authority.certificate.as_bytes()).unwrap()).unwrap();
     let provider = Arc::new(ring::default_provider());
@@ -276,7 +277,7 @@ fn the_authority_signs_for_the_names_of_its_group_alone() {
 
 #[test]
 fn only_a_certificate_of_ours_with_an_elliptic_curve_is_made_again() {
-    let (authority, _) = authority(&group(), &new_key().unwrap()).unwrap();
+    let authority = authority(&group(), &new_key().unwrap()).unwrap();
     let curve = KeyPair::generate().unwrap().serialize_pem();
     assert!(is_outdated(Some(&authority.certificate), &curve, &authority));
     assert!(!is_outdated(Some("another authority"), &curve, &authority), "somebody else's");

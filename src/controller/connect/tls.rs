@@ -12,7 +12,8 @@ use rustls::{
     pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime, pem::PemObject as _},
     sign::CertifiedKey,
 };
-use std::{sync::Arc, time::Duration};
+use std::{net::IpAddr, sync::Arc, time::Duration};
+use x509_parser::extensions::GeneralName;
 
 /// Entry with the CA's certificate, in the objects of the CA and in a TLS Secret.
 pub const CA: &str = "ca.crt";
@@ -108,19 +109,38 @@ pub fn end_of(pem: &str) -> i64 {
     end.unwrap_or_default()
 }
 
-/// The DNS names of the first certificate of a PEM file.
-pub fn host_names(pem: &str) -> Vec<String> {
-    let read = || {
-        let (_, pem) = x509_parser::pem::parse_x509_pem(pem.as_bytes()).ok()?;
-        let certificate = pem.parse_x509().ok()?;
-        let names = certificate.subject_alternative_name().ok()??.value.general_names.iter();
-        let hosts = names.filter_map(|name| match name {
-            x509_parser::extensions::GeneralName::DNSName(host) => Some(host.to_string()),
-            _ => None,
-        });
-        Some(hosts.collect())
+/// The host names and addresses of a Secret's certificate, but those that exist only in the cluster:
+/// the names of a group's Services and pods.
+pub fn outside_hosts(secret: &Data, namespace: &str) -> Option<Vec<String>> {
+    let chain = certificates(secret.get(CHAIN)?);
+    let (_, pem) = x509_parser::pem::parse_x509_pem(chain.as_bytes()).ok()?;
+    let certificate = pem.parse_x509().ok()?;
+    let names = certificate.subject_alternative_name().ok()??.value.general_names.iter();
+    let hosts = names.filter_map(|name| match name {
+        GeneralName::DNSName(host) if is_of_a_group(host, namespace) => None,
+        GeneralName::DNSName(host) => Some(host.replacen('*', "any", 1)),
+        GeneralName::IPAddress(bytes) => {
+            let v4 = <[u8; 4]>::try_from(*bytes).map(IpAddr::from);
+            let address = v4.or_else(|_| <[u8; 16]>::try_from(*bytes).map(IpAddr::from));
+            Some(address.ok()?.to_string())
+        }
+        _ => None,
+    });
+    Some(hosts.collect())
+}
+
+fn is_of_a_group(host: &str, namespace: &str) -> bool {
+    let labels: Vec<_> = host.split('.').collect();
+    let domain = match labels.as_slice() {
+        [_, service, domain @ ..] if service.ends_with("-replicas") => domain,
+        [service, domain @ ..]
+            if ["-rw", "-ro", "-replicas"].iter().any(|end| service.ends_with(end)) =>
+        {
+            domain
+        }
+        _ => return false,
     };
-    read().unwrap_or_default()
+    domain.is_empty() || domain == [namespace] || domain.starts_with(&[namespace, "svc"])
 }
 
 #[cfg(test)]

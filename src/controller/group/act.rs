@@ -155,7 +155,7 @@ impl Actor<'_> {
         let running = in_flight.running.iter().map(|running| &running.step);
         failures.retain(plan.steps().chain(running), plan.reason.is_idle());
         let done = execute::execute(&plan.waves, self, &shared.health, &shared.permits).await;
-        if let Some(to) = self.routed.as_ref().filter(|_| !self.observation.routed.is_given_away) {
+        if let Some(to) = self.routed.as_ref().filter(|_| !self.observation.routed.is_handed_over) {
             let service = resources::read_write_service(&self.observation.group);
             let whom = match decide::writers(self.observation) {
                 Writers::Primary => to.as_str(),

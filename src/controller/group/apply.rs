@@ -153,7 +153,7 @@ fn refusal(observation: &Observation, error: &k8s::Error) -> Option<Plan> {
     let Group { name, namespace, .. } = &observation.group;
     tracing::warn!(group = %name, namespace, %error, "objects not applied");
     let reason = match error {
-        k8s::Error::NameTaken(_) | k8s::Error::HeldBy(..) => Reason::NameTaken,
+        k8s::Error::NameTaken(_) | k8s::Error::OwnedBy(..) => Reason::NameTaken,
         k8s::Error::StorageChanged(_) => Reason::StorageChanged,
         _ => Reason::WaitingForPods,
     };

@@ -29,7 +29,7 @@ pub async fn apply(kube: &Kube, observation: &Observation, keys: &Keys) -> Resul
         _ => {
             let made = match inherited(kube, observation, keys).await? {
                 Some(authority) => authority,
-                None => resources::authority(group, &keys.next().await?).map_err(Error::retry)?.0,
+                None => resources::authority(group, &keys.next().await?).map_err(Error::retry)?,
             };
             let secret = resources::authority_secret(group, &made);
             if kept.is_some() {

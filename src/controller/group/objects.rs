@@ -49,7 +49,7 @@ pub async fn apply(
         Err(
             error @ (Error::Refused(_)
             | Error::NameTaken(_)
-            | Error::HeldBy(..)
+            | Error::OwnedBy(..)
             | Error::StorageChanged(_)),
         ) if observation.has_served() => {
             first_refusal.get_or_insert(error);
@@ -62,7 +62,7 @@ pub async fn apply(
     let may_be_given = observation.upgrade.is_some() || role::of(observation) == GroupRole::Retired;
     for service in services(observation, group) {
         match kube.apply_over_edits(&service, undone).await {
-            Err(Error::HeldBy(..)) if may_be_given => {}
+            Err(Error::OwnedBy(..)) if may_be_given => {}
             outcome => go_on(outcome)?,
         }
     }
@@ -90,8 +90,9 @@ pub async fn apply(
 }
 
 fn services(observation: &Observation, group: &Group) -> Vec<Value> {
-    let held = desired::held_name(observation).map(|name| resources::client_services(group, name));
-    resources::services(group).into_iter().chain(held.into_iter().flatten()).collect()
+    let traffic_name =
+        desired::traffic_name(observation).map(|name| resources::client_services(group, name));
+    resources::services(group).into_iter().chain(traffic_name.into_iter().flatten()).collect()
 }
 
 /// A stage that takes over production's clients begins with production's generated password.
@@ -193,10 +194,10 @@ pub fn fingerprint(observation: &Observation) -> String {
     let members: Value = observation.replicas.keys().map(ReplicaName::as_str).collect();
     let backups = group.backups.backup.as_ref().map(|_| paused(observation).is_none());
     let authorities = hash(&format!("{:?}", group.pods.store_authorities));
-    let held = desired::held_name(observation);
+    let traffic_name = desired::traffic_name(observation);
     let annotations = hash(&format!("{:?}", group.pods.read_write.annotations));
     format!(
-        "{}/{}/{members}/{former}/{backups:?}/{authorities}/{annotations}/{held:?}",
+        "{}/{}/{members}/{former}/{backups:?}/{authorities}/{annotations}/{traffic_name:?}",
         group.uid, group.generation
     )
 }

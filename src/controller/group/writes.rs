@@ -17,6 +17,7 @@ use crate::{
     },
     k8s::{Error, Kube, manager},
     model::{
+        Group, ReplicaName,
         backup::{BackupFault, JobOutcome, size_in_words},
         condition::ConditionType,
     },
@@ -84,20 +85,7 @@ impl KubeWriter {
                 kept.insert(replica.clone(), certificate.clone());
                 self.kube.apply(&resources::kept_certificates(group, &kept)).await
             }
-            Step::Route(to) => {
-                let [read_write, primary, twin] =
-                    resources::route(group, to.as_ref(), writers(observation));
-                let held = desired::held_name(observation);
-                let held = held.map(|name| resources::route_held(&read_write, name));
-                for service in [&read_write].into_iter().chain(&held) {
-                    self.kube.route(group.name.as_str(), service).await?;
-                }
-                self.kube.apply_fields(&primary, manager::ROUTE).await?;
-                if twin::is_involved(observation) || observation.routed.twin_differs {
-                    self.kube.apply_to_existing(&twin, manager::ROUTE).await?;
-                }
-                Ok(())
-            }
+            Step::Route(to) => self.route(observation, group, to.as_ref()).await,
             Step::Label { replica, role, readable } => {
                 let labels =
                     json!({ resources::ROLE: role, resources::READABLE: readable.to_string() });
@@ -182,6 +170,33 @@ impl KubeWriter {
             // The record and the steps for instances never get here.
             other => Err(Error::Retry(format!("{} is not a Kubernetes step", other.name()))),
         }
+    }
+
+    /// Leads the Services to this pod. One that cannot be changed holds up none of the others.
+    async fn route(
+        &self,
+        observation: &Observation,
+        group: &Group,
+        to: Option<&ReplicaName>,
+    ) -> Result<(), Error> {
+        let [read_write, primary, twin] = resources::route(group, to, writers(observation));
+        let name = group.name.as_str();
+        let own = self.kube.route(&read_write, |owner| owner.is_none_or(|it| it == name)).await;
+        let mut others = Vec::new();
+        if let Some(traffic_name) = desired::traffic_name(observation) {
+            // Applying the objects re-creates a missing one, and reports one that is somebody else's.
+            let service = resources::route_traffic(&read_write, traffic_name);
+            others.push(self.kube.route(&service, |owner| owner == Some(name)).await.map(drop));
+        }
+        others.push(self.kube.apply_fields(&primary, manager::ROUTE).await);
+        if twin::is_involved(observation) || observation.routed.twin_differs {
+            others.push(self.kube.apply_to_existing(&twin, manager::ROUTE).await.map(drop));
+        }
+        if !own? {
+            let service = resources::read_write_service(group);
+            return Err(Error::Retry(format!("Service {service} does not exist yet")));
+        }
+        others.into_iter().collect()
     }
 
     /// Sends an event about the group.

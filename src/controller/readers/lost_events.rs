@@ -100,8 +100,8 @@ fn compare(
         group.name.primary_service(),
         resources::twin_service(group),
     ];
-    let held = snapshot.held.iter().flat_map(GroupName::client_services);
-    let routed: Vec<_> = routed.into_iter().chain(held).collect();
+    let traffic = snapshot.traffic_name.iter().flat_map(GroupName::client_services);
+    let routed: Vec<_> = routed.into_iter().chain(traffic).collect();
     let requests: Vec<_> =
         snapshot.request.iter().chain(&snapshot.leader_request).map(Failover::name_any).collect();
     async move {

@@ -73,7 +73,7 @@ fn read_only(observation: &UpgradeObservation, record: &Record) -> (bool, String
         || record.cutover.window().is_some_and(|it| record.is_switched() || it.until.is_none());
     let old = &observation.production.group;
     let why = match production {
-        None => format!("{old} does not exist"),
+        None => observation.production.why_missing(),
         Some(_) if is_fenced && record.is_switched() => format!("{old} stays read-only"),
         Some(_) if is_fenced => "production is read-only".into(),
         Some(group) if !group.leads() => format!("{old} follows its twin"),
@@ -108,7 +108,7 @@ fn rollback(observation: &UpgradeObservation, record: &Record) -> (bool, String)
     let why = match record.step {
         UpgradeStep::RollingBack => "the attempt is rolling back",
         UpgradeStep::RolledBack => "the attempt has ended",
-        _ if record.is_switched() && observation.production.found.is_none() => {
+        _ if record.is_switched() && observation.production.is_gone() => {
             "users were switched, and the old group is gone"
         }
         _ if record.is_switched() => {
@@ -139,7 +139,7 @@ fn safe_to_retire(
         );
     }
     let Some(old) = &observation.production.found else {
-        return (holds, format!("{} is gone", observation.production.group));
+        return (holds, observation.production.why_missing());
     };
     let mut sentences =
         vec![if holds { "the old version may be removed" } else { message }.to_owned()];

@@ -165,8 +165,10 @@ impl Observer {
                 let (group, service) = desired.slot(slot);
                 let (found, access) = observed.unzip();
                 instances.extend(access.map(|access| (slot, access)));
+                let exists = shared.stores.groups.get(&desired.namespace, group.as_str()).is_some();
                 SlotFacts {
                     group: group.to_string(),
+                    is_invalid: exists && found.is_none(),
                     found,
                     endpoint: service.as_ref().map(|service| endpoint(&surroundings, service)),
                 }
@@ -176,7 +178,7 @@ impl Observer {
             let (found, access) = copies.next().flatten().unzip();
             instances.extend(access.map(|access| (slot, access)));
             let endpoint = Some(endpoint(&surroundings, &service_name(&desired, place)));
-            SlotFacts { group: place.group.to_string(), found, endpoint }
+            SlotFacts { group: place.group.to_string(), found, is_invalid: false, endpoint }
         };
         let geo = desired.geo.as_ref().map(|geo| GeoFacts {
             production: copy(Slot::ProductionDr, &geo.production),
@@ -187,7 +189,7 @@ impl Observer {
             let certificate =
                 Box::pin(self.certificate(shared, name, &instances, record.as_ref())).await;
             database = Some(DatabaseServices {
-                holders: traffic::holders(&surroundings.services, name),
+                owners: traffic::owners(&surroundings.services, name),
                 certificate,
             });
         }

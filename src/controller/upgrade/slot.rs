@@ -113,7 +113,7 @@ impl SlotObserver {
                     .is_some_and(is_true),
                 time_zone: desired.time_zone(),
                 stage_of: desired.stage_of.as_deref().cloned(),
-                held: snapshot.held.clone(),
+                traffic_name: snapshot.traffic_name.clone(),
                 databases: desired.databases.iter().map(|it| it.name.clone()).collect(),
                 passwords: desired
                     .logins

@@ -10,8 +10,8 @@ use crate::{
         shared::Shared,
         watch::snapshot::Snapshot,
     },
-    decide::upgrade::observation::{CertificateProblem, ServiceHolder, TrafficFacts},
-    k8s::{Data, Error, Kube, text, upgrade::ServiceView},
+    decide::upgrade::observation::{CertificateProblem, ServiceOwner, TrafficFacts},
+    k8s::{Error, Kube, text, upgrade::ServiceView},
     model::{
         Group, GroupName, ReplicaName,
         upgrade::{DesiredUpgrade, OFFERED},
@@ -56,15 +56,15 @@ pub fn service(services: &ServicesByName, desired: &DesiredUpgrade) -> Option<Tr
 }
 
 /// Who has the Services of this `spec.traffic.database`.
-pub fn holders(services: &ServicesByName, name: &GroupName) -> [ServiceHolder; 2] {
+pub fn owners(services: &ServicesByName, name: &GroupName) -> [ServiceOwner; 2] {
     name.client_services().map(|name| {
-        let Some(service) = services.get(&name) else { return ServiceHolder::Nobody };
+        let Some(service) = services.get(&name) else { return ServiceOwner::Nobody };
         match label(service, resources::GROUP).filter(|_| is_by_quorate(service)) {
-            Some(group) => ServiceHolder::Group {
+            Some(group) => ServiceOwner::Group {
                 name: group.into(),
                 is_routed: service.selector.get(resources::GROUP).is_some_and(|it| it == group),
             },
-            None => ServiceHolder::Stranger,
+            None => ServiceOwner::Foreign,
         }
     })
 }
@@ -83,7 +83,7 @@ pub async fn check_certificates(
         let snapshot = Snapshot::new(&shared.stores, group);
         if let Some(pod) = credentials.instances(shared, group, &snapshot).older.keys().next() {
             let why =
-                format!("{pod} still serves one of an earlier CA; wait until it has restarted");
+                format!("{pod} still has a certificate of an earlier CA; wait for its restart");
             return Err(CertificateProblem::Unread(why));
         }
         let name = resources::server_secret_name(group);
@@ -105,19 +105,14 @@ pub async fn check_certificates(
     let first = format!("{BEGIN}{}", chain.split(BEGIN).nth(1).unwrap_or_default());
     new.insert(CHAIN.into(), first.into_bytes());
     new.insert(CA.into(), tls::authorities(&old).unwrap_or_default());
-    tls::check(&new, hosts.into_iter().chain(outside_hosts(&old)), shared.wall())
+    let outside = tls::outside_hosts(&old, &production.namespace).ok_or_else(|| {
+        CertificateProblem::Unread(format!(
+            "cannot read the names in {CHAIN} of {}",
+            production.name
+        ))
+    })?;
+    tls::check(&new, hosts.into_iter().chain(outside), shared.wall())
         .map_err(CertificateProblem::RejectedOnStage)
-}
-
-/// The host names of a certificate that are not those of a group's Services or pods, such as that
-/// of a load balancer.
-fn outside_hosts(secret: &Data) -> Vec<String> {
-    let is_of_group = |host: &String| {
-        let mut labels = host.split('.').take(2);
-        labels.any(|it| ["-rw", "-ro", "-replicas"].iter().any(|end| it.ends_with(end)))
-    };
-    let all = tls::host_names(&text(secret, CHAIN).unwrap_or_default()).into_iter();
-    all.filter(|host| !is_of_group(host)).map(|host| host.replacen('*', "any", 1)).collect()
 }
 
 /// Gives the Services of this `spec.traffic.database` to a group.

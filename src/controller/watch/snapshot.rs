@@ -28,12 +28,11 @@ pub struct Snapshot {
     /// The Service for the twin.
     pub twin: Option<Arc<WatchedService>>,
     /// Whether an upgrade has given the group's `-rw` to another group.
-    is_given_away: bool,
+    is_handed_over: bool,
     /// The `spec.traffic.database` whose Services the group has besides its own.
-    pub held: Option<GroupName>,
-    /// The `-rw` of that name, or of `spec.stageOf.database`. `Some(None)`: it does not exist.
-    /// `None`: there is no such name, or another group has the Service.
-    held_read_write: Option<Option<Arc<WatchedService>>>,
+    pub traffic_name: Option<GroupName>,
+    /// The `-rw` of that name.
+    traffic_read_write: Option<Arc<WatchedService>>,
     /// The oldest unfinished `Failover` that asks for a primary.
     pub request: Option<Failover>,
     /// The oldest one that asks for another leader of the twins. A forced one comes first.
@@ -57,24 +56,24 @@ impl Snapshot {
         let requests: Vec<_> = readable
             .filter(|request| request.spec.availability_group == group.name.as_str())
             .collect();
-        let is_held = |service: &WatchedService| {
+        let is_own = |service: &WatchedService| {
             service.owned.group.as_ref().is_some_and(|(_, name)| name == group.name.as_str())
         };
         let is_shared =
             |it: &WatchedService| it.database.as_ref().is_some_and(|name| *name != group.name);
-        let shared = stores.services.within(&group.namespace, |it| is_shared(it) && is_held(it));
-        let held = shared.first().and_then(|service| service.database.clone());
-        let held_read_write = held.as_ref().or(group.database_name()).map(|name| {
+        let shared = stores.services.within(&group.namespace, |it| is_shared(it) && is_own(it));
+        let traffic_name = shared.first().and_then(|service| service.database.clone());
+        let traffic_read_write = traffic_name.as_ref().and_then(|name| {
             let [read_write, _] = name.client_services();
-            service(read_write)
+            service(read_write).filter(|it| is_own(it))
         });
         let read_write = service(resources::read_write_service(group));
         Self {
-            is_given_away: read_write
+            is_handed_over: read_write
                 .as_ref()
-                .is_some_and(|it| it.database.is_some() && !is_held(it)),
-            held,
-            held_read_write: held_read_write.filter(|it| it.as_deref().is_none_or(is_held)),
+                .is_some_and(|it| it.database.is_some() && !is_own(it)),
+            traffic_name,
+            traffic_read_write,
             pods: named.collect(),
             read_write,
             read_only: service(resources::read_only_service(group)),
@@ -96,7 +95,7 @@ impl Snapshot {
     pub fn routed(&self) -> Routed {
         let [read_write, primary, twin] = [&self.read_write, &self.primary, &self.twin]
             .map(|service| service.as_ref()?.pod.as_ref());
-        let writers = if self.is_given_away {
+        let writers = if self.is_handed_over {
             Writers::Nobody
         } else if self.selects_readers() {
             Writers::Readers
@@ -107,19 +106,17 @@ impl Snapshot {
         };
         let read_write = if writers == Writers::Primary { read_write } else { primary };
         let for_clients =
-            [&self.read_write, &self.read_only].into_iter().chain(&self.held_read_write).flatten();
+            [&self.read_write, &self.read_only, &self.traffic_read_write].into_iter().flatten();
         let selector = |service: &Option<Arc<WatchedService>>| {
             service.as_ref().map(|it| (it.pod.clone(), it.selects_readers))
         };
         Routed {
             read_write: read_write.and_then(|name| ReplicaName::new(name).ok()),
             writers,
-            is_given_away: self.is_given_away,
-            held: self.held.clone(),
-            held_differs: self
-                .held_read_write
-                .as_ref()
-                .is_some_and(|it| selector(it) != selector(&self.read_write)),
+            is_handed_over: self.is_handed_over,
+            traffic_name: self.traffic_name.clone(),
+            traffic_differs: self.traffic_read_write.is_some()
+                && selector(&self.traffic_read_write) != selector(&self.read_write),
             twin_differs: self.twin.is_some() && twin != primary,
             without_address: for_clients
                 .filter(|service| service.waits)

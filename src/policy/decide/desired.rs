@@ -74,12 +74,12 @@ pub fn login_scope(observation: &Observation) -> LoginScope {
 
 /// The `spec.traffic.database` whose Services the group keeps besides its own. An upgrade hands
 /// them over, and a group that users are on re-creates them.
-pub fn held_name(observation: &Observation) -> Option<&GroupName> {
+pub fn traffic_name(observation: &Observation) -> Option<&GroupName> {
     let has_users = |_: &&GroupName| {
         matches!(role::of(observation), GroupRole::Production | GroupRole::Follower)
             && observation.has_had_databases()
     };
-    observation.routed.held.as_ref().or(observation.group.database_name().filter(has_users))
+    observation.routed.traffic_name.as_ref().or(observation.group.database_name().filter(has_users))
 }
 
 /// The databases that the operator creates and adds to the group.

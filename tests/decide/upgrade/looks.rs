@@ -34,6 +34,7 @@ impl World {
         let slot = |side: usize, endpoint| SlotFacts {
             group: SIDES[side].into(),
             found: Some(self.group(side)),
+            is_invalid: false,
             endpoint: Some(endpoint),
         };
         let traffic = self.traffic.as_ref().map(|endpoint| TrafficFacts {

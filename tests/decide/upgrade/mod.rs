@@ -238,6 +238,19 @@ fn a_production_that_is_deleted_after_the_switch_ends_the_upgrade_well() {
 }
 
 #[test]
+fn a_production_with_an_invalid_spec_is_not_taken_for_deleted() {
+    let mut world = World::new();
+    world.desired.manual = [Approval::Retire].into();
+    reaches(&mut world, UpgradeStep::Soaking);
+    let mut observation = world.observe();
+    observation.production.found = None;
+    observation.production.is_invalid = true;
+    let plan = decide(&observation);
+    assert!(plan.waves.is_empty(), "{plan:?}");
+    assert!(plan.message.contains("orders has an invalid spec"), "{}", plan.message);
+}
+
+#[test]
 fn after_a_rollback_the_stage_is_not_taken_for_a_production_that_was_deleted() {
     let mut world = World::new();
     until(&mut world, "the stage has the link", 120, |world| world.has_link(1));

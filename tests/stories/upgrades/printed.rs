@@ -87,7 +87,8 @@ fn apply(stage: &Stage, manifests: &[Value; 2], script: &str) {
 
 /// Prints the manifests and applies them. Nothing is rehearsed, and nothing needs an approval.
 async fn begin(stage: &Stage, wanted: UpgradeArguments, script: &str) -> [Value; 2] {
-    let (_, mut manifests) = stage.printed(wanted).await;
+    let (text, mut manifests) = stage.printed(wanted).await;
+    assert!(text.contains("has no spec.backup, so orders-v2 cannot be restored"), "{text}");
     let spec = manifests[1]["spec"].as_object_mut().unwrap();
     spec.retain(|field, _| field != "rehearsal" && field != "approvals");
     apply(stage, &manifests, script);
@@ -233,6 +234,50 @@ async fn an_old_group_that_is_applied_again_does_not_take_its_name_back() {
     user.stop().await;
     reads_everything(&stage, &client(&stage, "new", OWN_NAME), "orders-v2").await;
     stage.check(!stage.is_ready(), "the old group is called Ready");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_name_lasts_through_a_pause_and_hibernation_and_takes_nobody_elses_service() {
+    budget(150_000);
+    let stage = with_login(Setup::new(8_806));
+    start(&stage).await;
+    let [mut group, upgrade] = begin(&stage, of("orders"), SCRIPT).await;
+    comes_to(&stage, &upgrade, "Succeeded").await;
+    prune(&stage, &upgrade).await;
+    let serves = async || {
+        stage.until("Ready", seconds(240), |stage| stage.is_whole("orders-v2")).await;
+        stage.pass(seconds(5)).await;
+        reads_everything(&stage, &client(&stage, "new", OWN_NAME), "orders-v2").await;
+    };
+    for field in ["paused", "hibernate"] {
+        for value in [true, false] {
+            group["spec"][field] = value.into();
+            stage.plane.api.kubectl_apply(&group).unwrap();
+            stage.pass(seconds(90)).await;
+        }
+        serves().await;
+    }
+
+    let delete = || assert!(stage.plane.api.remove("user", "services", "shop", "orders-rw", None));
+    delete();
+    let spec =
+        json!({ "selector": { "app": "proxy" }, "ports": [{ "name": "sql", "port": 1433 }] });
+    stage.with(("v1", "Service"), ("shop", "orders-rw"), ("spec", spec.clone()));
+    let before = stage.primary_of("orders-v2");
+    stage.kill(&before);
+    let is_routed = |stage: &Stage| {
+        let service = stage.plane.api.find("services", "shop", "orders-v2-primary").unwrap();
+        let primary = stage.primary_of("orders-v2");
+        primary != before && service["spec"]["selector"].to_string().contains(&primary)
+    };
+    stage.until("a failover", seconds(90), is_routed).await;
+    stage.pass(seconds(60)).await;
+    let theirs = stage.plane.api.find("services", "shop", "orders-rw").unwrap();
+    assert_eq!(theirs["spec"]["selector"], spec["selector"]);
+    let conditions = stage.object_of("orders-v2")["status"]["conditions"].to_string();
+    assert!(!stage.is_whole("orders-v2") && conditions.contains("orders-rw"), "{conditions}");
+    delete();
+    serves().await;
 }
 
 #[tokio::test(start_paused = true)]

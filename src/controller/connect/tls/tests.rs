@@ -80,3 +80,26 @@ fn a_secret_that_would_break_a_pod_is_refused_with_its_cause() {
         assert_eq!(found.err().unwrap_or_default(), cause);
     }
 }
+
+#[test]
+fn only_the_names_of_services_and_pods_are_not_outside() {
+    let key = KeyPair::generate().unwrap();
+    for (name, outside) in [
+        ("orders-rw", None),
+        ("orders-ro.shop", None),
+        ("orders-v2-rw.shop.svc.corp.internal", None),
+        ("*.orders-replicas.shop.svc", None),
+        ("orders-0.orders-replicas", None),
+        ("orders-rw.example.com", Some("orders-rw.example.com")),
+        ("orders-rw.shop.com", Some("orders-rw.shop.com")),
+        ("sql.db-ro.example", Some("sql.db-ro.example")),
+        ("*.db.example.com", Some("any.db.example.com")),
+        ("10.0.0.7", Some("10.0.0.7")),
+        ("fd00::7", Some("fd00::7")),
+    ] {
+        let pem = params(name, IsCa::NoCa).self_signed(&key).unwrap().pem();
+        let secret = BTreeMap::from([(CHAIN.to_string(), format!("\u{feff}{pem}").into_bytes())]);
+        assert_eq!(outside_hosts(&secret, "shop").unwrap(), Vec::from_iter(outside), "{name}");
+    }
+    assert_eq!(outside_hosts(&BTreeMap::from([(CHAIN.into(), "oops".into())]), "shop"), None);
+}

@@ -2,7 +2,6 @@
 
 use super::fence;
 use crate::decide::{
-    desired,
     diagnose::View,
     observation::{Failing, Work},
 };
@@ -12,8 +11,8 @@ use std::time::Duration;
 pub fn is_routed(view: &View<'_>) -> bool {
     let routed = &view.observation.routed;
     routed.read_write.as_ref() == Some(view.record.primary())
-        && (routed.is_given_away || routed.writers == fence::writers(view.observation))
-        && !(routed.held_differs && desired::held_name(view.observation).is_some())
+        && (routed.is_handed_over || routed.writers == fence::writers(view.observation))
+        && !routed.traffic_differs
         && !routed.twin_differs
 }
 

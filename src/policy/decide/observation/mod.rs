@@ -278,14 +278,13 @@ pub struct Routed {
     /// Whether an upgrade has given `-rw` to another group, because `spec.traffic.database` was
     /// this group's name.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub is_given_away: bool,
+    pub is_handed_over: bool,
     /// The `spec.traffic.database` whose Services this group has besides its own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub held: Option<GroupName>,
-    /// Whether the `-rw` of that name, or of `spec.stageOf.database`, is missing or leads elsewhere
-    /// than the group's own.
+    pub traffic_name: Option<GroupName>,
+    /// Whether the `-rw` of that name leads elsewhere than the group's own.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub held_differs: bool,
+    pub traffic_differs: bool,
     /// The label for the role, by pod.
     pub roles: BTreeMap<ReplicaName, String>,
     /// The pods that Service `-ro` selects.

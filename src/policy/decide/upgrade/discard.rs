@@ -48,10 +48,9 @@ pub fn hint(observation: &UpgradeObservation) -> String {
                 .into()
         }
         (true, true, None) => {
-            format!(
-                "; AvailabilityGroup {} is gone: cannot roll back",
-                observation.production.group
-            )
+            let old = &observation.production;
+            let state = if old.is_gone() { "is gone" } else { "has an invalid spec" };
+            format!("; AvailabilityGroup {} {state}: cannot roll back", old.group)
         }
         (true, true, _) if !is_led_here(observation) => {
             "; to roll back, first make both groups in this cluster the leaders".into()

@@ -105,7 +105,7 @@ fn next(observation: &UpgradeObservation) -> Record {
             own.map_or(Cutover::Pending, |(window, barrier)| Cutover::Terminated(window, barrier));
         return Record { cutover, failure, ..to(UpgradeStep::RolledBack) };
     }
-    let is_left = is_superseded(observation, &record) && observation.production.found.is_none();
+    let is_left = is_superseded(observation, &record) && observation.production.is_gone();
     if is_left
         || observation.stage.leads()
             && (record.cutover.has_switched() || new_version_is_whole(observation, &record))
@@ -202,7 +202,7 @@ fn routes(observation: &UpgradeObservation, next: &Record) -> Vec<Action> {
     let slot = if next.cutover.has_switched() { Slot::Stage } else { Slot::Production };
     // Another value would be set back at once. `problem` reports that.
     let is_contested = !next.cutover.has_switched()
-        && traffic::rivals(observation).is_some()
+        && traffic::selector_conflict(observation).is_some()
         && traffic::online(observation).is_none();
     if may && !is_contested { traffic::steps(observation, slot) } else { vec![] }
 }
@@ -270,7 +270,7 @@ fn problem(observation: &UpgradeObservation, record: &Record) -> Option<String> 
     stage.primary()?;
     behind(record, stage)
         .or_else(|| prepare::without_pods(&observation.stage))
-        .or_else(|| traffic::rivals(observation))
+        .or_else(|| traffic::selector_conflict(observation))
 }
 
 /// Says which database does not follow on every replica of a group, according to its primary.

@@ -95,7 +95,7 @@ fn drain(view: &UpgradeView<'_>) -> Plan {
                 Reason::Synchronizing,
                 "no writer sessions remain",
             )
-            .wave(barriers(view))
+            .wave(twins::marks(view, view.production, Mark::Barrier))
         } else {
             view.wait(Reason::Fencing, format!("no writers on {primary}; rechecking"))
         };
@@ -112,17 +112,6 @@ fn drain(view: &UpgradeView<'_>) -> Plan {
     let message =
         format!("{} sessions are left on {primary}, {open} with open transactions", foreign.len());
     view.wait(Reason::Fencing, message).wave(kill)
-}
-
-/// Writes the barrier into the databases of production that lack it.
-fn barriers(view: &UpgradeView<'_>) -> Vec<Action> {
-    let Some((primary, facts)) = view.production.primary() else { return vec![] };
-    let token = view.token();
-    let lacks = |name: &&DatabaseName| {
-        facts.marks(name).is_some_and(|marks| marks.barrier.as_ref() != Some(&token))
-    };
-    let lacking = view.databases().iter().filter(lacks);
-    lacking.map(|name| write_mark(view.production, primary, name, Mark::Barrier, &token)).collect()
 }
 
 /// Makes the link commit synchronously, writes the barrier into every database, and waits until
@@ -145,7 +134,10 @@ pub fn synchronize(view: &UpgradeView<'_>, window: ReadOnlyWindow) -> Plan {
             "the distributed AG is missing on one side".into(),
         );
     }
-    let steps: Vec<_> = make_synchronous(view).into_iter().chain(barriers(view)).collect();
+    let steps: Vec<_> = make_synchronous(view)
+        .into_iter()
+        .chain(twins::marks(view, view.production, Mark::Barrier))
+        .collect();
     let databases = view.databases();
     if !steps.is_empty() {
         return view

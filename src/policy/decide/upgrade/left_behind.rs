@@ -3,7 +3,7 @@
 
 use super::{
     Action, Plan, Reason, Record, UpgradeObservation, UpgradeStep, observation::Participant,
-    record::Departure, sessions, traffic, view::at,
+    record::TrafficMove, sessions, traffic, view::at,
 };
 use crate::{decide::distributed::ClientSession, model::Slot};
 use std::{collections::BTreeMap, time::Duration};
@@ -34,13 +34,13 @@ pub fn add_steps(observation: &UpgradeObservation, plan: Plan) -> Plan {
         !is_moving && traffic::online(observation) == Some(*to)
     };
     let Some((from, _)) = versions(record).filter(is_routed) else { return plan };
-    let with = |departure| Record { departure: Some(departure), ..record.clone() };
-    let Some(departure) = record.departure.filter(|it| it.from == from) else {
-        let departure = Departure { from, at: observation.at, has_restarted_pods: false };
-        return plan.record(with(departure)).recheck_now();
+    let with = |traffic_move| Record { traffic_move: Some(traffic_move), ..record.clone() };
+    let Some(traffic_move) = record.traffic_move.filter(|it| it.from == from) else {
+        let traffic_move = TrafficMove { from, at: observation.at, has_restarted_pods: false };
+        return plan.record(with(traffic_move)).recheck_now();
     };
     let left = observation.slot(from);
-    let elapsed = observation.at.saturating_sub(departure.at);
+    let elapsed = observation.at.saturating_sub(traffic_move.at);
     let group = left.found.as_ref().filter(|_| desired.database.is_some());
     let kills = group.into_iter().flat_map(|group| end_sessions(group, elapsed));
     let mut plan = plan.join_last_wave(kills.collect());
@@ -48,19 +48,20 @@ pub fn add_steps(observation: &UpgradeObservation, plan: Plan) -> Plan {
         plan.recheck = plan.recheck.min(Duration::from_secs(1));
     }
     let selector = left.endpoint.as_ref().and_then(|endpoint| endpoint.target());
-    match selector.filter(|_| desired.restarts_old_pods && !departure.has_restarted_pods) {
+    match selector.filter(|_| desired.restarts_old_pods && !traffic_move.has_restarted_pods) {
         Some(selector) => plan
-            .join_last_wave(vec![Action::RestartPods { selector, before: departure.at / 1_000 }])
-            .record(with(Departure { has_restarted_pods: true, ..departure })),
+            .join_last_wave(vec![Action::RestartPods { selector, before: traffic_move.at / 1_000 }])
+            .record(with(TrafficMove { has_restarted_pods: true, ..traffic_move })),
         None => plan,
     }
 }
 
-/// Ends the sessions that may have come through `spec.traffic.database`.
+/// Ends the sessions that may have come through `spec.traffic.database`. That includes those of
+/// `spec.readOnly.allowedLogins`, which would otherwise watch the wrong group.
 fn end_sessions(group: &Participant, elapsed: i64) -> impl Iterator<Item = Action> {
     let is_old = move |session: &ClientSession| {
-        let age = session.age.map_or(i64::MAX, |age| age.as_millis() as i64);
-        !session.rolling_back && age >= elapsed - ROUTES_FOLLOW
+        let age = session.age.map(|age| age.as_millis() as i64);
+        !session.rolling_back && (elapsed <= ROUTES_FOLLOW || age >= Some(elapsed - ROUTES_FOLLOW))
     };
     group.answering().filter_map(move |(name, facts)| {
         let old = facts.sessions.iter().filter(|(_, it)| is_client(it) && is_old(it));

@@ -142,7 +142,8 @@ fn plan(observation: &UpgradeObservation) -> Plan {
         .map(|(name, _)| Participant::absent(name, observation.desired.namespace.clone()));
     let stage = observation.stage.found.as_ref().or(goes_back.then_some(&no_stage));
     // After the switch, users need production no more: its group may be deleted at any time.
-    let is_needless = matches!(record.step, UpgradeStep::Soaking | UpgradeStep::Retiring);
+    let is_needless = matches!(record.step, UpgradeStep::Soaking | UpgradeStep::Retiring)
+        && observation.production.is_gone();
     let production =
         observation.production.found.as_ref().or(is_needless.then_some(&no_production));
     let (Some(production), Some(stage)) = (production, stage) else {
@@ -233,13 +234,13 @@ fn record_approvals(view: &UpgradeView<'_>) -> Option<Plan> {
     Some(Plan::write(record, Reason::Checking, "recording a spec change"))
 }
 
-/// Reports which group does not exist. The upgrade waits until that group is applied again.
+/// Reports which group was not found. The upgrade waits until that group is applied again.
 fn groups_missing(observation: &UpgradeObservation) -> Plan {
     let missing = observation.slots().filter(|(_, slot)| slot.found.is_none());
-    let missing: Vec<_> = missing
-        .map(|(_, slot)| format!("AvailabilityGroup {} does not exist", slot.group))
-        .collect();
-    let message = format!("{}; apply it again, or delete this RollingUpgrade", missing.join("; "));
+    let missing: Vec<_> =
+        missing.map(|(_, slot)| format!("AvailabilityGroup {}", slot.why_missing())).collect();
+    let message =
+        format!("{}; apply a valid one, or delete this RollingUpgrade", missing.join("; "));
     Plan::new(Reason::StageLost, message)
 }
 

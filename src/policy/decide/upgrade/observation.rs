@@ -88,8 +88,11 @@ pub struct GeoFacts {
 pub struct SlotFacts {
     /// Name of the group.
     pub group: String,
-    /// The group. `None`: it does not exist.
+    /// The group. `None`: it does not exist, or its spec is invalid.
     pub found: Option<Participant>,
+    /// The group exists, but has no valid spec.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_invalid: bool,
     /// The Service of the application. `None`: the spec names none.
     pub endpoint: Option<Endpoint>,
 }
@@ -140,7 +143,7 @@ pub struct ObjectSummary {
     pub stage_of: Option<StageOf>,
     /// The `spec.traffic.database` whose Services it has besides its own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub held: Option<GroupName>,
+    pub traffic_name: Option<GroupName>,
     /// The names in `spec.databases`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub databases: Vec<DatabaseName>,
@@ -193,20 +196,20 @@ pub struct TrafficFacts {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DatabaseServices {
     /// Who has `-rw`, and who has `-ro`.
-    pub holders: [ServiceHolder; 2],
+    pub owners: [ServiceOwner; 2],
     /// Why a client that checks certificates would not get through the switch.
     pub certificate: Option<CertificateProblem>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ServiceHolder {
+pub enum ServiceOwner {
     /// The Service does not exist.
     #[default]
     Nobody,
     /// `is_routed`: it selects pods of that group.
     Group { name: String, is_routed: bool },
     /// Quorate did not create it.
-    Stranger,
+    Foreign,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -335,6 +338,17 @@ impl UpgradeObservation {
 }
 
 impl SlotFacts {
+    /// Whether its group is known not to exist.
+    pub fn is_gone(&self) -> bool {
+        self.found.is_none() && !self.is_invalid
+    }
+
+    /// Says why its group was not found.
+    pub fn why_missing(&self) -> String {
+        let why = if self.is_invalid { "has an invalid spec" } else { "does not exist" };
+        format!("{} {why}", self.group)
+    }
+
     /// What messages call this version: its endpoint, or else its group.
     pub fn name(&self) -> &str {
         self.endpoint.as_ref().map_or(&self.group, |endpoint| &endpoint.name)

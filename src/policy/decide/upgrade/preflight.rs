@@ -211,6 +211,10 @@ pub fn slot_problems(slot: &SlotFacts, field: &str, namespace: &str) -> Vec<Stri
     let name = &slot.group;
     let service = slot.name();
     let group = match &slot.found {
+        None if slot.is_invalid => Some(Check::GroupNotReady.says(format_args!(
+            "{field}.availabilityGroup: {}; see its condition Ready",
+            slot.why_missing()
+        ))),
         None => Some(Check::GroupMissing.says(format_args!(
             "{field}.availabilityGroup: AvailabilityGroup {name} does not exist in namespace \
              {namespace}; apply it"

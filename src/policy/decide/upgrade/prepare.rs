@@ -250,7 +250,7 @@ fn route_to_production(view: &UpgradeView<'_>) -> Option<Plan> {
         return Some(view.wait(Reason::NameTaken, taken));
     }
     let steps = traffic::steps(observation, Slot::Production);
-    if let Some(message) = traffic::rivals(observation) {
+    if let Some(message) = traffic::selector_conflict(observation) {
         // Another value would be set back at once.
         let is_same = traffic::online(observation) == Some(Slot::Production);
         return Some(

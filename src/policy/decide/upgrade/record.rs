@@ -80,13 +80,13 @@ pub struct Record {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub starts_late: bool,
     /// The last time that users were moved, if the spec asks to end their old connections.
-    pub departure: Option<Departure>,
+    pub traffic_move: Option<TrafficMove>,
 }
 
 /// Users have left a version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Departure {
+pub struct TrafficMove {
     pub from: Slot,
     /// When the Services led to the other version, in milliseconds since 1970.
     pub at: i64,
@@ -276,7 +276,7 @@ impl Record {
             stage: None,
             stale_discard: false,
             starts_late: false,
-            departure: None,
+            traffic_move: None,
         }
     }
 

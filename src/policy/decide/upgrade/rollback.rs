@@ -45,7 +45,8 @@ pub fn roll(view: &UpgradeView<'_>) -> Plan {
     let observation = view.observation;
     let service = traffic::service(observation, Slot::Production).filter(|_| {
         observation.traffic.is_some()
-            && (view.record.cutover.has_switched() || traffic::rivals(observation).is_none())
+            && (view.record.cutover.has_switched()
+                || traffic::selector_conflict(observation).is_none())
     });
     let database = traffic::database(observation, Slot::Production)
         .filter(|_| view.record.cutover.has_switched());

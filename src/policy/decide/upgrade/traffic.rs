@@ -2,7 +2,7 @@
 
 use super::{
     Action, Check, UpgradeObservation,
-    observation::{CertificateProblem, Participant, ServiceHolder},
+    observation::{CertificateProblem, Participant, ServiceOwner},
 };
 use crate::{
     decide::diagnose::list,
@@ -38,18 +38,18 @@ pub fn service(observation: &UpgradeObservation, slot: Slot) -> Option<Action> {
 pub fn database(observation: &UpgradeObservation, slot: Slot) -> Option<Action> {
     let group = observation.slot(slot).found.as_ref()?;
     let is_due = observation.database.is_some()
-        && holder(observation) != Some(slot)
+        && owner(observation) != Some(slot)
         && foreign_database(observation).is_none();
     let writers = group.primary().filter(|_| group.leads()).map(|(name, _)| name.clone());
     is_due.then_some(Action::LeadDatabase { slot, writers })
 }
 
 /// The version to which both Services of `spec.traffic.database` lead.
-fn holder(observation: &UpgradeObservation) -> Option<Slot> {
-    let holders = &observation.database.as_ref()?.holders;
+fn owner(observation: &UpgradeObservation) -> Option<Slot> {
+    let owners = &observation.database.as_ref()?.owners;
     let (slot, _) = observation.slots().find(|(_, slot)| {
-        let routed = ServiceHolder::Group { name: slot.group.clone(), is_routed: true };
-        holders.iter().all(|holder| *holder == routed)
+        let routed = ServiceOwner::Group { name: slot.group.clone(), is_routed: true };
+        owners.iter().all(|owner| *owner == routed)
     })?;
     Some(slot)
 }
@@ -58,7 +58,7 @@ fn holder(observation: &UpgradeObservation) -> Option<Slot> {
 /// database's name.
 pub fn online(observation: &UpgradeObservation) -> Option<Slot> {
     if observation.desired.traffic.is_none() {
-        return holder(observation);
+        return owner(observation);
     }
     let traffic = observation.traffic.as_ref().filter(|traffic| traffic.ours)?;
     let (slot, _) = observation.slots().find(|(_, it)| it.selector() == Some(&traffic.selector))?;
@@ -87,18 +87,18 @@ pub fn taken(observation: &UpgradeObservation) -> Option<TakenService> {
 
 fn foreign_database(observation: &UpgradeObservation) -> Option<TakenService> {
     let names = observation.desired.database.as_ref()?.client_services();
-    let is_foreign = |holder: &ServiceHolder| match holder {
-        ServiceHolder::Nobody => false,
-        ServiceHolder::Group { name, .. } => observation.slots().all(|(_, it)| it.group != *name),
-        ServiceHolder::Stranger => true,
+    let is_foreign = |owner: &ServiceOwner| match owner {
+        ServiceOwner::Nobody => false,
+        ServiceOwner::Group { name, .. } => observation.slots().all(|(_, it)| it.group != *name),
+        ServiceOwner::Foreign => true,
     };
-    let mut all = names.into_iter().zip(&observation.database.as_ref()?.holders);
-    all.find(|(_, holder)| is_foreign(holder)).map(|(name, _)| TakenService::Database(name))
+    let mut all = names.into_iter().zip(&observation.database.as_ref()?.owners);
+    all.find(|(_, owner)| is_foreign(owner)).map(|(name, _)| TakenService::Database(name))
 }
 
 /// Says which tools apply the selector of the users' own Service, and would route them back. kubectl
 /// does nothing unless a person asks it to.
-pub fn rivals(observation: &UpgradeObservation) -> Option<String> {
+pub fn selector_conflict(observation: &UpgradeObservation) -> Option<String> {
     let managers = observation.traffic.as_ref()?.selector_managers.as_ref()?;
     let tools =
         list(managers.iter().filter(|it| *it != FIELD_MANAGER && !it.starts_with("kubectl")))?;
@@ -139,10 +139,15 @@ fn other_name(
     production: &Participant,
     stage: &Participant,
 ) -> Option<String> {
-    if let Some(held) = production.objects.held.as_ref().filter(|held| Some(*held) != wanted) {
+    if let Some(traffic_name) = production
+        .objects
+        .traffic_name
+        .as_ref()
+        .filter(|traffic_name| Some(*traffic_name) != wanted)
+    {
         return Some(format!(
-            "clients reach {} as {held}, and would stay there; create the upgrade with \
-             spec.traffic.database: {held}",
+            "clients reach {} as {traffic_name}, and would stay there; create the upgrade with \
+             spec.traffic.database: {traffic_name}",
             production.name
         ));
     }
