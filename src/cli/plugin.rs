@@ -299,7 +299,7 @@ impl PluginCommand {
             }
             Self::Report { group, file, cluster } => {
                 let report = cluster.with(|session| {
-                    report::report(session, &group, |it, path| it.page(&cluster, path))
+                    report::report(session, &group, "", |it, path| it.page(&cluster, path))
                 });
                 paragraph(report.and_then(|report| report.write(file)))
             }

@@ -11,7 +11,7 @@ use crate::{
         },
     },
     model::{Group, GroupName, name::LONGEST_HOST, quantity},
-    resources::{card_name, service_hosts},
+    resources::{card_name, claims, service_hosts},
 };
 use kube::ResourceExt as _;
 use serde_json::{Value, json};
@@ -169,21 +169,11 @@ fn stage_spec(
 
 /// What the pods of a group request.
 fn cost(group: &Group) -> String {
-    let pods = || group.replicas.values().filter_map(|mode| group.pods.by_mode.get(mode));
-    let requested = |resource: &str| -> f64 {
-        let amount = |resources: &Value| {
-            let found =
-                ["requests", "limits"].iter().find_map(|it| resources.get(it)?.get(resource))?;
-            found.as_f64().or_else(|| quantity::parse(found.as_str()?))
-        };
-        pods().filter_map(|pod| amount(&pod.resources)).sum()
-    };
-    let sizes = pods().flat_map(|pod| [Some(&pod.storage_size), pod.log_size.as_ref()]).flatten();
-    let disk: f64 = sizes.filter_map(|size| quantity::parse(size)).sum();
+    let disk: f64 = claims(group).iter().filter_map(|it| quantity::parse(&it.size)).sum();
     format!(
         "{:.1} processors, {:.1} GiB of memory and {:.1} GiB of disk in {} pods",
-        requested("cpu").abs(),
-        requested("memory") / GIB,
+        group.total("requests", "cpu").abs(),
+        group.total("requests", "memory") / GIB,
         disk / GIB,
         group.replicas.len()
     )

@@ -47,9 +47,11 @@ pub struct SupportBundle {
 }
 
 /// Collects everything that may be read. `page` gets a page from the leading operator.
+/// Of the Jobs of upgrades, it has those whose upgrade has a name that begins with `upgrades`.
 pub async fn report(
     session: KubeSession,
     name: &str,
+    upgrades: &str,
     page: impl Fn(&Leader, &str) -> Result<String, String>,
 ) -> Result<SupportBundle, String> {
     session.find::<AvailabilityGroup>(name).await?;
@@ -82,11 +84,10 @@ pub async fn report(
     let of_backups =
         report.objects::<Pod>(namespace, "backup-pods", &with(BACKUP, name), all).await;
     report.logs(namespace, "backup-logs", &of_backups).await;
-    let upgrades =
-        report.objects::<RollingUpgrade>(namespace, "upgrades", &everything, names_group).await;
+    report.objects::<RollingUpgrade>(namespace, "upgrades", &everything, names_group).await;
     let is_of_these = |object: &Value| {
         let upgrade = object.pointer("/metadata/labels").and_then(|labels| labels.get(UPGRADE));
-        upgrades.iter().any(|it| it.pointer("/metadata/name") == upgrade)
+        upgrade.and_then(Value::as_str).is_some_and(|it| it.starts_with(upgrades))
     };
     let of_upgrades = ListParams::default().labels(UPGRADE);
     report.objects::<Job>(namespace, "upgrade-jobs", &of_upgrades, is_of_these).await;

@@ -1,6 +1,6 @@
 //! `quorate run`: starts the operator.
 
-use super::Exit;
+use super::{Exit, random};
 use crate::{
     controller::{self, Options},
     leader::End,
@@ -188,16 +188,4 @@ async fn heard(mut stop: watch::Receiver<bool>) {
     if stop.wait_for(|stop| *stop).await.is_err() {
         std::future::pending().await
     }
-}
-
-/// Random bytes from the operating system, read through the TLS provider.
-fn random() -> [u8; 24] {
-    let mut bytes = [0; 24];
-    let provider = rustls::crypto::ring::default_provider();
-    if provider.secure_random.fill(&mut bytes).is_err() {
-        // This does not happen in practice: without randomness there is no TLS either, and the
-        // operator never gets this far.
-        std::process::abort();
-    }
-    bytes
 }

@@ -196,6 +196,12 @@ fn memory_mib(group: &Group) -> u64 {
     (64 + receipts / 1_024).next_multiple_of(512)
 }
 
+/// The data goes between SQL Server and the store. The container only holds the list of the backups.
+pub fn resources(group: &Group) -> Value {
+    let limits = json!({ "cpu": "1", "memory": format!("{}Mi", memory_mib(group)) });
+    json!({ "requests": { "cpu": "10m", "memory": "32Mi" }, "limits": limits })
+}
+
 fn template(group: &Group, component: &str, store: &Store, task: &PodTask) -> Value {
     let (order, passwords) = order(group, store, task);
     let settings = settings(group);
@@ -241,9 +247,7 @@ fn template(group: &Group, component: &str, store: &Store, task: &PodTask) -> Va
         "args": arguments,
         "env": [namespace_variable(), { "name": ORDER, "value": as_variable(group, &order) }],
         "securityContext": confined(),
-        // The data goes between SQL Server and the store. This container only holds the list of the
-        // backups.
-        "resources": { "requests": { "cpu": "10m", "memory": "32Mi" }, "limits": { "cpu": "1", "memory": format!("{}Mi", memory_mib(group)) } },
+        "resources": resources(group),
         "terminationMessagePolicy": LAST_WORDS,
         "volumeMounts": mounts,
     });

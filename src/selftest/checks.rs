@@ -1,12 +1,12 @@
 //! The checks that take seconds, and come before anything is created.
 
+use super::pods;
 use crate::{
     model::{Group, quantity},
-    resources::{claims, node_selector},
+    resources::{backup, claims, node_selector},
 };
 use k8s_openapi::api::core::v1::{Node, ResourceQuota};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::Display)]
 pub enum ClusterCheck {
@@ -40,18 +40,6 @@ pub enum CheckLevel {
 /// The result of a check, and a sentence for the terminal.
 pub type CheckAnswer = (CheckLevel, String);
 
-/// What the pods of a group request or are limited to, in all. `side` is `requests` or `limits`.
-fn total(group: &Group, side: &str, resource: &str) -> f64 {
-    let pods = group.replicas.values().filter_map(|mode| group.pods.by_mode.get(mode));
-    pods.filter_map(|pod| amount(&pod.resources, side, resource)).sum()
-}
-
-/// Without a request, Kubernetes takes the limit.
-fn amount(resources: &Value, side: &str, resource: &str) -> Option<f64> {
-    let found = [side, "limits"].into_iter().find_map(|it| resources.get(it)?.get(resource))?;
-    found.as_f64().or_else(|| quantity::parse(found.as_str()?))
-}
-
 /// Taints, affinities and other pods may rule out more nodes. The bring-up then says so.
 pub fn nodes(group: &Group, nodes: &[Node]) -> CheckAnswer {
     let Some(settings) = group.pods.by_mode.values().next() else {
@@ -63,7 +51,7 @@ pub fn nodes(group: &Group, nodes: &[Node]) -> CheckAnswer {
         let has = |resource: &str| {
             let allocatable = status.allocatable.as_ref().and_then(|all| all.get(resource));
             allocatable.and_then(|it| quantity::parse(&it.0))
-                >= amount(&settings.resources, "requests", resource)
+                >= quantity::of(&settings.resources, "requests", resource)
         };
         let mut conditions = status.conditions.iter().flatten();
         conditions.any(|it| it.type_ == "Ready" && it.status == "True")
@@ -92,15 +80,21 @@ pub fn quota(group: &Group, groups: u32, class: &str, quotas: &[ResourceQuota]) 
     let claims = claims(group);
     let bytes: f64 = claims.iter().filter_map(|claim| quantity::parse(&claim.size)).sum();
     let of_class = format!("{class}.storageclass.storage.k8s.io/");
-    let needed = |resource: &str| {
-        let one = match resource.strip_prefix(&of_class).unwrap_or(resource) {
-            "requests.storage" => bytes,
-            "persistentvolumeclaims" | "count/persistentvolumeclaims" => claims.len() as f64,
-            "pods" | "count/pods" => group.replicas.len() as f64 + 1.0,
-            "cpu" | "memory" => total(group, "requests", resource),
-            other => other.split_once('.').map_or(0.0, |(side, it)| total(group, side, it)),
-        };
-        one * f64::from(groups)
+    // Beside the replicas run the writer, and with backups their pod and one Job.
+    let of_backups =
+        group.backups.backup.iter().flat_map(|_| [(); 2]).map(|()| backup::resources(group));
+    let others: Vec<_> = of_backups.chain([pods::resources()]).collect();
+    let groups = f64::from(groups);
+    let total = |side: &str, resource: &str| {
+        let beside: f64 = others.iter().filter_map(|it| quantity::of(it, side, resource)).sum();
+        group.total(side, resource) * groups + beside
+    };
+    let needed = |resource: &str| match resource.strip_prefix(&of_class).unwrap_or(resource) {
+        "requests.storage" => bytes * groups,
+        "persistentvolumeclaims" | "count/persistentvolumeclaims" => claims.len() as f64 * groups,
+        "pods" | "count/pods" => group.replicas.len() as f64 * groups + others.len() as f64,
+        "cpu" | "memory" => total("requests", resource),
+        other => other.split_once('.').map_or(0.0, |(side, it)| total(side, it)),
     };
     let is_general = |quota: &&ResourceQuota| {
         quota.spec.as_ref().is_some_and(|it| it.scopes.is_none() && it.scope_selector.is_none())
@@ -157,7 +151,8 @@ pub fn release(text: &str) -> Option<(u32, Option<u32>)> {
 /// Whether the static CPU manager would give SQL Server processors of its own.
 fn is_pinnable(group: &Group) -> bool {
     group.pods.by_mode.values().next().is_some_and(|pod| {
-        let both = |it: &str| ["requests", "limits"].map(|side| amount(&pod.resources, side, it));
+        let both =
+            |it: &str| ["requests", "limits"].map(|side| quantity::of(&pod.resources, side, it));
         let [memory, memory_limit] = both("memory");
         matches!(both("cpu"), [Some(cpu), Some(limit)] if cpu == limit && cpu.fract() == 0.0)
             && memory == memory_limit

@@ -54,6 +54,13 @@ pub fn cleaner(scratch: &Scratch, store: &Store, template: &Value, order: &str) 
     merged(job, json!({ "spec": { "suspend": true, "backoffLimit": 1, "template": template } }))
 }
 
+pub fn resources() -> Value {
+    json!({
+        "requests": { "cpu": "50m", "memory": "128Mi" },
+        "limits": { "cpu": "1", "memory": "256Mi" },
+    })
+}
+
 fn pod(template: &Value, order: &str, volumes: Value, mounts: &[(&str, &str)]) -> Value {
     let of_group = |pointer: &str| template.pointer(&format!("/spec/{pointer}"));
     let mounts = mounts.iter().map(|(name, path)| json!({ "name": name, "mountPath": path }));
@@ -63,10 +70,7 @@ fn pod(template: &Value, order: &str, volumes: Value, mounts: &[(&str, &str)]) -
         "args": ["selftest-pod"],
         // Kubernetes would replace `$(NAME)`.
         "env": [{ "name": ORDER, "value": order.replace('$', "$$") }],
-        "resources": {
-            "requests": { "cpu": "50m", "memory": "128Mi" },
-            "limits": { "cpu": "1", "memory": "256Mi" },
-        },
+        "resources": resources(),
         "securityContext": confined(),
         "terminationMessagePolicy": "FallbackToLogsOnError",
         "volumeMounts": Vec::from_iter(mounts),

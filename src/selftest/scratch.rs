@@ -113,7 +113,7 @@ impl Scratch {
                 *storage = merged(storage.take(), json!({ "deletionPolicy": "Delete" }));
             }
             if let Some(pod) = spec.pointer_mut(&format!("{pointer}/pod")) {
-                spread_apart(pod, name);
+                rename_in_spreading(pod, OWN_NAME, name);
             }
         }
         let fixed = json!({
@@ -137,10 +137,10 @@ pub fn store_spec(store: &Store) -> Value {
 /// Stands for the name of the original in rules that keep its pods apart.
 const OWN_NAME: &str = "$(GROUP)";
 
-fn spread_apart(pod: &mut Value, name: &str) {
+fn rename_in_spreading(pod: &mut Value, old: &str, new: &str) {
     for rules in ["/affinity/podAntiAffinity", "/topologySpreadConstraints"] {
         if let Some(rules) = pod.pointer_mut(rules) {
-            replace_texts(rules, OWN_NAME, name);
+            replace_texts(rules, old, new);
         }
     }
 }
@@ -181,6 +181,19 @@ pub fn copy_of(group: &AvailabilityGroup) -> Value {
     copy
 }
 
+/// Adds `fields` to a spec, and to each block of a mode that replaces one of them.
+pub fn for_every_mode(mut spec: Value, fields: Value) -> Value {
+    for mode in ["synchronous", "configurationOnly"] {
+        for (field, value) in fields.as_object().into_iter().flatten().filter(|it| !it.1.is_null())
+        {
+            if let Some(own) = spec.pointer_mut(&format!("/{mode}/{field}")) {
+                *own = merged(own.take(), value.clone());
+            }
+        }
+    }
+    merged(spec, fields)
+}
+
 fn pick(object: &Value, fields: &[&str]) -> Value {
     let found = fields.iter().filter_map(|field| Some((*field, object.get(field)?.clone())));
     found.filter(|(_, value)| !value.is_null()).collect()
@@ -196,11 +209,7 @@ fn replicas_of(spec: &Value, name: &str) -> Value {
         if let Some(variables) = pod.get_mut("env").and_then(Value::as_array_mut) {
             variables.retain(|variable| variable.get("valueFrom").is_none());
         }
-        for rules in ["/affinity/podAntiAffinity", "/topologySpreadConstraints"] {
-            if let Some(rules) = pod.pointer_mut(rules) {
-                replace_texts(rules, name, OWN_NAME);
-            }
-        }
+        rename_in_spreading(&mut pod, name, OWN_NAME);
         pod
     });
     let storage = spec.get("storage").map(|storage| {

@@ -122,11 +122,24 @@ fn builds_with_known_hazards_are_named() {
 }
 
 #[test]
+fn an_option_wins_over_the_block_of_a_mode() {
+    let own = json!({ "synchronous": { "storage": { "size": "1Gi", "storageClassName": "old" } } });
+    let options = json!({ "storage": { "storageClassName": "new" }, "pod": null });
+    let wanted = json!({
+        "storage": { "storageClassName": "new" },
+        "synchronous": { "storage": { "size": "1Gi", "storageClassName": "new" } },
+    });
+    assert_eq!(super::scratch::for_every_mode(own, options), wanted);
+}
+
+#[test]
 fn a_quota_fails_the_check_only_if_the_groups_cannot_fit() {
     let group = parsed(&plain());
     for (resource, hard, used, groups, fits) in [
         ("requests.memory", "8Gi", "0", 1, true),
         ("requests.memory", "8Gi", "1Gi", 1, false),
+        ("requests.memory", "7500Mi", "0", 1, false),
+        ("limits.cpu", "6", "0", 1, false),
         ("limits.memory", "8Gi", "0", 2, false),
         ("cpu", "1", "300m", 1, false),
         ("pods", "4", "0", 1, true),

@@ -5,7 +5,7 @@ use crate::{
     assess::BackupLocation,
     cli::{KubeSession, cluster::time_limit, session::without_kind},
     resources::merged,
-    selftest::scratch::{DEFAULT_IMAGE, PREFIX, Scratch, copy_of},
+    selftest::scratch::{DEFAULT_IMAGE, PREFIX, Scratch, copy_of, for_every_mode},
 };
 use jiff::Timestamp;
 use serde_json::json;
@@ -90,12 +90,11 @@ impl SelftestArguments {
         let image = self.image.clone().or(present.clone()).unwrap_or(DEFAULT_IMAGE.into());
         let first = self.from_image.clone().or(present).unwrap_or(image.clone());
         let pull = self.image_pull_secret.as_ref().map(|name| json!([{ "name": name }]));
-        let options = json!({
-            "image": first,
-            "storage": self.storage_class.as_ref().map(|it| json!({ "storageClassName": it })),
-            "pod": pull.map(|secrets| json!({ "imagePullSecrets": secrets })),
-        });
-        let name = format!("{PREFIX}{}", random_text(3)?);
+        let class = self.storage_class.as_ref().map(|it| json!({ "storageClassName": it }));
+        let pod = pull.map(|secrets| json!({ "imagePullSecrets": secrets }));
+        let chosen = merged(like.as_ref().map_or(json!({}), copy_of), json!({ "image": first }));
+        let chosen = for_every_mode(chosen, json!({ "storage": class, "pod": pod }));
+        let name = format!("{PREFIX}{}", random_text(3));
         let given = self.store.as_ref().zip(self.store_secret.as_ref()).map(|(place, secret)| {
             serde_json::from_value::<Store>(merged(
                 place.store(secret),
@@ -115,7 +114,7 @@ impl SelftestArguments {
             name: name.clone(),
             namespace: session.namespace.clone(),
             labels: self.label.iter().cloned().collect(),
-            chosen: merged(like.as_ref().map_or(json!({}), copy_of), options),
+            chosen,
             store: store.transpose().map_err(|errors| errors.to_string())?,
             is_full: self.full,
         };
@@ -123,12 +122,9 @@ impl SelftestArguments {
     }
 }
 
-/// Random digits and consonants, which spell no word.
-pub fn random_text(length: usize) -> Result<String, String> {
+/// Up to 24 random digits and consonants, which spell no word.
+pub fn random_text(length: usize) -> String {
     const LETTERS: &[u8] = b"bcdfghjklmnpqrstvwxz23456789";
-    let mut bytes = vec![0; length];
-    let random = rustls::crypto::ring::default_provider().secure_random;
-    random.fill(&mut bytes).map_err(|_| "this machine gives no random numbers")?;
-    let letters = bytes.iter().filter_map(|byte| LETTERS.get(usize::from(*byte) % LETTERS.len()));
-    Ok(letters.copied().map(char::from).collect())
+    let letters = crate::cli::random().map(|byte| LETTERS.get(usize::from(byte) % LETTERS.len()));
+    letters.into_iter().flatten().take(length).copied().map(char::from).collect()
 }

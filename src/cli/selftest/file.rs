@@ -42,7 +42,7 @@ pub async fn collect(test: &mut RunningTest<'_>) {
     test.user = review.ok().and_then(|it| it.status?.user_info?.username).unwrap_or_default();
     for group in [Some(&test.group), test.troubled.as_ref()].into_iter().flatten() {
         let page = |leader: &Leader, path: &str| leader.page(test.cluster, path);
-        let Ok(bundle) = Box::pin(report(test.session.clone(), group, page)).await else {
+        let Ok(bundle) = Box::pin(report(test.session.clone(), group, &run, page)).await else {
             continue;
         };
         for (name, text) in bundle.files {

@@ -177,12 +177,12 @@ async fn take_steps(test: &mut RunningTest<'_>, wanted: &SelftestArguments) {
         if step == TestStep::BringUp && end.is_some() {
             let _ = steps::identify(test).await;
         }
-        let record = finished(test, end, began);
-        terminal::step(&record);
-        test.result.steps.push(record.clone());
+        let mut record = finished(test, end, began);
         if matches!(record.verdict, StepVerdict::Failed | StepVerdict::Error) {
-            goes_on = can_go_on(test, &record).await;
+            goes_on = can_go_on(test, &mut record).await;
         }
+        terminal::step(&record);
+        test.result.steps.push(record);
     }
 }
 
@@ -203,15 +203,30 @@ fn finished(test: &RunningTest<'_>, end: Option<StepEnd>, began: Instant) -> Ste
 }
 
 /// A feature that fails says nothing about the next one, unless it has harmed the group, or has
-/// left a second one in the way.
-async fn can_go_on(test: &mut RunningTest<'_>, failed: &StepRecord) -> bool {
+/// left a second one in the way. Wrong rows are added to its record.
+async fn can_go_on(test: &mut RunningTest<'_>, failed: &mut StepRecord) -> bool {
     let is_feature = failed.step >= TestStep::Backup && test.troubled.is_none();
     let is_whole = matches!(
         failed.cause,
         Some(FailureCause::Refused | FailureCause::TimedOut | FailureCause::WrongMoment)
     );
     test.deadline = Instant::now() + RECOVERS;
-    is_feature && is_whole && test.healthy().await.is_ok() && test.check_ledger().await.is_ok()
+    if !is_feature || !is_whole || test.healthy().await.is_err() {
+        return false;
+    }
+    let checked = test.check_ledger().await;
+    failed.acknowledged_rows = test.record.acknowledged_rows;
+    failed.missing_rows = test.record.missing_rows;
+    if let Err(StepEnd::Failed(
+        cause @ (FailureCause::RowsMissing | FailureCause::WrongRows),
+        why,
+    )) = &checked
+    {
+        failed.cause = Some(*cause);
+        failed.message =
+            Some(format!("{why}; before that: {}", failed.message.take().unwrap_or_default()));
+    }
+    checked.is_ok()
 }
 
 fn say_where_to_post(result: &SelftestResult, path: &Path) {

@@ -94,13 +94,14 @@ pub async fn remove_earlier(session: &KubeSession) -> Result<(), String> {
     }
     progress("found an earlier self-test; checking whether it still runs");
     sleep(SILENCE).await;
+    let mut errors = Vec::new();
     for found in markers().await? {
         match before.contains(&found) {
-            true => remove_run(session, &found.0).await?,
+            true => errors.extend(remove_run(session, &found.0).await.err()),
             false => progress(&format!("{} still runs, and is left alone", found.0)),
         }
     }
-    Ok(())
+    errors.is_empty().then_some(()).ok_or_else(|| errors.join("; "))
 }
 
 /// The files in the store go after the groups that write them.

@@ -57,14 +57,15 @@ pub async fn checks(
         return Ok(vec![(ClusterCheck::Rights, rights)]);
     }
     let mut all = vec![(ClusterCheck::Rights, rights)];
+    if !is_installed(session).await {
+        let why = "Quorate is not installed; see docs/guides/clusters.md".into();
+        all.push((ClusterCheck::Manifest, (CheckLevel::Failed, why)));
+        return Ok(all);
+    }
     let accepted = create(session, scratch.group(&scratch.name, json!({})), true).await;
     let group = match accepted.and_then(|_| parsed(scratch)) {
         Ok(group) => group,
         Err(why) => {
-            let why = match why.contains("404") || why.contains("could not find") {
-                true => "Quorate is not installed; see docs/guides/clusters.md".into(),
-                false => why,
-            };
             all.push((ClusterCheck::Manifest, (CheckLevel::Failed, why)));
             return Ok(all);
         }
@@ -97,6 +98,12 @@ pub async fn checks(
         all.push((ClusterCheck::Store, answer));
     }
     Ok(all)
+}
+
+async fn is_installed(session: &KubeSession) -> bool {
+    let groups = session.api::<api::AvailabilityGroup>();
+    let listed = groups.list_metadata(&ListParams::default().limit(1)).await;
+    !matches!(listed, Err(kube::Error::Api(status)) if status.code == 404)
 }
 
 pub async fn key_of(session: &KubeSession, store: &Store) -> Result<StoreCredentials, String> {

@@ -3,7 +3,7 @@
 
 use super::{
     DatabaseName, GroupName, LoginName, Mode, ReplicaName, backup_spec::BackupSettings,
-    managed::ManagedSpec, quorum, service::ServiceSettings, twin::Twin, update::Update,
+    managed::ManagedSpec, quantity, quorum, service::ServiceSettings, twin::Twin, update::Update,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -427,6 +427,12 @@ impl Group {
     /// The number of synchronous replicas that the spec asks for.
     pub fn synchronous(&self) -> u32 {
         self.replicas.values().filter(|mode| **mode == Mode::Synchronous).count() as u32
+    }
+
+    /// The sum of [`quantity::of`] over the instances.
+    pub fn total(&self, side: &str, resource: &str) -> f64 {
+        let pods = self.replicas.values().filter_map(|mode| self.pods.by_mode.get(mode));
+        pods.filter_map(|pod| quantity::of(&pod.resources, side, resource)).sum()
     }
 
     /// The replicas that vote in elections: all but the asynchronous ones.

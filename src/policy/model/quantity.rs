@@ -34,6 +34,13 @@ pub fn parse(text: &str) -> Option<f64> {
     Some(number * factor)
 }
 
+/// What the `resources` of a container request or are limited to. `side` is `requests` or `limits`.
+/// Without a request, Kubernetes takes the limit.
+pub fn of(resources: &serde_json::Value, side: &str, resource: &str) -> Option<f64> {
+    let found = [side, "limits"].into_iter().find_map(|it| resources.get(it)?.get(resource))?;
+    found.as_f64().or_else(|| parse(found.as_str()?))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

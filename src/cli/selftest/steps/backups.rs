@@ -9,7 +9,6 @@ use crate::{
         running::{RunningTest, StepEnd, Stepped, done_if, holds, refused},
         terminal::progress,
     },
-    decide::Reason,
     model::{backup::Store, condition::ConditionType},
     resources::PASSWORD,
     selftest::{
@@ -19,8 +18,7 @@ use crate::{
     sql::backup::url::{self, Media},
 };
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{ConfigMap, Event};
-use kube::api::ListParams;
+use k8s_openapi::api::core::v1::ConfigMap;
 use quorate_writer::{endpoint::SqlEndpoint, rows::RowWriter};
 use serde_json::json;
 use std::{ops::ControlFlow, time::Duration};
@@ -176,13 +174,9 @@ async fn move_in(test: &mut RunningTest<'_>, store: &Store, target: &str) -> Ste
     test.record.writes_stopped_seconds = cutover.map(|outage| outage.seconds);
     test.judge(&report)?;
     test.wait_for_condition(target, ConditionType::Ready).await?;
-    let fallback = Reason::CopyNotRestored.as_str();
-    let about =
-        ListParams::default().fields(&format!("involvedObject.name={target},reason={fallback}"));
-    if let Ok(events) = test.session.api::<Event>().list(&about).await {
-        let joined = events.items.is_empty();
-        test.result.assumptions.insert(Assumption::RestoredCopiesJoin, joined);
-        test.record.message = (!joined).then(|| "the secondaries had to be seeded".into());
-    }
+    let seedings = "SELECT COUNT(*) FROM sys.dm_hadr_automatic_seeding WHERE performed_seeding = 1";
+    let joined = test.try_sql(server, seedings).await?.map_err(refused)? == "0";
+    test.result.assumptions.insert(Assumption::RestoredCopiesJoin, joined);
+    test.record.message = (!joined).then(|| "the secondaries had to be seeded".into());
     Ok(())
 }

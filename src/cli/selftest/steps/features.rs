@@ -31,7 +31,7 @@ const RAN_HERE: &str = "SELECT CASE WHEN EXISTS (SELECT 1 FROM dbo.runs WHERE se
 const SEEDS_AGAIN: Duration = Duration::from_secs(45);
 
 pub async fn login_and_job(test: &mut RunningTest<'_>) -> Stepped {
-    let password = format!("Qq-1{}", random_text(20)?);
+    let password = format!("Qq-1{}", random_text(20));
     let made = format!(
         "CREATE LOGIN clerk WITH PASSWORD = N'{password}'; CREATE LOGIN keeper WITH PASSWORD = \
          N'{password}'; CREATE USER clerk FOR LOGIN clerk; CREATE TABLE dbo.runs (server \
@@ -83,11 +83,14 @@ pub async fn routing(test: &mut RunningTest<'_>) -> Stepped {
     // The listener must not disturb a failover, whether it routes or not.
     test.switch_over(None).await?;
     test.check_ledger().await?;
-    if unrouted {
-        return Err(StepEnd::Unsupported("readers stay on the primary; use Service -ro".into()));
-    }
     let reader = SqlEndpoint { read_only: true, ..test.server(DATABASE) };
     let query = "SELECT CAST(DATABASEPROPERTYEX(DB_NAME(), 'Updateability') AS nvarchar(20))";
+    if unrouted {
+        return Err(match test.try_sql(reader, query).await? {
+            Ok(_) => StepEnd::Unsupported("readers stay on the primary; use Service -ro".into()),
+            Err(why) => refused(format!("a reader cannot log in: {why}")),
+        });
+    }
     test.wait_for_sql(reader, query, "READ_ONLY", "a reader stays on the primary").await
 }
 

@@ -19,6 +19,8 @@ use std::ops::ControlFlow;
 /// The ends of the names of the stage and of the upgrade.
 const STAGE: &str = "s";
 const UPGRADE: &str = "-upgrade";
+/// The table that the wrong script reads, and that its error names.
+const MISSING: &str = "dbo.missing";
 const TABLES: &str = "SELECT COUNT(*) FROM sys.tables WHERE name = N'invoice'";
 
 pub async fn fails(test: &mut RunningTest<'_>) -> Stepped {
@@ -26,7 +28,7 @@ pub async fn fails(test: &mut RunningTest<'_>) -> Stepped {
     let stage = scratch.named(STAGE);
     let name = scratch.named(UPGRADE);
     let table = "CREATE TABLE dbo.invoice (id bigint NOT NULL);\nGO\n";
-    let files = json!({ "wrong.sql": format!("{table}SELECT id FROM dbo.missing;\nGO\n"), "right.sql": table });
+    let files = json!({ "wrong.sql": format!("{table}SELECT id FROM {MISSING};\nGO\n"), "right.sql": table });
     test.create(scratch.object("v1", "ConfigMap", &name, json!({ "data": files }))).await?;
     let stage_of = json!({ "group": test.group, "database": scratch.name });
     test.create(scratch.group(&stage, json!({ "stageOf": stage_of, "databases": [] }))).await?;
@@ -40,7 +42,7 @@ pub async fn fails(test: &mut RunningTest<'_>) -> Stepped {
     test.troubled = Some(stage);
     test.create(scratch.resource("RollingUpgrade", &name, spec)).await?;
     let (succeeded, reason, message) = ended(test, 1).await?;
-    if succeeded || reason != Reason::ScriptFailed.as_str() {
+    if succeeded || reason != Reason::ScriptFailed.as_str() || !message.contains(MISSING) {
         return Err(refused(format!("its script was to fail, but: {message}")));
     }
     test.healthy().await?;
@@ -91,7 +93,11 @@ async fn ended(test: &RunningTest<'_>, attempt: i64) -> Stepped<(bool, String, S
                     // The condition only says RolledBack. The result begins with the reason for that.
                     let result = status.steps.iter().rev().find_map(|step| step.result.as_deref());
                     let reason = result.and_then(|it| it.split(':').next()).unwrap_or(&end.reason);
-                    ControlFlow::Break((is_true(end), reason.into(), end.message.clone()))
+                    ControlFlow::Break((
+                        is_true(end),
+                        reason.into(),
+                        result.unwrap_or(&end.message).into(),
+                    ))
                 }
             }
             None => ControlFlow::Continue(why.unwrap_or_default()),

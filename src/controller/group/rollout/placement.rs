@@ -86,10 +86,7 @@ pub fn job(group: &Group, mode: Mode, known: &Cache<Node>) -> Value {
 /// Whether a node could not hold a pod with these resources even if it were empty.
 fn is_too_small(node: &Node, resources: &Value) -> bool {
     let lacks = |resource: &str| {
-        // Kubernetes uses the limit as the request if no request is set.
-        let asked =
-            ["requests", "limits"].iter().find_map(|kind| resources.get(kind)?.get(resource))?;
-        let asked = asked.as_f64().or_else(|| quantity::parse(asked.as_str()?))?;
+        let asked = quantity::of(resources, "requests", resource)?;
         Some(
             asked > quantity::parse(&node.status.as_ref()?.allocatable.as_ref()?.get(resource)?.0)?,
         )
