@@ -28,9 +28,10 @@ rules:
   - apiGroups: [quorate.dev]
     resources: [availabilitygroups/finalizers, rollingupgrades/finalizers]
     verbs: [update]
+  # Pods are created only in dry runs, before their predecessors are deleted.
   - apiGroups: [""]
     resources: [pods]
-    verbs: [get, list, watch, patch, delete]
+    verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [""]
     resources: [pods/status]
     verbs: [patch]

@@ -188,7 +188,7 @@ spec:
       - {apiGroups: [quorate.dev], apiVersions: ["*"], resources: [availabilitygroups], operations: [CREATE, UPDATE], scope: "*"}
   variables:
     - name: fields
-      expression: "['env', 'volumes', 'volumeMounts', 'sidecars', 'serviceAccountName', 'hostAliases', 'dnsPolicy', 'dnsConfig', 'securityContext']"
+      expression: "['env', 'envFrom', 'volumes', 'volumeMounts', 'sidecars', 'serviceAccountName', 'hostAliases', 'dnsPolicy', 'dnsConfig', 'securityContext']"
     # For the new spec and the old one: for each mode, those of the fields that its pods get. A mode's own block replaces spec.pod.
     - name: pods
       expression: >-
@@ -322,6 +322,9 @@ spec:
       message: >-
         the operator's account may change only objects labelled quorate.dev/group or quorate.dev/upgrade, and no spec of an upgrade;
         it may also route a Service labelled quorate.dev/traffic, and restart a pod that has a controller
+      reason: Forbidden
+    - expression: "request.resource.resource != 'pods' || request.operation != 'CREATE' || request.dryRun"
+      message: the operator's account may create pods only in a dry run
       reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -52,7 +52,8 @@ fn size(value: &Value) -> usize {
 fn empty(name: &str, value: &mut Value) {
     let may_be_large = ["certificateRotation", "configuration", "logins", "restart", "verify"]
         .contains(&name)
-        || ["dnsConfig", "env", "hostAliases", "securityContext", "sidecars"].contains(&name)
+        || ["dnsConfig", "env", "envFrom", "hostAliases", "securityContext", "sidecars"]
+            .contains(&name)
         || ["serverObjects", "volumeMounts", "volumes"].contains(&name)
         || PASSED_ON.iter().any(|(field, _)| *field == name);
     match value {

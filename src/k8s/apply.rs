@@ -4,20 +4,21 @@
 
 use super::{
     Data, Error, Kube,
-    compare::{contains, contains_field, fitted, makes_other_claims},
+    compare::{contains, fitted, makes_other_claims},
     manager,
     object::{Object, text},
     read::data,
 };
-use crate::model::name::hash;
+use crate::model::{metadata, name::hash};
 use kube::api::{DeleteParams, PostParams};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 /// Annotation with the hash of what was applied.
 const APPLIED: &str = "quorate.dev/applied";
 const STAMP: &str = "/metadata/annotations/quorate.dev~1applied";
 
 const GROUP: &str = "/metadata/labels/quorate.dev~1group";
+const INSTANCE: &str = "app.kubernetes.io/instance";
 const VERSION: &str = "/metadata/resourceVersion";
 
 impl Kube {
@@ -110,6 +111,24 @@ impl Kube {
         Ok(true)
     }
 
+    /// Gives an object of the group, if it exists, the labels and annotations of the spec. A UID in
+    /// `wanted` has to be that of the object.
+    pub async fn update_metadata(&self, wanted: &Value) -> Result<(), Error> {
+        let object = self.of_manifest(wanted);
+        let uid = wanted.pointer("/metadata/uid");
+        let is_meant = |live: &Value| {
+            text(live, GROUP) == text(wanted, GROUP)
+                && uid.is_none_or(|uid| live.pointer("/metadata/uid") == Some(uid))
+        };
+        let Some(live) = object.json().await?.filter(is_meant) else { return Ok(()) };
+        let mut patch = metadata_patch(&live, wanted);
+        if patch.is_empty() {
+            return Ok(());
+        }
+        patch.insert("uid".into(), json!(live.pointer("/metadata/uid")));
+        object.merge(&json!({ "metadata": patch })).await
+    }
+
     /// Data of a Secret that was created for the group to which `wanted` belongs. `None`: there is
     /// no Secret of that name. Errors: [`Error::NameTaken`] if the Secret does not belong to the
     /// group.
@@ -199,21 +218,23 @@ async fn own(object: &Object<'_>, wanted: &Value) -> Result<Option<Value>, Error
     ours(wanted, &live, &object.what)?;
     let [owners, instance] =
         ["/metadata/ownerReferences", "/metadata/labels/app.kubernetes.io~1instance"];
-    if live.pointer(owners).is_some() == wanted.pointer(owners).is_some()
-        && live.pointer(instance) == wanted.pointer(instance)
-        && contains_field(&live, wanted, "/metadata/labels")
-        && contains_field(&live, wanted, "/metadata/annotations")
+    let mut patch = metadata_patch(&live, wanted);
+    if live.pointer(owners).is_some() != wanted.pointer(owners).is_some()
+        || live.pointer(instance) != wanted.pointer(instance)
     {
-        return Ok(Some(live));
+        patch.insert("ownerReferences".into(), json!(wanted.pointer(owners)));
+        let labels = patch.entry("labels").or_insert_with(|| json!({})).as_object_mut();
+        labels.and_then(|all| all.insert(INSTANCE.into(), json!(wanted.pointer(instance))));
     }
-    let mut labels =
-        wanted.pointer("/metadata/labels").and_then(Value::as_object).cloned().unwrap_or_default();
-    labels.insert("app.kubernetes.io/instance".into(), json!(wanted.pointer(instance)));
-    let annotations = wanted.pointer("/metadata/annotations").cloned().unwrap_or_else(|| json!({}));
-    let owners = wanted.pointer(owners);
-    let patch = json!({ "metadata": { "ownerReferences": owners, "labels": labels, "annotations": annotations } });
-    object.merge(&patch).await?;
+    if !patch.is_empty() {
+        object.merge(&json!({ "metadata": patch })).await?;
+    }
     Ok(Some(live))
+}
+
+fn metadata_patch(live: &Value, wanted: &Value) -> Map<String, Value> {
+    let [live, wanted] = [live, wanted].map(|it| it.get("metadata").unwrap_or_default());
+    metadata::patch(live, wanted)
 }
 
 /// Refuses objects that do not belong to the group. One whose owner is a deleted group of the same

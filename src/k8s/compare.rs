@@ -1,5 +1,6 @@
 //! Compares an object that is wanted with the live one.
 
+use crate::model::metadata::{self, FROM_SPEC};
 use serde_json::Value;
 
 /// Whether a live object has everything that is wanted. It may have more fields, since the API
@@ -20,12 +21,6 @@ pub(super) fn contains(live: &Value, wanted: &Value) -> bool {
             live == wanted || quantity(live) == quantity(wanted) && quantity(wanted).is_some()
         }
     }
-}
-
-/// The same for the field at a JSON pointer, if it is wanted.
-pub(super) fn contains_field(live: &Value, wanted: &Value, field: &str) -> bool {
-    let live = live.pointer(field).unwrap_or(&Value::Null);
-    wanted.pointer(field).is_none_or(|wanted| contains(live, wanted))
 }
 
 fn is_empty(value: &Value) -> bool {
@@ -66,15 +61,23 @@ pub(super) fn fitted(wanted: &Value, live: &Value) -> Value {
     fitted
 }
 
-/// Whether the claim templates need another storage class, or labels or annotations that the live
-/// ones lack. Kubernetes does not allow that change: the StatefulSet has to be re-created, and then
-/// takes over the pods of the old one. Values that only the live templates have make no difference.
+/// Whether the claim templates need another storage class, or other labels or annotations.
+/// Kubernetes does not allow that change: the StatefulSet has to be re-created, and then takes over
+/// the pods of the old one. Values that did not come from the spec make no difference.
 pub(super) fn makes_other_claims(wanted: &Value, live: &Value) -> bool {
-    let [wanted, live] = [wanted, live].map(|set| set.pointer(CLAIMS).and_then(Value::as_array));
-    let lacks = |(wanted, live)| {
-        ["/spec/storageClassName", "/metadata/labels", "/metadata/annotations"]
-            .iter()
-            .any(|field| !contains_field(live, wanted, field))
+    let field =
+        |object: &'_ Value, pointer: &str| object.pointer(pointer).cloned().unwrap_or_default();
+    let removed = metadata::removed(&field(live, "/metadata"), &field(wanted, "/metadata"));
+    let differs = |(wanted, live)| {
+        let class = |claim| field(claim, "/spec/storageClassName");
+        let [new, old] = [wanted, live].map(|claim| field(claim, "/metadata"));
+        // Templates of format 3 lack the list of keys, which is no reason to re-create them.
+        let patch = metadata::patch(&old, &new);
+        let mut changed = patch.values().filter_map(Value::as_object).flat_map(|it| it.keys());
+        !class(wanted).is_null() && class(wanted) != class(live)
+            || changed.any(|key| key != FROM_SPEC)
+            || removed.iter().any(|(map, key)| old.get(map).and_then(|it| it.get(key)).is_some())
     };
-    wanted.into_iter().flatten().zip(live.into_iter().flatten()).any(lacks)
+    let [wanted, live] = [wanted, live].map(|set| set.pointer(CLAIMS).and_then(Value::as_array));
+    wanted.into_iter().flatten().zip(live.into_iter().flatten()).any(differs)
 }

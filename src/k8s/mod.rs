@@ -1,6 +1,7 @@
 //! The only module that talks to Kubernetes. Every call has a deadline, every write needs a permit,
 //! and no library repeats a call by itself.
 
+mod admission;
 mod apply;
 mod call_limit;
 mod compare;

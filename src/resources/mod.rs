@@ -34,10 +34,10 @@ pub use services::{
 };
 pub use workload::{
     claims, confined, disruption_budget, former, node_affinity, node_selector, pod_metadata,
-    retired_sets, stateful_sets, with_only,
+    pod_of, retired_sets, stateful_sets, with_only,
 };
 
-use crate::model::Group;
+use crate::model::{Group, metadata};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -49,10 +49,24 @@ fn object(group: &Group, api_version: &str, kind: &str, name: &str, owned: bool)
         labels.remove(INSTANCE);
     }
     let owners = owned.then(|| owners("AvailabilityGroup", group.name.as_str(), &group.uid));
-    let annotations = unless_empty(&group.pods.annotations);
-    let metadata =
-        json!({ "labels": labels, "annotations": annotations, "ownerReferences": owners });
-    manifest(api_version, kind, &group.namespace, name, metadata)
+    let own = json!({ "labels": labels, "ownerReferences": owners });
+    manifest(api_version, kind, &group.namespace, name, merged(from_spec(group), own))
+}
+
+/// The labels and annotations of `spec.metadata`.
+fn from_spec(group: &Group) -> Value {
+    metadata::listed(&json!({ "labels": group.pods.labels, "annotations": group.pods.annotations }))
+}
+
+/// The objects that are created once and never applied again, with only what they have from
+/// `spec.metadata`.
+pub fn metadata_of_kept(group: &Group) -> Vec<Value> {
+    let secrets = generated_secrets(group).map(|name| ("Secret", name));
+    let claims = claims(group).into_iter().map(|claim| ("PersistentVolumeClaim", claim.name));
+    let metadata = merged(from_spec(group), json!({ "labels": { GROUP: group.name } }));
+    let kept =
+        |(kind, name): (_, String)| manifest("v1", kind, &group.namespace, &name, metadata.clone());
+    secrets.into_iter().chain(claims).map(kept).collect()
 }
 
 /// An object with nothing but its name and those fields of `metadata` that are not null.

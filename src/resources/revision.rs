@@ -12,7 +12,7 @@ pub fn revision(pods: &Pods, mode: Mode) -> String {
     let mut settings = pods.by_mode.get(&mode).cloned().unwrap_or_default();
     settings.pod.retain(|field, _| !["labels", "annotations"].contains(&field.as_str()));
     // In these, `false` and `{}` have a meaning, and the text `1.0` is not `1`.
-    for field in ["env", "securityContext", "sidecars", "volumeMounts", "volumes"] {
+    for field in ["env", "envFrom", "securityContext", "sidecars", "volumeMounts", "volumes"] {
         if let Some(value) = settings.pod.get_mut(field).filter(|it| **it != json!({})) {
             *value = value.to_string().into();
         }

@@ -1,12 +1,13 @@
 //! StatefulSets and the disruption budget.
 
 use super::{
-    CONTAINER, FORMER, GATE, GROUP, MODE, OWN_IMAGE, REVISION, labels, manifest, merged, object,
-    replicas_service, revision, server_secret_name, unless_empty, with,
+    CONTAINER, FORMER, GATE, GROUP, MODE, OWN_IMAGE, POD_NAME, REVISION, from_spec, labels,
+    manifest, merged, object, replicas_service, revision, server_secret_name, with,
 };
 use crate::model::{
     Group, Mode, ReplicaName, claim,
     group::{Claim, ENDPOINT_PORT, PodSettings},
+    metadata::{self, RESTARTED_AT},
     service::SQL_PORT,
 };
 use serde_json::{Map, Value, json};
@@ -148,9 +149,7 @@ fn mode_label(mode: Mode) -> &'static str {
 }
 
 fn claim(group: &Group, name: &str, size: &str, settings: &PodSettings) -> Value {
-    let pods = &group.pods;
-    let theirs = json!({ "labels": unless_empty(&pods.labels), "annotations": unless_empty(&pods.annotations) });
-    let metadata = merged(json!({ "name": name }), theirs);
+    let metadata = merged(json!({ "name": name }), from_spec(group));
     json!({ "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata, "spec": claim_spec(size, settings) })
 }
 
@@ -162,12 +161,42 @@ pub(super) fn claim_spec(size: &str, settings: &PodSettings) -> Value {
 /// The labels and annotations that the spec asks for on a pod, for one that runs already. With its
 /// UID, they reach no other pod of that name.
 pub fn pod_metadata(group: &Group, mode: Mode, name: &ReplicaName, uid: &str) -> Value {
-    let mut metadata =
-        json!({ "uid": uid, "labels": group.pods.labels, "annotations": group.pods.annotations });
-    if let Some(settings) = group.pods.by_mode.get(&mode) {
-        metadata = merged(metadata, pod_fields(settings, &["labels", "annotations"]));
-    }
-    manifest("v1", "Pod", &group.namespace, name.as_str(), metadata)
+    let mut metadata = of_pods(group, group.pods.by_mode.get(&mode).unwrap_or(&Default::default()));
+    // A pod that got it while it runs would count as restarted.
+    let annotations = metadata.get_mut("annotations").and_then(Value::as_object_mut);
+    annotations.and_then(|all| all.remove(RESTARTED_AT));
+    let own = json!({ "uid": uid, "labels": { GROUP: group.name } });
+    manifest("v1", "Pod", &group.namespace, name.as_str(), merged(metadata, own))
+}
+
+/// The labels and annotations of `spec.metadata` and `spec.pod`.
+fn of_pods(group: &Group, settings: &PodSettings) -> Value {
+    let all = json!({ "labels": group.pods.labels, "annotations": group.pods.annotations });
+    metadata::listed(&merged(all, pod_fields(settings, &["labels", "annotations"])))
+}
+
+/// The pod of this name, as the controller of a StatefulSet would create it.
+pub fn pod_of(set: &Value, name: &str) -> Value {
+    let field = |pointer: &str| set.pointer(pointer).cloned().unwrap_or_default();
+    let items = |pointer: &str| field(pointer).as_array().cloned().unwrap_or_default();
+    let claims = items("/spec/volumeClaimTemplates").into_iter().filter_map(|claim| {
+        let volume = claim.pointer("/metadata/name")?.as_str()?;
+        let source = json!({ "claimName": format!("{volume}-{name}") });
+        Some(json!({ "name": volume, "persistentVolumeClaim": source }))
+    });
+    let volumes: Vec<_> = claims.chain(items("/spec/template/spec/volumes")).collect();
+    let owners = set.pointer("/metadata/uid").map(|uid| {
+        json!([{
+            "apiVersion": "apps/v1", "kind": "StatefulSet", "name": field("/metadata/name"),
+            "uid": uid, "controller": true,
+        }])
+    });
+    let metadata = json!({ "labels": { POD_NAME: name }, "ownerReferences": owners });
+    let namespace = field("/metadata/namespace");
+    let pod = manifest("v1", "Pod", namespace.as_str().unwrap_or_default(), name, metadata);
+    let spec =
+        json!({ "hostname": name, "subdomain": field("/spec/serviceName"), "volumes": volumes });
+    merged(field("/spec/template"), with(pod, "spec", spec))
 }
 
 /// Those of these fields that the spec sets for the pods.
@@ -194,35 +223,42 @@ fn template(group: &Group, mode: Mode, settings: &PodSettings) -> Value {
     labels.insert(MODE.into(), json!(mode_label(mode)));
     labels.insert(REVISION.into(), json!(revision(&group.pods, mode)));
     let own = json!({ ISTIO.0: ISTIO.1, OWN_IMAGE: group.pods.prepare_image });
-    let annotations = merged(own, json!(group.pods.annotations));
-    let metadata = json!({ "labels": labels, "annotations": annotations });
-    let mut containers = vec![server(group, mode, settings)];
-    containers.extend(settings.items("sidecars").map(sidecar));
+    let metadata =
+        merged(json!({ "labels": labels, "annotations": own }), of_pods(group, settings));
+    let sidecars = settings.items("sidecars").map(sidecar);
+    let (native, plain): (Vec<_>, Vec<_>) =
+        sidecars.partition(|it| it.get("restartPolicy").is_some());
     let spec = json!({
         "terminationGracePeriodSeconds": GRACE,
         "readinessGates": [{ "conditionType": GATE }],
         "nodeSelector": node_selector(settings),
         "affinity": affinity(group, settings),
         "topologySpreadConstraints": [zones(group)],
-        "initContainers": [prepare(group)],
-        "containers": containers,
+        "initContainers": Vec::from_iter([prepare(group)].into_iter().chain(native)),
+        "containers": Vec::from_iter([server(group, mode, settings)].into_iter().chain(plain)),
         "volumes": server_volumes(group, settings),
     });
     let spec = merged(spec, pod_fields(settings, &SCHEDULING));
     let spec = merged(spec, pod_fields(settings, &NAME_RESOLUTION));
     json!({
-        "metadata": merged(metadata, pod_fields(settings, &["labels", "annotations"])),
+        "metadata": metadata,
         "spec": pod_spec(group, settings, merged(spec, pod_fields(settings, &IDENTITY))),
     })
 }
 
-/// Unless it has a security context, it gets one that the Pod Security level `restricted` admits.
+/// Completes its security context to one that the Pod Security level `restricted` admits. One that
+/// asks for root or privileges stays as it is, because it may need what this would take away.
 fn sidecar(container: Value) -> Value {
-    if container.get("securityContext").is_some() {
+    let own = |field: &str| container.pointer(&format!("/securityContext/{field}"));
+    let added = own("capabilities/add").and_then(Value::as_array).into_iter().flatten();
+    if own("runAsUser") == Some(&json!(0))
+        || own("privileged") == Some(&json!(true))
+        || added.filter_map(Value::as_str).any(|it| it.ends_with("SYS_ADMIN"))
+    {
         return container;
     }
     let context = json!({ "allowPrivilegeEscalation": false, "capabilities": { "drop": ["ALL"] } });
-    with(container, "securityContext", context)
+    merged(json!({ "securityContext": context }), container)
 }
 
 /// The volume with the certificate of SQL Server, and those of the spec.
@@ -367,7 +403,7 @@ pub(super) fn server(group: &Group, mode: Mode, settings: &PodSettings) -> Value
         if pods.starts_agent_late() { vec!["/bin/sh", "-c", &late] } else { vec![SERVER] };
     env.extend(settings.items("env"));
     mounts.extend(settings.items("volumeMounts"));
-    json!({
+    let container = json!({
         "name": CONTAINER,
         "image": pods.image,
         "command": command,
@@ -385,5 +421,6 @@ pub(super) fn server(group: &Group, mode: Mode, settings: &PodSettings) -> Value
         "terminationMessagePolicy": LAST_WORDS,
         "securityContext": confined_server(),
         "volumeMounts": mounts,
-    })
+    });
+    merged(container, pod_fields(settings, &["envFrom"]))
 }

@@ -126,10 +126,12 @@ pub(super) fn collation(validator: &mut Validator, text: &str) -> String {
 
 /// Refuses the labels that the operator sets itself.
 pub(super) fn labels(validator: &mut Validator, field: &str, labels: &BTreeMap<String, String>) {
-    for key in labels
-        .keys()
-        .filter(|key| key.starts_with("app.kubernetes.io/") || key.starts_with("quorate.dev/"))
-    {
+    let is_own = |key: &&String| {
+        let recommended = key.strip_prefix("app.kubernetes.io/");
+        matches!(recommended, Some("name" | "instance" | "managed-by" | "component"))
+            || key.starts_with("quorate.dev/")
+    };
+    for key in labels.keys().filter(is_own) {
         validator.reject(format!("{field}[{key:?}]"), "is set by the operator", "remove it");
     }
 }

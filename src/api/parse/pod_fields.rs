@@ -7,7 +7,8 @@ use crate::{
 };
 use jiff::tz::TimeZone;
 use k8s_openapi::api::core::v1::{
-    Container, EnvVar, HostAlias, PodDNSConfig, PodSecurityContext, Volume, VolumeMount,
+    Container, EnvFromSource, EnvVar, HostAlias, PodDNSConfig, PodSecurityContext, Volume,
+    VolumeMount,
 };
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
@@ -58,6 +59,13 @@ pub(super) fn checked(validator: &mut Validator, at: &str, mut pod: PodTemplate)
     }
     for (field, it) in list(validator, at, "env", &pod.env) {
         variable(validator, &field, &it);
+    }
+    for (field, it) in list::<EnvFromSource>(validator, at, "envFrom", &pod.env_from) {
+        let names = [it.config_map_ref.map(|it| it.name), it.secret_ref.map(|it| it.name)];
+        match &names {
+            [Some(name), None] | [None, Some(name)] => names::object(validator, &field, name),
+            _ => validator.reject(field, "needs either configMapRef or secretRef", "set one"),
+        }
     }
     let mut volumes = BTreeSet::new();
     for (field, it) in list::<Volume>(validator, at, "volumes", &pod.volumes) {
@@ -204,10 +212,10 @@ fn sidecar(
 ) {
     validator.require(sidecar.image.is_some(), field, "has no image", "set one");
     validator.require(
-        sidecar.restart_policy.is_none(),
+        sidecar.restart_policy.as_deref().is_none_or(|it| it == "Always"),
         &format!("{field}.restartPolicy"),
-        "is for native sidecars, which could keep SQL Server from starting",
-        "remove it",
+        "must be Always, for a native sidecar",
+        "correct it, or remove it",
     );
     for port in sidecar.ports.iter().flatten() {
         let is_taken = [SQL_PORT, ENDPOINT_PORT].map(i32::from).contains(&port.container_port)
@@ -261,6 +269,11 @@ mod tests {
             (json!({ "dnsPolicy": "Default" }), Some("dnsPolicy")),
             (json!({ "securityContext": { "user": 1 } }), Some("securityContext.user")),
             (sidecar("resources", json!({ "limits": { "cpu": 1 } })), None),
+            (sidecar("restartPolicy", json!("Always")), None),
+            (sidecar("restartPolicy", json!("Never")), Some("sidecars[0].restartPolicy")),
+            (json!({ "envFrom": [{ "secretRef": { "name": "a" }, "prefix": "A_" }] }), None),
+            (json!({ "envFrom": [{ "secretRef": {} }] }), Some("envFrom[0]")),
+            (json!({ "envFrom": [{ "prefix": "A_" }] }), Some("envFrom[0]")),
             (sidecar("name", json!("mssql")), Some("sidecars[0].name")),
             (sidecar("args", json!("one")), Some("sidecars[0]")),
             (sidecar("ports", json!([{ "port": 1 }])), Some("sidecars[0].ports[0].port")),

@@ -318,8 +318,8 @@ pub struct AvailabilityGroupSpec {
     /// Additional pod fields, such as tolerations. Labels and annotations are updated in place.
     /// Other changes cause a rolling restart.
     pub pod: Option<PodTemplate>,
-    /// Labels and annotations for every object that the operator creates for the group. Existing
-    /// volume claims are not updated.
+    /// Labels and annotations for every object that the operator creates for the group. They
+    /// are updated in place.
     pub metadata: Option<ObjectMetadata>,
     /// `mssql.conf` settings, as `sqlagent.enabled: true` or `sqlagent: {enabled: true}`. Defaults:
     /// `network.tlsprotocols` is 1.2, and `network.forceencryption` is 1.

@@ -156,10 +156,11 @@ pub struct PodTemplate {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("maxProperties" = 64))]
     #[x_kube(validation =
-        Rule::new("self.all(key, !key.startsWith('app.kubernetes.io/') && \
-                   !key.startsWith('quorate.dev/'))")
-        .message("pod.labels must not begin with app.kubernetes.io/ or quorate.dev/: they are \
-                  set by the operator; remove them"))]
+        Rule::new("self.all(key, !key.startsWith('quorate.dev/') && !(key in \
+                   ['app.kubernetes.io/name', 'app.kubernetes.io/instance', \
+                   'app.kubernetes.io/managed-by', 'app.kubernetes.io/component']))")
+        .message("pod.labels must not have the labels that the operator sets: quorate.dev/*, and \
+                  app.kubernetes.io/name, instance, managed-by and component; remove them"))]
     pub labels: BTreeMap<String, String>,
     /// Additional pod annotations.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -194,6 +195,11 @@ pub struct PodTemplate {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub env: Vec<PodField>,
+    /// ConfigMaps and Secrets with variables of the SQL Server container. Quorate does not check
+    /// their keys.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16))]
+    pub env_from: Vec<PodField>,
     /// Additional volumes, as in a pod.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32))]
@@ -202,7 +208,8 @@ pub struct PodTemplate {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32))]
     pub volume_mounts: Vec<PodField>,
-    /// Additional containers, as in a pod. A failing one causes no failover.
+    /// Additional containers, as in a pod. A failing one causes no failover. With `restartPolicy:
+    /// Always` it is a native sidecar, which starts before SQL Server and stops after it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 8))]
     pub sidecars: Vec<PodField>,
@@ -250,10 +257,11 @@ pub struct ObjectMetadata {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("maxProperties" = 64))]
     #[x_kube(validation =
-        Rule::new("self.all(key, !key.startsWith('app.kubernetes.io/') && \
-                   !key.startsWith('quorate.dev/'))")
-        .message("metadata.labels must not begin with app.kubernetes.io/ or quorate.dev/: they \
-                  are set by the operator; remove them"))]
+        Rule::new("self.all(key, !key.startsWith('quorate.dev/') && !(key in \
+                   ['app.kubernetes.io/name', 'app.kubernetes.io/instance', \
+                   'app.kubernetes.io/managed-by', 'app.kubernetes.io/component']))")
+        .message("metadata.labels must not have the labels that the operator sets: quorate.dev/*, and \
+                  app.kubernetes.io/name, instance, managed-by and component; remove them"))]
     pub labels: BTreeMap<String, String>,
     /// Additional annotations.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]

@@ -170,7 +170,8 @@ pub struct LastFailover {
     pub from: Option<String>,
     /// The new primary.
     pub to: String,
-    /// Planned, Unplanned, Forced, or Restart if the same replica became primary again.
+    /// Planned, Unplanned, Forced, or Restart if the same replica became primary again, or any
+    /// replica after hibernation.
     pub kind: String,
     /// Observed sequence numbers, and the unreachable replicas.
     pub evidence: Option<String>,

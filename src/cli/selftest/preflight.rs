@@ -6,7 +6,7 @@ use crate::{
     api,
     cli::{KubeSession, session::in_words},
     model::{Group, backup::Store},
-    resources::{merged, stateful_sets},
+    resources::{pod_of, stateful_sets},
     selftest::{
         checks::{self, CheckAnswer, CheckLevel, ClusterCheck},
         scratch::Scratch,
@@ -180,13 +180,7 @@ async fn pod_security(session: &KubeSession, scratch: &Scratch, mut group: Group
     for cluster_chooses_user in [false, true] {
         group.pods.cluster_chooses_user = cluster_chooses_user;
         let set = stateful_sets(&group).into_iter().next().unwrap_or_default();
-        let mut template = set.pointer("/spec/template").cloned().unwrap_or_default();
-        if let Some(volumes) = template.pointer_mut("/spec/volumes").and_then(Value::as_array_mut) {
-            volumes.extend(["data", "log"].map(
-                |name| json!({ "name": name, "persistentVolumeClaim": { "claimName": name } }),
-            ));
-        }
-        let pod = merged(template, scratch.object("v1", "Pod", &scratch.name, json!({})));
+        let pod = pod_of(&set, &format!("{}-0", scratch.name));
         match create(session, pod, true).await {
             Ok(_) => return (CheckLevel::Ok, "a pod of SQL Server is admitted".into()),
             Err(why) => refusal = refusal.or(Some(why)),

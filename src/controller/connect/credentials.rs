@@ -24,6 +24,9 @@ const WRONG_SECRETS: Duration = Duration::from_secs(5);
 /// An election waits for Secrets only if they are older than any that an idle group can have.
 const WHILE_ELECTING: Duration = Duration::from_mins(20);
 
+/// The status names an earlier version only while a replica is down.
+const KEPT_VERSIONS: usize = 8;
+
 /// How soon a change of a Secret has to be noticed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Urgency {
@@ -63,6 +66,8 @@ pub struct Credentials {
     published: Option<String>,
     /// The passwords that each instance accepted last, until it has received the present ones.
     accepted: BTreeMap<ReplicaName, Arc<Access>>,
+    /// For each login, the last earlier versions of its Secret that had the present password.
+    same_password: BTreeMap<String, Vec<String>>,
     /// Certificates of the mirroring endpoints, as stored in Kubernetes. `None` until they were
     /// read.
     pub endpoint_certificates: Option<BTreeMap<ReplicaName, String>>,
@@ -114,11 +119,31 @@ impl Credentials {
             // If nothing has changed, the old value stays. Open connections refer to it, so a new
             // one would be a second copy.
             if self.access.as_deref() != Some(&access) {
+                self.compare_passwords(&access);
                 self.access = Some(Arc::new(access));
             }
             self.published = None;
         }
         is_missing
+    }
+
+    fn compare_passwords(&mut self, new: &Access) {
+        let Some(old) = &self.access else { return };
+        self.same_password.retain(|login, _| old.password(login) == new.password(login));
+        for (login, version) in &old.password_versions {
+            if old.password(login) == new.password(login)
+                && new.password_versions.get(login) != Some(version)
+            {
+                let versions = self.same_password.entry(login.clone()).or_default();
+                versions.insert(0, version.clone());
+                versions.truncate(KEPT_VERSIONS);
+            }
+        }
+    }
+
+    /// Whether this earlier version of a login's Secret is known to have had the present password.
+    pub fn is_present(&self, login: &str, version: &str) -> bool {
+        self.same_password.get(login).is_some_and(|all| all.iter().any(|it| it == version))
     }
 
     async fn named_are_unchanged(&self, kube: &Kube, group: &Group) -> bool {

@@ -68,6 +68,14 @@ impl Access {
         shared.chain(secrets.map(derived)).chain(sa).collect()
     }
 
+    /// The password of `sa`, or of an application's login.
+    pub fn password(&self, login: &str) -> Option<&Secret> {
+        match login {
+            name::SA => self.sa.as_ref(),
+            _ => self.logins.get(&LoginName::new(login).ok()?),
+        }
+    }
+
     /// The present passwords, and then the earlier ones.
     pub fn all_own(&self) -> impl Iterator<Item = &OwnPasswords> + Clone {
         [&self.own].into_iter().chain(&self.earlier)

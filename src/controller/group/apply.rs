@@ -97,7 +97,7 @@ impl Applied {
         let tried = self.tries.filter(|_| self.fingerprint == wanted);
         let checksum = objects::checksum(shared, observation);
         let mut undone = Vec::new();
-        let outcome = objects::apply(
+        let mut outcome = objects::apply(
             &shared.kube,
             observation,
             &shared.namespace,
@@ -106,6 +106,13 @@ impl Applied {
             &mut undone,
         )
         .await;
+        let pods = &observation.group.pods;
+        let has_metadata = self.group.as_ref().is_some_and(|applied| {
+            applied.pods.labels == pods.labels && applied.pods.annotations == pods.annotations
+        });
+        if outcome.is_ok() && !has_metadata {
+            outcome = objects::update_metadata(&shared.kube, &observation.group).await.and(outcome);
+        }
         announce_undone(shared, &observation.group, undone);
         let (refused, growing) = match &outcome {
             Ok(volumes) if volumes.refused.is_some() => (volumes.refused.clone(), None),

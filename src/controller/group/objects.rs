@@ -7,7 +7,7 @@ use crate::{
         shared::Shared,
     },
     decide::{Observation, backup::recoverable::paused, desired, role},
-    k8s::{Error, Kube, manager, text},
+    k8s::{Error, Kube, text},
     model::{Group, GroupRole, ReplicaName, name::hash},
     resources,
 };
@@ -89,6 +89,14 @@ pub async fn apply(
     first_refusal.map_or(Ok(volumes), Err)
 }
 
+/// Brings `spec.metadata` to the objects that [`apply`] leaves as they are.
+pub async fn update_metadata(kube: &Kube, group: &Group) -> Result<(), Error> {
+    for object in resources::metadata_of_kept(group) {
+        kube.update_metadata(&object).await?;
+    }
+    Ok(())
+}
+
 fn services(observation: &Observation, group: &Group) -> Vec<Value> {
     let traffic_name =
         desired::traffic_name(observation).map(|name| resources::client_services(group, name));
@@ -138,7 +146,7 @@ async fn pods(
     for (name, replica) in &observation.replicas {
         if let Some(uid) = &replica.pod.uid {
             let pod = resources::pod_metadata(group, replica.mode, name, uid);
-            kube.apply_to_existing(&pod, manager::OBJECTS).await?;
+            kube.update_metadata(&pod).await?;
         }
     }
     for set in resources::retired_sets(group, members) {

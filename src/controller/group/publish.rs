@@ -93,6 +93,10 @@ async fn write_status(shared: &Shared, executed: &Executed, state: &mut State) {
     announce_others(observation, &status, before, writes);
     if let Some(before) = before.filter(|_| !observation.is_stopped()) {
         announce_changes(observation, &status, before, state.in_flight.accepted(), writes);
+        let is_present = |login: &str, version: &str| state.credentials.is_present(login, version);
+        for (reason, message) in events::passwords(before, &status, is_present) {
+            writes.announce(reason, &message);
+        }
     }
     state.last_status.set(Some(status));
 }
@@ -199,5 +203,5 @@ fn changed_primary(
     for (part, took) in &parts {
         shared.health.metrics.part(*part, *took);
     }
-    Some(status::last_failover(observation, &record, &parts))
+    Some(status::last_failover(observation, &record, &parts, before))
 }

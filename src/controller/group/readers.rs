@@ -1,6 +1,6 @@
 //! The list of a group's readers.
 
-use super::rollout::checks::Checks;
+use super::rollout::{admission::Admission, checks::Checks};
 use crate::{
     controller::{
         backup::BackupReader,
@@ -41,6 +41,7 @@ readers! {
     missing_pods: MissingPods,
     image_checks: Checks<String>,
     placement_checks: Checks<Mode>,
+    admission: Admission,
     log_backups: LogBackups,
     unlisted_logins: UnlistedLogins,
     free_space: FreeSpace,

@@ -23,7 +23,12 @@ pub fn all(
 ) -> BTreeMap<ReplicaName, Replica> {
     let mut replicas = BTreeMap::new();
     for (name, mode) in state.probes.replicas(group, stored::record_of(object).as_ref()) {
-        let pod = snapshot.pods.get(&name).map(|pod| pod_facts(shared, &name, pod, state));
+        let restarted_at =
+            shared.stores.restarted_at(&group.namespace, &group.name.stateful_set(mode));
+        let pod = snapshot.pods.get(&name).map(|pod| PodFacts {
+            awaits_restart: restarted_at.is_some_and(|at| is_from_before(pod, &at)),
+            ..pod_facts(shared, &name, pod, state)
+        });
         let probe =
             state.probes.last(&name).cloned().unwrap_or_else(|| Probe::silent("not probed yet"));
         let replica = Replica {
@@ -36,6 +41,16 @@ pub fn all(
     }
     state.update.compare(&mut replicas, group, state.spec.revisions());
     replicas
+}
+
+/// Whether a pod was created before this `kubectl rollout restart`. It may have a later one, if the
+/// watch of its StatefulSet is behind.
+fn is_from_before(pod: &WatchedPod, restart: &str) -> bool {
+    let time = |text: &str| text.parse::<jiff::Timestamp>().ok();
+    pod.restarted_at.as_deref().is_none_or(|own| match time(own).zip(time(restart)) {
+        Some((own, restart)) => own < restart,
+        None => own != restart,
+    })
 }
 
 /// What Kubernetes reports about the pod of a replica. `Rollout::compare` sets `outdated` and

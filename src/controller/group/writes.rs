@@ -1,6 +1,9 @@
 //! The steps of a plan that write to Kubernetes.
 
-use super::{rollout::placement, volumes};
+use super::{
+    rollout::{admission, placement},
+    volumes,
+};
 use crate::{
     api::{
         self, AvailabilityGroup, Backup, Failover,
@@ -116,6 +119,7 @@ impl KubeWriter {
                     .get(replica)
                     .and_then(|replica| replica.pod.uid.as_deref());
                 let Some(uid) = uid else { return Ok(()) };
+                admission::check_successor(&self.kube, observation, replica).await?;
                 volumes::check_stop(&self.kube, observation, replica).await?;
                 self.kube.delete_pod(&group.namespace, replica.as_str(), uid).await
             }

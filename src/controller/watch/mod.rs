@@ -28,7 +28,7 @@ use futures::{
 };
 
 use k8s_openapi::api::{
-    apps::v1::{Deployment, StatefulSet},
+    apps::v1::Deployment,
     core::v1::{Node, PersistentVolumeClaim},
     networking::v1::NetworkPolicy,
     policy::v1::PodDisruptionBudget,
@@ -127,7 +127,7 @@ pub fn start(
     );
     let drift = || on_owned(wakeups, |it: &Owned| it);
     let owned = [
-        watches.namespaced::<Meta<StatefulSet>, _>(&ours, Owned::new, drift()),
+        watches.namespaced(&ours, Owned::of_set, drift()),
         watches.namespaced::<Meta<PodDisruptionBudget>, _>(&ours, Owned::new, drift()),
         watches.namespaced::<Meta<NetworkPolicy>, _>(&ours, Owned::new, drift()),
         watches.namespaced::<Meta<Deployment>, _>(&ours, Owned::new, drift()),
@@ -195,6 +195,12 @@ impl Stores {
         let all =
             services.iter().map(|it| &it.owned.version).chain(others.iter().map(|it| &it.version));
         self.owned.iter().all(Cache::was_listed).then(|| format!("{:?}", all.collect::<Vec<_>>()))
+    }
+
+    /// The time of the last `kubectl rollout restart` of a StatefulSet.
+    pub fn restarted_at(&self, namespace: &str, set: &str) -> Option<String> {
+        let [sets, ..] = &self.owned;
+        sets.get(namespace, set)?.restarted_at.clone()
     }
 
     /// Makes every watch begin with a list again.

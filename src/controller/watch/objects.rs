@@ -10,11 +10,15 @@ use crate::{
     model::{
         GroupName,
         format::{self, TooNew},
+        metadata::RESTARTED_AT,
     },
     resources,
 };
 use jiff::Timestamp;
-use k8s_openapi::{api::core::v1::Service, apimachinery::pkg::apis::meta::v1::ObjectMeta};
+use k8s_openapi::{
+    api::{apps::v1::StatefulSet, core::v1::Service},
+    apimachinery::pkg::apis::meta::v1::ObjectMeta,
+};
 use kube::{
     Resource, ResourceExt as _,
     core::{DeserializeGuard, DynamicObject},
@@ -65,6 +69,8 @@ pub struct Owned {
     pub group: Option<Key>,
     /// The UID, and a text that changes with the content.
     pub version: (Option<String>, Option<String>),
+    /// For a StatefulSet, the time of the last `kubectl rollout restart`.
+    pub restarted_at: Option<String>,
 }
 
 impl Owned {
@@ -72,7 +78,14 @@ impl Owned {
         let meta = object.meta();
         let version =
             meta.generation.map(|it| it.to_string()).or_else(|| meta.resource_version.clone());
-        Self { group: group_of(meta), version: (meta.uid.clone(), version) }
+        Self { group: group_of(meta), version: (meta.uid.clone(), version), restarted_at: None }
+    }
+
+    pub fn of_set(set: StatefulSet) -> Self {
+        let template = set.spec.as_ref().and_then(|spec| spec.template.metadata.as_ref());
+        let restarted_at =
+            template.and_then(|it| it.annotations.as_ref()?.get(RESTARTED_AT).cloned());
+        Self { restarted_at, ..Self::new(set) }
     }
 }
 

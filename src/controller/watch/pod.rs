@@ -2,7 +2,9 @@
 
 use super::{objects::group_of, pod_errors::why_not_running};
 use crate::{
-    controller::runtime::wakeups::Key, decide::observation::Pod as PodFacts, model::ReplicaName,
+    controller::runtime::wakeups::Key,
+    decide::observation::Pod as PodFacts,
+    model::{ReplicaName, metadata::RESTARTED_AT},
     resources,
 };
 use k8s_openapi::api::core::v1::{Container, ContainerStatus, Pod};
@@ -25,6 +27,8 @@ pub struct WatchedPod {
     pub tls_secret: Option<String>,
     /// The image of Quorate that its init container was given.
     pub prepare_image: Option<String>,
+    /// The last `kubectl rollout restart` before it was created.
+    pub restarted_at: Option<String>,
     /// Its label for the role.
     pub role: Option<String>,
     /// Whether it has the label that Service `-ro` selects.
@@ -70,7 +74,7 @@ impl WatchedPod {
                 .map_or(0, |status| u32::try_from(status.restart_count).unwrap_or_default()),
             has_newer_files: error.contains(PodFacts::NEWER_FILES),
             error: Some(error).filter(|error| !error.is_empty()),
-            unready_sidecars: unready_sidecars(&pod),
+            unready_sidecars: if running.is_some() { unready_sidecars(&pod) } else { Vec::new() },
             ..PodFacts::default()
         };
         let started = running.and_then(|running| running.started_at.clone());
@@ -89,6 +93,7 @@ impl WatchedPod {
             ready: !facts.deleting && holds("Ready") == Some(true),
             tls_secret: tls_secret(&pod),
             prepare_image: pod.annotations().get(resources::OWN_IMAGE).cloned(),
+            restarted_at: pod.annotations().get(RESTARTED_AT).cloned(),
             role: pod.labels().get(resources::ROLE).cloned(),
             readable: pod.labels().get(resources::READABLE).is_some_and(|value| value == "true"),
             container: status.and_then(|status| status.container_id.clone()),
@@ -105,7 +110,10 @@ pub fn container(pod: &Pod) -> Option<&ContainerStatus> {
 }
 
 fn unready_sidecars(pod: &Pod) -> Vec<String> {
-    let all = pod.status.iter().flat_map(|status| status.container_statuses.iter().flatten());
+    let lists =
+        pod.status.iter().flat_map(|it| [&it.init_container_statuses, &it.container_statuses]);
+    // An init container that has done its work is ready.
+    let all = lists.flatten().flatten();
     all.filter(|it| !it.ready && it.name != resources::CONTAINER)
         .map(|it| it.name.clone())
         .collect()

@@ -17,6 +17,7 @@ pub mod import;
 pub mod line;
 pub mod lsn;
 pub mod managed;
+pub mod metadata;
 pub mod moment;
 pub mod name;
 pub mod position;

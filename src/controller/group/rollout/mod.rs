@@ -1,5 +1,6 @@
 //! What a reconcile has to know about the update of a group's pods.
 
+pub mod admission;
 pub mod checks;
 pub mod image;
 pub mod placement;
@@ -97,7 +98,7 @@ impl Rollout {
                         || pod.image.as_ref().is_some_and(|own| *own != group.pods.image)
                 }
             };
-            pod.outdated = differs || pod.old_certificate;
+            pod.outdated = differs || pod.old_certificate || pod.awaits_restart;
         }
         let is_due = replicas.values().any(|replica| replica.pod.outdated);
         // At rest there is nothing to compare.
@@ -260,6 +261,10 @@ fn with_former(group: &Group, former: &Pods) -> Group {
         let settings = pods.by_mode.entry(*mode).or_insert_with(|| now.clone());
         settings.storage_size.clone_from(&now.storage_size);
         settings.storage_class.clone_from(&now.storage_class);
+        for field in ["labels", "annotations"] {
+            settings.pod.remove(field);
+            settings.pod.extend(now.pod.get(field).map(|value| (field.into(), value.clone())));
+        }
     }
     group.pods = pods;
     group

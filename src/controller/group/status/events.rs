@@ -25,15 +25,6 @@ pub fn between(
                 .push((Reason::DatabaseAdded, format!("{} was added to the group", database.name)));
         }
     }
-    for (login, version) in &after.password_versions {
-        if before.password_versions.get(login).is_some_and(|old| old != version) {
-            let message = format!(
-                "every replica has the password of {login} from resourceVersion {version} of its \
-                 Secret"
-            );
-            events.push((Reason::PasswordChanged, message));
-        }
-    }
     let last = after.last_failover.as_ref().filter(|last| !last.steps.is_empty());
     if let Some(last) =
         last.filter(|last| before.last_failover.as_ref().is_none_or(|old| old.epoch != last.epoch))
@@ -66,6 +57,25 @@ pub fn between(
     events
 }
 
+/// The passwords that have reached every replica. A Secret also gets a new version for a label, so
+/// `is_present` says whether an earlier version of a login had the password that it has now.
+pub fn passwords(
+    before: &AvailabilityGroupStatus,
+    after: &AvailabilityGroupStatus,
+    is_present: impl Fn(&str, &str) -> bool,
+) -> Vec<(Reason, String)> {
+    let changed = after.password_versions.iter().filter(|(login, version)| {
+        let old = before.password_versions.get(*login);
+        old.is_some_and(|old| old != *version && !is_present(login, old))
+    });
+    let message = |(login, version)| {
+        format!(
+            "every replica has the password of {login} from resourceVersion {version} of its Secret"
+        )
+    };
+    changed.map(|it| (Reason::PasswordChanged, message(it))).collect()
+}
+
 /// What an update has done and how long its parts took, if it has just ended.
 pub fn completed(
     before: &AvailabilityGroupStatus,
@@ -79,7 +89,12 @@ pub fn completed(
         |from: i64, to: i64| format!("{:#}", jiff::SignedDuration::from_secs((to - from).max(0)));
     let revision =
         observation.record.as_ref().map(|record| revision_of(&observation.group, record.primary()));
-    if revision.is_some() && revision == update.from_revision {
+    let is_reverted = revision.is_some() && revision == update.from_revision;
+    // Pods that were outdated a moment ago have not restarted: the change was taken back.
+    if !update.pods.is_empty() && (is_reverted || update.from_revision.is_none()) {
+        return None;
+    }
+    if is_reverted {
         let message = format!(
             "update reverted: every pod has its previous settings after {}",
             took(began, now)

@@ -31,6 +31,7 @@ use crate::{
         DatabaseName,
         condition::ConditionType,
         format::Format,
+        hibernation::HibernationPhase,
         status::{DatabaseStatus, time},
     },
 };
@@ -317,11 +318,17 @@ pub fn last_failover(
     observation: &Observation,
     record: &Election,
     parts: &[(Part, Duration)],
+    before: Before<'_>,
 ) -> LastFailover {
+    let last = before.and_then(|status| status.last_failover.as_ref()?.at.as_ref());
+    // The first election after hibernation replaces no primary that has failed.
+    let wakes = observation.hibernation.as_ref().is_some_and(|it| {
+        it.phase == HibernationPhase::Waking && (last.is_none() || last < it.since.as_ref())
+    });
     let kind = match (&record.cause.forced, record.cause.planned) {
         (Some(_), _) => "Forced",
         (None, true) => "Planned",
-        (None, false) if record.cause.from.as_ref() == Some(record.primary()) => "Restart",
+        (None, false) if wakes || record.cause.from.as_ref() == Some(record.primary()) => "Restart",
         (None, false) => "Unplanned",
     };
     let numbers: Vec<_> = observation

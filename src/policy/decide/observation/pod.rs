@@ -47,11 +47,14 @@ pub struct Pod {
     /// Whether the pod serves a certificate that has to be replaced.
     #[serde(default)]
     pub old_certificate: bool,
+    /// Whether `kubectl rollout restart` was run on its StatefulSet after it was created.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_restart: bool,
     /// When the certificate that it serves expires, in seconds since 1970. `None`: Quorate made it,
     /// and it does not.
     pub certificate_ends: Option<i64>,
-    /// Whether the operator would now create the pod differently, or its certificate has to be
-    /// replaced.
+    /// Whether the operator would now create the pod differently, or it has to restart for one of
+    /// the two reasons above.
     #[serde(default)]
     pub outdated: bool,
     /// Whether the pod has the settings that all pods had when the group was last in order.
@@ -170,6 +173,9 @@ pub struct UpdateFacts {
     /// Whether this group has to wait because as many other groups as allowed restart their pods
     /// now.
     pub crowded: bool,
+    /// Why the API server would not admit a pod with the settings of the spec.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub refusal: Option<String>,
     /// Why a pod could not start with the TLS or admin Secret that the spec names, and the remedy.
     /// `None`: both are usable.
     #[serde(default)]

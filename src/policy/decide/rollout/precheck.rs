@@ -20,7 +20,15 @@ pub fn unproven(view: &View<'_>, old: &[ReplicaName]) -> Option<(Reason, String,
     let wrong_values = || {
         configuration::wrong_values(&observation.group.pods.configuration, &former?.configuration)
     };
-    if let Some(why) = observation.update.unusable_secrets.clone().or_else(wrong_values) {
+    let refused = || {
+        Some(format!(
+            "a new pod would be refused: {:.600}. To fix: correct the spec, or the quota or policy \
+             that refuses it",
+            observation.update.refusal.as_ref()?
+        ))
+    };
+    let unusable = observation.update.unusable_secrets.clone();
+    if let Some(why) = unusable.or_else(wrong_values).or_else(refused) {
         return Some((Reason::UpdateBlocked, why, Vec::new()));
     }
     image::unproven(view, old).or_else(|| placement(view, former?))

@@ -15,7 +15,7 @@ use crate::{
         failover::{opening::open_election, switchover},
         maintain::databases,
         managed,
-        observation::FailedPod,
+        observation::{FailedPod, Pod, Replica},
         reason::{Effect, Severity},
         timing::YOUNG,
         twin,
@@ -80,9 +80,10 @@ pub fn progress(view: &View<'_>, plan: &Plan) -> Option<UpdateProgress> {
         Some(plan.message.clone()).filter(|message| !message.is_empty()).unwrap_or_else(waits);
     let failed = known.or(failed);
     let to = image::version(view).map(Into::into);
+    let is_up_to_date = |(_, it): &(_, &Replica)| it.pod.exists && !it.pod.outdated;
     Some(UpdateProgress {
         to,
-        updated: format!("{}/{all}", all.saturating_sub(pods.len())),
+        updated: format!("{}/{all}", view.observation.wanted().filter(is_up_to_date).count()),
         pods,
         message,
         failed,
@@ -179,11 +180,15 @@ pub fn advance(view: &View<'_>, plan: Plan) -> Plan {
 }
 
 fn why_outdated(view: &View<'_>, old: &[ReplicaName]) -> &'static str {
-    let has_old_certificate =
-        |name| view.replica(name).is_some_and(|replica| replica.pod.old_certificate);
-    match old.iter().all(has_old_certificate) {
-        true => "need a new certificate",
-        false => "are outdated",
+    let all = |is_so: fn(&Pod) -> bool| {
+        old.iter().all(|name| view.replica(name).is_some_and(|replica| is_so(&replica.pod)))
+    };
+    if all(|pod| pod.old_certificate) {
+        "need a new certificate"
+    } else if all(|pod| pod.awaits_restart) {
+        "restart for kubectl rollout restart"
+    } else {
+        "are outdated"
     }
 }
 

@@ -1,0 +1,84 @@
+//! Tries in a dry run whether a pod would be admitted, before the one that it replaces is deleted.
+
+use crate::{
+    controller::{
+        readers::{ReadContext, Reader},
+        runtime::background::{BRIEF, Background, SELDOM},
+    },
+    decide::Observation,
+    k8s::{Error, Kube},
+    model::ReplicaName,
+    resources,
+};
+use k8s_openapi::api::apps::v1::StatefulSet;
+use serde_json::json;
+use std::{collections::BTreeMap, time::Duration};
+
+/// How often a pod that was refused is tried again.
+const AGAIN: Duration = Duration::from_secs(10);
+
+/// Tries the settings of the spec while pods wait for them. So a StatefulSet keeps the former ones,
+/// which it needs if a pod is lost meanwhile.
+#[derive(Default)]
+pub struct Admission {
+    generation: i64,
+    refusal: Background<Option<String>>,
+}
+
+impl Reader for Admission {
+    fn is_due(&self) -> bool {
+        false
+    }
+
+    async fn read(&mut self, ReadContext { observation, shared, is_steady, .. }: ReadContext<'_>) {
+        let group = &observation.group;
+        let outdated = observation.wanted().filter(|(_, replica)| replica.pod.outdated);
+        let one_of_each: BTreeMap<_, _> = outdated.map(|(name, it)| (it.mode, name)).collect();
+        if self.generation != group.generation || one_of_each.is_empty() {
+            *self = Self { generation: group.generation, ..Self::default() };
+        }
+        if !one_of_each.is_empty() && is_steady && !group.paused {
+            let ask = || {
+                let sets = group.pods.by_mode.keys().zip(resources::stateful_sets(group));
+                let pod =
+                    |(mode, set)| Some(resources::pod_of(&set, one_of_each.get(mode)?.as_str()));
+                let pods: Vec<_> = sets.filter_map(pod).collect();
+                let kube = shared.kube.clone();
+                async move {
+                    for pod in pods {
+                        // The step that deletes the pod reports an error.
+                        if let Some(why) = kube.refusal_of(&pod).await.ok()? {
+                            return Some(Some(why));
+                        }
+                    }
+                    Some(None)
+                }
+            };
+            let every =
+                if self.refusal.get().is_some_and(Option::is_some) { AGAIN } else { SELDOM };
+            self.refusal.ask_and_wait(every, BRIEF, ask).await;
+        }
+        observation.update.refusal = self.refusal.get().cloned().flatten();
+    }
+}
+
+/// Refuses to delete a pod that its StatefulSet could not create again. While clients wait for a
+/// primary, only a refusal holds the deletion up, and not the lack of an answer.
+pub async fn check_successor(
+    kube: &Kube,
+    observation: &Observation,
+    replica: &ReplicaName,
+) -> Result<(), Error> {
+    let group = &observation.group;
+    let Some(mode) = observation.replicas.get(replica).map(|it| it.mode) else { return Ok(()) };
+    let refusal = async {
+        let set = kube.get::<StatefulSet>(&group.namespace, &group.name.stateful_set(mode)).await?;
+        let set = set.ok_or_else(|| Error::Retry("its StatefulSet does not exist".into()))?;
+        kube.refusal_of(&resources::pod_of(&json!(set), replica.as_str())).await
+    };
+    match refusal.await {
+        Ok(Some(why)) => Err(Error::Refused(format!("its successor would be refused: {why}"))),
+        Err(error) if observation.settled_primary().is_some() => Err(error),
+        Ok(None) | Err(_) => Ok(()),
+    }
+}
