@@ -97,7 +97,8 @@ pub(super) fn check_room(at: &SqlAddress, site: &Site, needed: u64) -> Result<()
         at.host,
         size_in_words(site.free)
     );
-    Err(BackupError::new(BackupFault::VolumeTooSmall, message))
+    let needed_bytes = Some(needed.saturating_add(site.used));
+    Err(BackupError { needed_bytes, ..BackupError::new(BackupFault::VolumeTooSmall, message) })
 }
 
 /// Drops a copy, if it is a half-restored one of Quorate.

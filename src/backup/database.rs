@@ -363,7 +363,7 @@ impl<'a> DatabaseLoops<'a> {
             let problem = error.filter(|_| is_refused || failures > 1).map(|error| {
                 let message =
                     format!("cannot delete old backups of {}: {}", self.folder.name, error.message);
-                Problem { cause: BackupFault::RetentionFailed, message }
+                Problem::new(BackupFault::RetentionFailed, message)
             });
             self.known.lock().failures.retention = problem;
             self.shared.wake.notify_one();

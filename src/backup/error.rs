@@ -44,6 +44,8 @@ pub(super) struct BackupError {
     /// The number of SQL Server's error.
     pub number: Option<i32>,
     pub message: String,
+    /// See [`Problem::needed_bytes`].
+    pub needed_bytes: Option<u64>,
 }
 
 impl BackupError {
@@ -52,12 +54,19 @@ impl BackupError {
             cause: Some(cause),
             is_transient: cause == BackupFault::StoreUnreachable,
             number: None,
+            needed_bytes: None,
             message: message.into(),
         }
     }
 
     pub fn passing(message: impl Into<String>) -> Self {
-        Self { cause: None, is_transient: true, number: None, message: message.into() }
+        Self {
+            cause: None,
+            is_transient: true,
+            number: None,
+            needed_bytes: None,
+            message: message.into(),
+        }
     }
 
     pub fn unreadable(why: String) -> Self {
@@ -134,7 +143,8 @@ impl BackupError {
     }
 
     pub fn problem(self, otherwise: BackupFault) -> Problem {
-        Problem { cause: self.cause.unwrap_or(otherwise), message: self.message }
+        let cause = self.cause.unwrap_or(otherwise);
+        Problem { cause, message: self.message, needed_bytes: self.needed_bytes }
     }
 }
 

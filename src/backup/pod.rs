@@ -124,7 +124,7 @@ impl BackupPod {
                 "the {SAS_TOKEN} in Secret {secret} is valid only from {start:.0}. To fix: make \
                  one without a start time"
             );
-            return Some(Problem { cause: BackupFault::StoreRefused, message });
+            return Some(Problem::new(BackupFault::StoreRefused, message));
         }
         let end = self.key_expires()?;
         let (cause, verb) = match end.duration_since((self.world.now)()) {
@@ -134,12 +134,12 @@ impl BackupPod {
         };
         let message =
             format!("the {SAS_TOKEN} in Secret {secret} {verb} at {end:.0}. To fix: replace it");
-        Some(Problem { cause, message })
+        Some(Problem::new(cause, message))
     }
 
     pub fn stored<T>(&self, answer: Result<T, store::Error>) -> Result<T, BackupError> {
         answer.map_err(|error| match self.key_problem() {
-            Some(Problem { cause, message }) if cause == error.cause() => {
+            Some(Problem { cause, message, .. }) if cause == error.cause() => {
                 BackupError::new(cause, message)
             }
             _ => BackupError::of_store(&error, &self.order.store),

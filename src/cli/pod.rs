@@ -29,7 +29,7 @@ pub fn run(verb: Verb) -> Exit {
     let cause =
         if verb == Verb::Backup { BackupFault::BackupFailed } else { BackupFault::RestoreFailed };
     let Some(outcome) =
-        ended.unwrap_or_else(|message| Some(JobOutcome::Failed(Problem { cause, message })))
+        ended.unwrap_or_else(|message| Some(JobOutcome::Failed(Problem::new(cause, message))))
     else {
         say("stopped");
         return Exit::Done;
@@ -121,10 +121,10 @@ mod tests {
 
     #[test]
     fn a_long_failure_is_still_json_when_kubernetes_has_read_it() {
-        let text = json(JobOutcome::Failed(Problem {
-            cause: BackupFault::RestoreFailed,
-            message: "ä\"\u{1}".repeat(5000),
-        }));
+        let text = json(JobOutcome::Failed(Problem::new(
+            BackupFault::RestoreFailed,
+            "ä\"\u{1}".repeat(5000),
+        )));
         assert!((1000..MOST_LAST_WORDS).contains(&text.len()));
         assert!(matches!(serde_json::from_str(&text), Ok(JobOutcome::Failed(_))));
     }

@@ -10,8 +10,8 @@ use crate::{
             backup::RestoreFrom,
         },
     },
-    model::{Group, GroupName, name::LONGEST_HOST, quantity},
-    resources::{card_name, claims, service_hosts},
+    model::{Group, GroupName, claim, name::LONGEST_HOST, quantity},
+    resources::{card_name, service_hosts},
 };
 use kube::ResourceExt as _;
 use serde_json::{Value, json};
@@ -169,7 +169,7 @@ fn stage_spec(
 
 /// What the pods of a group request.
 fn cost(group: &Group) -> String {
-    let disk: f64 = claims(group).iter().filter_map(|it| quantity::parse(&it.size)).sum();
+    let disk: f64 = claim::all(group).iter().filter_map(|it| quantity::parse(it.size)).sum();
     format!(
         "{:.1} processors, {:.1} GiB of memory and {:.1} GiB of disk in {} pods",
         group.total("requests", "cpu").abs(),

@@ -15,7 +15,7 @@ pub mod upgrade;
 
 pub use error::Error;
 pub use read::{Data, text};
-pub use sets::is_workload;
+pub use sets::{is_workload, sizes};
 
 use crate::leader::Permits;
 use call_limit::{CallLimit, CallPermit};

@@ -1,14 +1,16 @@
 //! StatefulSets and their volume claims: whose they are, and growing volumes.
 
 use super::{Error, Kube, manager};
-use crate::model::{claim, group::Claim, quantity};
+use crate::model::{
+    claim::{self, Claim},
+    quantity,
+};
 use k8s_openapi::{
     api::{apps::v1::StatefulSet, core::v1::PersistentVolumeClaim},
-    apimachinery::pkg::{api::resource::Quantity, apis::meta::v1::OwnerReference},
+    apimachinery::pkg::apis::meta::v1::OwnerReference,
 };
-use kube::{Api, Resource as _, ResourceExt, api::ListParams, core::PartialObjectMeta};
+use kube::{Resource as _, ResourceExt, api::ListParams, core::PartialObjectMeta};
 use serde_json::json;
-use std::collections::BTreeMap;
 
 type ClaimMeta = PartialObjectMeta<PersistentVolumeClaim>;
 
@@ -21,11 +23,13 @@ pub fn is_workload(claim: &str, owner: &OwnerReference) -> bool {
 
 impl Kube {
     /// The claims of a namespace with these labels.
-    pub async fn claims(&self, namespace: &str, labels: &str) -> Result<Vec<ClaimMeta>, Error> {
-        let api = Api::<PersistentVolumeClaim>::namespaced(self.client.clone(), namespace);
+    pub async fn claims(
+        &self,
+        namespace: &str,
+        labels: &str,
+    ) -> Result<Vec<PersistentVolumeClaim>, Error> {
         let params = ListParams::default().labels(labels);
-        let what = format!("PVCs of {namespace}");
-        Ok(self.read(Some(namespace), &what, api.list_metadata(&params)).await?.items)
+        self.list(namespace, &format!("PVCs of {namespace}"), &params).await
     }
 
     pub async fn claim(&self, namespace: &str, name: &str) -> Result<Option<ClaimMeta>, Error> {
@@ -122,10 +126,9 @@ impl Kube {
     /// Makes a claim request its wanted size, and its storage class if it has none. Returns a
     /// sentence while the volume does not have that size yet.
     ///
-    /// `Refused`: the volume is already larger, its storage class cannot expand it, its driver has
-    /// failed, or it has another class.
-    pub async fn grow(&self, namespace: &str, wanted: &Claim) -> Result<Option<String>, Error> {
-        let Claim { name, size, class } = wanted;
+    /// `Refused`: its storage class cannot expand it, its driver has failed, or it has another class.
+    pub async fn grow(&self, namespace: &str, wanted: &Claim<'_>) -> Result<Option<String>, Error> {
+        let Claim { name, size, class, max_size, .. } = wanted;
         let claim = self.named::<PersistentVolumeClaim>(namespace, name);
         let what = &claim.what;
         let Some(live) = claim.get().await? else {
@@ -136,36 +139,21 @@ impl Kube {
         let has = spec.and_then(|spec| spec.storage_class_name.as_deref());
         // Kubernetes lets a claim that has no class get one (v1.34,
         // `validateStorageClassUpgradeFromNil`).
-        let named = class.as_deref().filter(|_| has.is_none() && !bound);
+        let named = class.filter(|_| has.is_none() && !bound);
         if let Some(class) = named {
             claim.merge(&json!({ "spec": { "storageClassName": class } })).await?;
         }
         let has = has.or(named).filter(|class| !class.is_empty());
-        let wrong = wrong_class(has, bound, class.as_deref()).map(|why| format!("{what} {why}"));
-        let storage = |sizes: Option<BTreeMap<String, Quantity>>| sizes?.remove("storage");
-        let asked = storage(live.spec.and_then(|spec| spec.resources?.requests));
+        let wrong = wrong_class(has, bound, *class).map(|why| format!("{what} {why}"));
+        let there =
+            live.status.as_ref().and_then(|it| it.capacity.as_ref()?.get("storage").cloned());
+        let [asked, capacity] = sizes(&live);
         let status = live.status.unwrap_or_default();
-        let there = storage(status.capacity);
-        let bytes = |size: &Option<Quantity>| quantity::parse(&size.as_ref()?.0);
-        match resized(bytes(&asked), bytes(&there), quantity::parse(size)) {
-            Resize::No => return wrong.map_or(Ok(None), |why| Err(Error::Refused(why))),
-            Resize::TooLarge => {
-                let there = there.unwrap_or_default().0;
-                let why = format!(
-                    "{what} has {there}, but the spec requests {size}: volumes cannot shrink; set \
-                     the size to {there} or more"
-                );
-                return Err(Error::Refused(why));
-            }
-            Resize::Yes => {
-                let patch = json!({
-                    "apiVersion": "v1", "kind": "PersistentVolumeClaim",
-                    "metadata": { "name": name, "namespace": namespace },
-                    "spec": { "resources": { "requests": { "storage": size } } },
-                });
-                claim.apply(manager::OBJECTS, &patch).await?;
-            }
+        let has_grown_itself = max_size.is_some() && asked > quantity::parse(size);
+        match resized(asked, capacity, quantity::parse(size)) {
+            Resize::Yes if !has_grown_itself => self.request(namespace, name, size).await?,
             Resize::Waits => {}
+            _ => return wrong.map_or(Ok(None), |why| Err(Error::Refused(why))),
         }
         let Some(there) = there else { return Ok(None) };
         let grows = format!("{what} has {}, pending expansion to {size}", there.0);
@@ -184,6 +172,32 @@ impl Kube {
             None => Ok(Some(format!("{grows}: see kubectl describe pvc"))),
         }
     }
+
+    /// Makes a claim request this size, unless it requests as much already. Returns whether it did.
+    pub async fn expand(&self, namespace: &str, name: &str, size: &str) -> Result<bool, Error> {
+        let Some(live) = self.get(namespace, name).await? else { return Ok(false) };
+        let [asked, _] = sizes(&live);
+        if asked >= quantity::parse(size) {
+            return Ok(false);
+        }
+        self.request(namespace, name, size).await.map(|()| true)
+    }
+
+    async fn request(&self, namespace: &str, name: &str, size: &str) -> Result<(), Error> {
+        let patch = json!({
+            "apiVersion": "v1", "kind": "PersistentVolumeClaim",
+            "metadata": { "name": name, "namespace": namespace },
+            "spec": { "resources": { "requests": { "storage": size } } },
+        });
+        self.named::<PersistentVolumeClaim>(namespace, name).apply(manager::OBJECTS, &patch).await
+    }
+}
+
+/// The bytes that a claim requests, and those that its volume has.
+pub fn sizes(claim: &PersistentVolumeClaim) -> [Option<f64>; 2] {
+    let asked = claim.spec.as_ref().and_then(|it| it.resources.as_ref()?.requests.as_ref());
+    let there = claim.status.as_ref().and_then(|it| it.capacity.as_ref());
+    [asked, there].map(|all| quantity::parse(&all?.get("storage")?.0))
 }
 
 /// Says what is wrong with the storage class of a claim, and what the user can do.
@@ -218,8 +232,6 @@ enum Resize {
     Yes,
     /// It requests that size already, but its volume has not grown yet.
     Waits,
-    /// Its volume is already larger.
-    TooLarge,
 }
 
 /// `asked` is the size that the claim requests, `there` that of its volume. The spec may go back to
@@ -230,7 +242,6 @@ fn resized(asked: Option<f64>, there: Option<f64>, wanted: Option<f64>) -> Resiz
     match asked.zip(wanted) {
         Some((asked, wanted)) if asked < wanted => Resize::Yes,
         Some((asked, wanted)) if asked > wanted => match there {
-            Some(there) if there >= asked => Resize::TooLarge,
             Some(there) if there < wanted => Resize::Yes,
             _ => Resize::No,
         },
@@ -255,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn a_claim_grows_with_the_spec_and_a_spec_below_its_volume_is_reported() {
+    fn a_claim_grows_with_the_spec_and_never_shrinks() {
         for (asked, there, wanted, answer) in [
             (None, None, 20.0, Resize::No),
             (Some(20.0), None, 20.0, Resize::No),
@@ -263,7 +274,7 @@ mod tests {
             (Some(30.0), Some(20.0), 30.0, Resize::Waits),
             (Some(30.0), Some(20.0), 20.0, Resize::No),
             (Some(30.0), Some(20.0), 25.0, Resize::Yes),
-            (Some(30.0), Some(30.0), 20.0, Resize::TooLarge),
+            (Some(30.0), Some(30.0), 20.0, Resize::No),
             // Some providers round sizes up.
             (Some(20.0), Some(21.0), 20.0, Resize::No),
             (Some(30.0), Some(21.0), 20.0, Resize::No),

@@ -33,11 +33,11 @@ pub use services::{
     client_services, hand_over, route, route_traffic, services, unwanted_twin_service,
 };
 pub use workload::{
-    claims, confined, disruption_budget, former, node_affinity, node_selector, pod_metadata,
-    pod_of, retired_sets, stateful_sets, with_only,
+    confined, disruption_budget, former, node_affinity, node_selector, pod_metadata, pod_of,
+    retired_sets, stateful_sets, with_only,
 };
 
-use crate::model::{Group, metadata};
+use crate::model::{Group, claim, metadata};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -62,7 +62,7 @@ fn from_spec(group: &Group) -> Value {
 /// `spec.metadata`.
 pub fn metadata_of_kept(group: &Group) -> Vec<Value> {
     let secrets = generated_secrets(group).map(|name| ("Secret", name));
-    let claims = claims(group).into_iter().map(|claim| ("PersistentVolumeClaim", claim.name));
+    let claims = claim::all(group).into_iter().map(|claim| ("PersistentVolumeClaim", claim.name));
     let metadata = merged(from_spec(group), json!({ "labels": { GROUP: group.name } }));
     let kept =
         |(kind, name): (_, String)| manifest("v1", kind, &group.namespace, &name, metadata.clone());

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::model::{
     Group, Mode, ReplicaName, claim,
-    group::{Claim, ENDPOINT_PORT, PodSettings},
+    group::{ENDPOINT_PORT, PodSettings},
     metadata::{self, RESTARTED_AT},
     service::SQL_PORT,
 };
@@ -67,22 +67,6 @@ pub fn former(group: &Group, settings: &str) -> Value {
         &name,
         json!({ "annotations": { FORMER: settings } }),
     )
-}
-
-/// Volume claims of the replicas that the spec asks for.
-pub fn claims(group: &Group) -> Vec<Claim> {
-    let mut found = Vec::new();
-    for (replica, mode) in &group.replicas {
-        let Some(settings) = group.pods.by_mode.get(mode) else { continue };
-        let claim = |volume: &str, size: &String| Claim {
-            name: claim::name(volume, replica),
-            size: size.clone(),
-            class: settings.storage_class.clone(),
-        };
-        found.push(claim(claim::DATA, &settings.storage_size));
-        found.extend(settings.log_size.as_ref().map(|size| claim(claim::LOG, size)));
-    }
-    found
 }
 
 /// StatefulSets that may be deleted, because the spec asks for no replicas of their mode and none
@@ -393,8 +377,8 @@ pub(super) fn server(group: &Group, mode: Mode, settings: &PodSettings) -> Value
         json!({ "name": "MSSQL_SA_PASSWORD", "valueFrom": { "secretKeyRef": { "name": secret, "key": key } } }),
     ];
     if settings.log_size.is_some() {
-        mounts.push(json!({ "name": "log", "mountPath": "/var/opt/mssql-log" }));
-        env.push(json!({ "name": "MSSQL_LOG_DIR", "value": "/var/opt/mssql-log" }));
+        mounts.push(json!({ "name": "log", "mountPath": claim::LOG_FOLDER }));
+        env.push(json!({ "name": "MSSQL_LOG_DIR", "value": claim::LOG_FOLDER }));
     }
     // A variable overrides `mssql.conf`. The operator restarts the instance when it has its
     // collation.

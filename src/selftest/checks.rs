@@ -2,8 +2,8 @@
 
 use super::pods;
 use crate::{
-    model::{Group, quantity},
-    resources::{backup, claims, node_selector},
+    model::{Group, claim, quantity},
+    resources::{backup, node_selector},
 };
 use k8s_openapi::api::core::v1::{Node, ResourceQuota};
 use serde::{Deserialize, Serialize};
@@ -77,8 +77,8 @@ pub fn nodes(group: &Group, nodes: &[Node]) -> CheckAnswer {
 
 /// Whether `groups` such groups fit. Quotas with scopes may not apply, and are left to the dry run.
 pub fn quota(group: &Group, groups: u32, class: &str, quotas: &[ResourceQuota]) -> CheckAnswer {
-    let claims = claims(group);
-    let bytes: f64 = claims.iter().filter_map(|claim| quantity::parse(&claim.size)).sum();
+    let claims = claim::all(group);
+    let bytes: f64 = claims.iter().filter_map(|claim| quantity::parse(claim.size)).sum();
     let of_class = format!("{class}.storageclass.storage.k8s.io/");
     // Beside the replicas run the writer, and with backups their pod and one Job.
     let of_backups =

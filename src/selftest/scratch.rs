@@ -213,7 +213,9 @@ fn replicas_of(spec: &Value, name: &str) -> Value {
         pod
     });
     let storage = spec.get("storage").map(|storage| {
-        let mut storage = pick(storage, &["size", "storageClassName", "log"]);
+        let mut storage = pick(storage, &["size", "storageClassName"]);
+        let log = spec.pointer("/storage/log").map(|log| pick(log, &["size"]));
+        storage = merged(storage, json!({ "log": log }));
         let bytes = |size: &Value| quantity::parse(size.as_str()?);
         for pointer in ["/size", "/log/size"] {
             let size = storage.pointer_mut(pointer);

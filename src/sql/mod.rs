@@ -17,6 +17,7 @@ pub mod position;
 pub mod probe;
 pub mod script;
 mod secret;
+pub mod space;
 pub mod statement;
 pub mod twin;
 pub mod watchdog;

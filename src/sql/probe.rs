@@ -12,7 +12,7 @@ use super::{
     statement::{backup_login::IS_COMPLETE, clone::other_url, name, role::has_column},
 };
 use crate::{
-    decide::observation::{DatabaseUser, Diagnosis, Facts, LogBackup, Reported, Volume},
+    decide::observation::{DatabaseUser, Diagnosis, Facts, LogBackup, Reported},
     model::{DatabaseName, Group, GroupName, LoginName, ReplicaName, name::literal},
 };
 use std::{
@@ -331,27 +331,6 @@ pub fn read_reports(answer: &[Vec<Row>]) -> BTreeMap<DatabaseName, Reported> {
         Some((DatabaseName::new(row.text("name").ok()??).ok()?, reported))
     };
     answer.last().into_iter().flatten().map(Cells).filter_map(read).collect()
-}
-
-/// Reads the volume of the system databases: database 1 is `master`. It runs apart from the probe.
-pub const VOLUME: &str =
-    "SELECT v.total_bytes, v.available_bytes FROM sys.dm_os_volume_stats(1, 1) AS v;";
-
-/// The same for the fullest volume that has a file of a database.
-pub const FULLEST_VOLUME: &str = "\
-SELECT TOP (1) v.total_bytes, v.available_bytes
-FROM sys.master_files AS f
-CROSS APPLY sys.dm_os_volume_stats(f.database_id, f.file_id) AS v
-WHERE v.total_bytes > 0
-ORDER BY v.available_bytes * 100 / v.total_bytes;";
-
-/// The answer to [`VOLUME`]. `None`: the instance does not report it.
-pub fn read_volume(answer: &[Vec<Row>]) -> Option<Volume> {
-    let row = Cells(answer.last()?.first()?);
-    Some(Volume {
-        size: row.number("total_bytes").ok()??,
-        free: row.number("available_bytes").ok()??,
-    })
 }
 
 /// The health check of Microsoft's agent for Pacemaker. It answers after five seconds.

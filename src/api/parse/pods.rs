@@ -72,15 +72,18 @@ fn settings(
     let storage = own.storage.as_ref().unwrap_or(&spec.storage);
     let resources = own.resources.as_ref().unwrap_or(&spec.resources);
     let template = own.pod.as_ref().or(spec.pod.as_ref());
-    size(validator, &format!("{storage_at}.storage.size"), &storage.size);
+    sizes(validator, &format!("{storage_at}.storage"), &storage.size, storage.max_size.as_deref());
     if let Some(log) = &storage.log {
-        size(validator, &format!("{storage_at}.storage.log.size"), &log.size);
+        sizes(validator, &format!("{storage_at}.storage.log"), &log.size, log.max_size.as_deref());
     }
+    // A configuration-only replica has no databases, and therefore no logs that need a volume.
+    let log = storage.log.as_ref().filter(|_| mode.holds_data());
     PodSettings {
         storage_size: storage.size.clone(),
         storage_class: storage.storage_class_name.clone(),
-        // A configuration-only replica has no databases, and therefore no logs that need a volume.
-        log_size: storage.log.as_ref().filter(|_| mode.holds_data()).map(|log| log.size.clone()),
+        storage_max_size: storage.max_size.clone(),
+        log_size: log.map(|log| log.size.clone()),
+        log_max_size: log.and_then(|log| log.max_size.clone()),
         resources: json!(resources),
         memory_limit_mib: memory(validator, resources_at, resources),
         pod: template.map(|template| pod(validator, pod_at, template)).unwrap_or_default(),
@@ -88,14 +91,22 @@ fn settings(
     }
 }
 
-fn size(validator: &mut Validator, field: &str, text: &str) {
-    let good = quantity::parse(text).is_some_and(|bytes| bytes > 0.0);
+fn sizes(validator: &mut Validator, at: &str, size: &str, max_size: Option<&str>) {
+    let bytes = quantity::parse(size);
     validator.require(
-        good,
-        field,
-        &format!("is {text:?}, not a quantity above 0"),
+        bytes.is_some_and(|bytes| bytes > 0.0),
+        &format!("{at}.size"),
+        &format!("is {size:?}, not a quantity above 0"),
         "use a value such as 20Gi",
     );
+    if let Some(max_size) = max_size {
+        validator.require(
+            quantity::parse(max_size).is_some_and(|most| Some(most) >= bytes),
+            &format!("{at}.maxSize"),
+            &format!("is {max_size:?}, not a quantity of at least {size}"),
+            "use a value such as 200Gi, or remove it",
+        );
+    }
 }
 
 /// `limits.memory` in MiB. Refuses amounts that are no quantities, too little memory, and requests

@@ -85,6 +85,12 @@ pub enum ConfigurationOnlyEdition {
     .message("storage.size must be a quantity above 0, such as 20Gi")
     .field_path(".size"))]
 #[x_kube(validation =
+    Rule::new("!has(self.maxSize) || isQuantity(self.maxSize) && (!isQuantity(self.size) || \
+               !quantity(self.maxSize).isLessThan(quantity(self.size)))")
+    .message("storage.maxSize must be a quantity of at least storage.size, such as 200Gi; raise or \
+              remove it")
+    .field_path(".maxSize"))]
+#[x_kube(validation =
     Rule::new("has(self.log) == has(oldSelf.log)")
     .message("storage.log cannot be added or removed later: the log files already exist"))]
 #[serde(rename_all = "camelCase")]
@@ -93,6 +99,10 @@ pub struct Storage {
     /// until a volume has been expanded.
     #[schemars(length(min = 1, max = 32))]
     pub size: String,
+    /// Size up to which the data volumes grow by themselves, whenever one is 80% full. Default: they
+    /// do not.
+    #[schemars(length(min = 1, max = 32))]
+    pub max_size: Option<String>,
     /// Storage class of the volumes. A change affects only new claims; the status lists those with
     /// the old class. Default: the cluster's default class.
     #[schemars(length(min = 1, max = 253))]
@@ -106,17 +116,27 @@ pub struct Storage {
 }
 
 /// The volume for transaction logs.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[x_kube(validation =
     Rule::new("isQuantity(self.size) && quantity(self.size).isGreaterThan(quantity('0'))")
     .message("storage.log.size must be a quantity above 0, such as 10Gi")
     .field_path(".size"))]
+#[x_kube(validation =
+    Rule::new("!has(self.maxSize) || isQuantity(self.maxSize) && (!isQuantity(self.size) || \
+               !quantity(self.maxSize).isLessThan(quantity(self.size)))")
+    .message("storage.log.maxSize must be a quantity of at least storage.log.size, such as 200Gi; raise or \
+              remove it")
+    .field_path(".maxSize"))]
 #[serde(rename_all = "camelCase")]
 pub struct LogStorage {
     /// Log volume size, such as `10Gi`. Volumes cannot shrink, so an increase can be reverted only
     /// until a volume has been expanded.
     #[schemars(length(min = 1, max = 32))]
     pub size: String,
+    /// Size up to which the log volumes grow by themselves. Default: they do not.
+    #[schemars(length(min = 1, max = 32))]
+    pub max_size: Option<String>,
 }
 
 /// What happens to volumes when the `AvailabilityGroup` is deleted.

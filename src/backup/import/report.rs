@@ -51,7 +51,7 @@ fn problem(import: &Import<'_>, state: &ImportObservation, name: &DatabaseName) 
         Activity::Failed(problem) => Some((replica, problem)),
         _ => None,
     });
-    let Some((replica, Problem { cause, message })) = failed else {
+    let Some((replica, Problem { cause, message, needed_bytes })) = failed else {
         let what = "reading spec.backup.store, which may have newer data";
         let unread = errors
             .own_store_error
@@ -71,7 +71,7 @@ fn problem(import: &Import<'_>, state: &ImportObservation, name: &DatabaseName) 
         }
         _ => format!("on {replica}, {message}"),
     };
-    Some(Problem { cause: *cause, message })
+    Some(Problem { cause: *cause, message, needed_bytes: *needed_bytes })
 }
 
 fn progress(

@@ -284,7 +284,7 @@ fn state(view: JobView) -> Option<JobState> {
             JobState::Ended(serde_json::from_str(&words).unwrap_or_else(|_| {
                 let last = words.lines().next_back().unwrap_or_default();
                 let message = format!("the Job's pod was terminated before it finished ({last})");
-                JobOutcome::Failed(Problem { cause: BackupFault::BackupFailed, message })
+                JobOutcome::Failed(Problem::new(BackupFault::BackupFailed, message))
             }))
         }
     })

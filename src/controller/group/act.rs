@@ -19,6 +19,7 @@ use crate::{
         self, Observation, Plan, Reason, Step,
         backup::restore,
         observation::{Failing, Work},
+        reason::Effect,
         step::CutoverStep,
     },
     k8s,
@@ -119,6 +120,9 @@ pub async fn execute(
         None => actor.take_steps(plan).await,
     };
     let routed = actor.routed;
+    if !plan.reason.has(Effect::Electing) {
+        state.expansion.run(&shared.kube, &observation, &writes, &mut state.failures).await;
+    }
 
     let failing = state.failures.all();
     let is_overtaken = !observation.is_applied() && !failing.iter().any(Failing::is_of_objects);

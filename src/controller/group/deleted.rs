@@ -43,7 +43,7 @@ pub fn report(shared: &Shared, group: Option<&Arc<Group>>) {
 }
 
 fn owned(group: &Group) -> Vec<(String, Value)> {
-    let claims = resources::claims(group).into_iter().map(|claim| {
+    let claims = crate::model::claim::all(group).into_iter().map(|claim| {
         let metadata = json!({ "name": claim.name, "namespace": group.namespace });
         (
             format!("PVC {}", claim.name),

@@ -8,7 +8,7 @@ use crate::{
     },
     decide::{Observation, backup::recoverable::paused, desired, role},
     k8s::{Error, Kube, text},
-    model::{Group, GroupRole, ReplicaName, name::hash},
+    model::{Group, GroupRole, ReplicaName, claim, name::hash},
     resources,
 };
 use serde_json::{Value, json};
@@ -74,7 +74,7 @@ pub async fn apply(
     })?;
     let mut volumes = Volumes::default();
     let mut refused = Vec::new();
-    for claim in resources::claims(group) {
+    for claim in claim::all(group) {
         match kube.grow(&group.namespace, &claim).await {
             // The others are usually refused for the same reason.
             Err(Error::Refused(why)) if refused.is_empty() => refused.push(why),

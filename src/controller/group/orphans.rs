@@ -49,10 +49,8 @@ pub async fn answer(shared: Arc<Shared>) {
                 continue;
             };
             let status = |why: &str| {
-                let outcome = JobOutcome::Failed(Problem {
-                    cause: BackupFault::Unsupported,
-                    message: why.into(),
-                });
+                let outcome =
+                    JobOutcome::Failed(Problem::new(BackupFault::Unsupported, why.into()));
                 answered_backup(request, Some(&outcome), why, shared.wall())
             };
             outages.extend(

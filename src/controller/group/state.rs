@@ -3,7 +3,7 @@
 
 use super::{
     apply::Applied, idle::Idle, in_flight::InFlight, readers::Readers, rollout::Rollout,
-    spec::Spec, status::LastStatus, timers::Timers,
+    spec::Spec, status::LastStatus, timers::Timers, volumes::Expansion,
 };
 use crate::{
     controller::{
@@ -32,6 +32,7 @@ pub struct State {
 
     // What was done.
     pub applied: Applied,
+    pub expansion: Expansion,
     pub update: Rollout,
     pub in_flight: InFlight,
     pub failures: Failures,

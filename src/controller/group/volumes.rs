@@ -1,14 +1,52 @@
-//! Checks the volume claims of a group before it acts, and gives them their owners.
+//! Checks the volume claims of a group before it acts, gives them their owners, and expands
+//! them.
 
+use super::writes::KubeWriter;
 use crate::{
+    controller::runtime::{backoff::Tries, failures::Failures},
     decide::{
-        Observation,
+        Observation, Reason,
+        diagnose::list,
+        growth,
         volumes::{is_expendable, names, with_wrong_owner},
     },
     k8s::{Error, Kube},
     model::{Group, Mode, ReplicaName, claim},
     resources,
 };
+
+/// Expands claims beside the plan. A full volume may be why its steps fail, and a refused expansion
+/// must hold up none of them.
+#[derive(Default)]
+pub struct Expansion(Option<Tries>);
+
+impl Expansion {
+    pub async fn run(
+        &mut self,
+        kube: &Kube,
+        observation: &Observation,
+        writes: &KubeWriter,
+        failures: &mut Failures,
+    ) {
+        let due = growth::due(observation);
+        if !due.is_empty() && self.0.is_some_and(|tries| !tries.is_due()) {
+            return;
+        }
+        let mut error = None;
+        let mut expanded = Vec::new();
+        for (name, size) in due {
+            match kube.expand(&observation.group.namespace, &name, &size).await {
+                Ok(is_new) => expanded.extend(is_new.then(|| format!("{name} to {size}"))),
+                Err(why) => error = error.or(Some(why.to_string())),
+            }
+        }
+        if let Some(claims) = list(expanded) {
+            writes.announce(Reason::VolumeExpanding, &format!("expanding PVC {claims}"));
+        }
+        self.0 = error.is_some().then(|| self.0.map_or_else(Tries::first, Tries::again));
+        failures.work("expanding its volumes", error);
+    }
+}
 
 /// Refuses to end a pod whose claim has just been deleted, unless another replica has its data.
 pub async fn check_stop(

@@ -20,6 +20,13 @@ impl Reader for ClaimReader {
         let store = &shared.stores.claims;
         let entry = |claim: &WatchedClaim| (claim.name.clone(), claim.facts.clone());
         let is_stopped = observation.hibernation_phase() == Some(HibernationPhase::AllStopped);
+        let of = |name: &str| {
+            let is_its = |it: &WatchedClaim| it.group.as_ref().is_some_and(|(_, own)| own == name);
+            store.within(&group.namespace, is_its).iter().map(|claim| entry(claim)).collect()
+        };
+        if let Some(stage_of) = &group.stage_of {
+            observation.space.of_production = of(stage_of.group.as_str());
+        }
         let mut error = None;
         if group.hibernate && !group.paused && !is_stopped {
             let selector = format!("{}={}", resources::GROUP, group.name);
@@ -31,11 +38,7 @@ impl Reader for ClaimReader {
                 Err(why) => error = Some(why.to_string()),
             }
         } else if store.was_listed() && !observation.unwatched.contains_key(KIND) {
-            let is_ours = |claim: &WatchedClaim| {
-                claim.group.as_ref().is_some_and(|(_, own)| own == group.name.as_str())
-            };
-            let claims = store.within(&group.namespace, is_ours);
-            observation.claims = Some(claims.iter().map(|claim| entry(claim)).collect());
+            observation.claims = Some(of(group.name.as_str()));
         }
         failures.work("listing its PVCs", error);
     }

@@ -1,4 +1,5 @@
-//! How full the volumes of a group are: for a warning, and before a replica gets a new image.
+//! How full the volumes of a group are: for warnings, to expand them, and before a replica gets a
+//! new image.
 
 use super::{ReadContext, Reader};
 use crate::{
@@ -6,9 +7,9 @@ use crate::{
         connect::instances::{Instances, query},
         runtime::background::{Background, SELDOM},
     },
-    decide::observation::{Replica, Volume},
-    model::ReplicaName,
-    sql::{Error, probe},
+    decide::observation::{LargeLog, Replica, Volume},
+    model::{ReplicaName, claim},
+    sql::{Error, space},
 };
 use std::{collections::BTreeMap, time::Duration};
 
@@ -23,8 +24,18 @@ struct ReplicaSpace {
     /// The volume of the system databases.
     system: Option<Volume>,
     fullest: Option<Volume>,
+    log: Option<Volume>,
+    large_logs: Vec<LargeLog>,
     /// Why the instance does not tell.
     error: Option<String>,
+}
+
+/// What a replica is asked for beside the usual.
+#[derive(Clone, Copy)]
+struct SpaceQuestions {
+    is_primary: bool,
+    log_volume: bool,
+    large_logs: bool,
 }
 
 #[derive(Default)]
@@ -43,6 +54,8 @@ impl Reader for FreeSpace {
         let awaits_image = |it: &Replica| it.pod.outdated && it.pod.image.as_ref() != Some(image);
         let primary = observation.settled_primary().cloned();
         let is_short = self.fullest().is_some_and(|(_, volume)| volume.free < volume.size / 5);
+        let claims = claim::all(&observation.group);
+        let grows = |volume| claims.iter().any(|it| it.volume == volume && it.max_size.is_some());
         let mut of_primary = None;
         let mut of_update = None;
         self.0.retain(|name, _| observation.replicas.contains_key(name));
@@ -56,12 +69,21 @@ impl Reader for FreeSpace {
             };
             let reader = self.0.entry(name.clone()).or_default();
             let last = reader.get().cloned().unwrap_or_default();
+            let asked = SpaceQuestions {
+                is_primary,
+                log_volume: grows(claim::LOG),
+                large_logs: is_primary && (is_short || grows(claim::DATA) || grows(claim::LOG)),
+            };
             if replica.facts().is_some() {
-                reader
-                    .ask(interval, || ask(instances.clone(), name.clone(), is_primary, last))
-                    .await;
+                reader.ask(interval, || ask(instances.clone(), name.clone(), asked, last)).await;
             }
             let Some(space) = reader.get() else { continue };
+            for (volume, found) in [(claim::DATA, space.system), (claim::LOG, space.log)] {
+                let used = found.and_then(|it| u64::try_from(it.size.checked_sub(it.free)?).ok());
+                let entry =
+                    used.filter(|_| grows(volume)).map(|it| (claim::name(volume, name), it));
+                observation.space.used.extend(entry);
+            }
             if awaits_image(replica) {
                 observation.update.volumes.extend(space.system.map(|it| (name.clone(), it)));
                 let unknown = || format!("{name} does not report it; check that 1 GiB is free");
@@ -70,6 +92,7 @@ impl Reader for FreeSpace {
             }
             if is_primary {
                 of_primary.clone_from(&space.error);
+                observation.space.large_logs.clone_from(&space.large_logs);
             }
         }
         observation.fullest_volume = self.fullest();
@@ -89,24 +112,38 @@ impl FreeSpace {
 async fn ask(
     instances: Instances,
     replica: ReplicaName,
-    is_primary: bool,
+    asked: SpaceQuestions,
     last: ReplicaSpace,
 ) -> Option<ReplicaSpace> {
     // Each connection takes memory, so only the probes of a primary are spared the wait.
-    let run = async |text: &str| match is_primary {
+    let run = async |text: &str| match asked.is_primary {
         true => instances.query_aside(&replica, text).await,
         false => instances.run(&replica, &query(text)).await,
     };
+    let mut queries = vec![space::VOLUME.to_owned(), space::FULLEST_VOLUME.into()];
+    queries.extend(asked.log_volume.then(space::log_volume));
+    queries.extend(asked.large_logs.then(|| space::LARGE_LOGS.into()));
     // A second batch would keep the connection of an idle group from being closed.
-    let mut answer = run(&[probe::VOLUME, probe::FULLEST_VOLUME].join("\n")).await;
-    // A database that cannot be opened may cause a refusal of the second query.
+    let mut answer = run(&queries.join("\n")).await;
+    // A database that cannot be opened may cause a refusal of any query but the first.
     if answer.as_ref().is_err_and(is_refusal) {
-        answer = run(probe::VOLUME).await;
+        answer = run(space::VOLUME).await;
+        for query in queries.iter().skip(1) {
+            let Ok(sets) = &mut answer else { break };
+            sets.push(run(query).await.ok().and_then(|mut it| it.pop()).unwrap_or_default());
+        }
     }
     match answer {
-        Ok(answer) => {
-            let system = answer.get(..1).and_then(probe::read_volume);
-            Some(ReplicaSpace { system, fullest: probe::read_volume(&answer), error: None })
+        Ok(sets) => {
+            let volume = |index: usize| space::read_volume(sets.get(index)?);
+            let logs = sets.last().filter(|_| asked.large_logs);
+            Some(ReplicaSpace {
+                system: volume(0),
+                fullest: volume(1).or(volume(0)),
+                log: volume(2).filter(|_| asked.log_volume),
+                large_logs: logs.map(|rows| space::read_large_logs(rows)).unwrap_or_default(),
+                error: None,
+            })
         }
         Err(error) if is_refusal(&error) => {
             Some(ReplicaSpace { error: Some(format!("{replica}: {error}")), ..last })

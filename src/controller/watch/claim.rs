@@ -1,9 +1,13 @@
 //! A volume claim of a group, as the watches observed it.
 
 use super::objects::group_of;
-use crate::{controller::runtime::wakeups::Key, decide::observation::ClaimFacts, k8s::is_workload};
+use crate::{
+    controller::runtime::wakeups::Key,
+    decide::observation::ClaimFacts,
+    k8s::{is_workload, sizes},
+};
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
-use kube::{ResourceExt as _, core::PartialObjectMeta};
+use kube::ResourceExt as _;
 
 #[derive(Clone)]
 pub struct WatchedClaim {
@@ -13,11 +17,14 @@ pub struct WatchedClaim {
 }
 
 impl WatchedClaim {
-    pub fn new(claim: PartialObjectMeta<PersistentVolumeClaim>) -> Self {
+    pub fn new(claim: PersistentVolumeClaim) -> Self {
         let name = claim.name_any();
         let owners = claim.owner_references();
         let other = owners.iter().find(|owner| !is_workload(&name, owner));
+        let [requested, capacity] = sizes(&claim).map(|bytes| bytes.map(|it| it.ceil() as u64));
         let facts = ClaimFacts {
+            requested,
+            capacity,
             is_terminating: claim.metadata.deletion_timestamp.is_some(),
             is_owned: owners.iter().any(|owner| is_workload(&name, owner)),
             other_owner: other.map(|owner| format!("{:.63} {:.253}", owner.kind, owner.name)),

@@ -28,9 +28,7 @@ use futures::{
 };
 
 use k8s_openapi::api::{
-    apps::v1::Deployment,
-    core::v1::{Node, PersistentVolumeClaim},
-    networking::v1::NetworkPolicy,
+    apps::v1::Deployment, core::v1::Node, networking::v1::NetworkPolicy,
     policy::v1::PodDisruptionBudget,
 };
 use kube::{
@@ -120,11 +118,7 @@ pub fn start(
         WatchedService::new,
         on_owned(wakeups, |it: &WatchedService| &it.owned),
     );
-    let claims = watches.namespaced::<Meta<PersistentVolumeClaim>, _>(
-        &ours,
-        WatchedClaim::new,
-        on_claim(wakeups),
-    );
+    let claims = watches.namespaced(&ours, WatchedClaim::new, on_claim(wakeups));
     let drift = || on_owned(wakeups, |it: &Owned| it);
     let owned = [
         watches.namespaced(&ours, Owned::of_set, drift()),

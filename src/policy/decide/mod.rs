@@ -10,6 +10,7 @@ pub mod diagnose;
 pub mod distributed;
 pub mod election;
 pub mod failover;
+pub mod growth;
 pub mod health;
 mod hibernation;
 pub mod maintain;

@@ -340,6 +340,15 @@ pub enum BackupKind {
 pub struct Problem {
     pub cause: BackupFault,
     pub message: String,
+    /// For `VolumeTooSmall`, what the data volume has to hold in all.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub needed_bytes: Option<u64>,
+}
+
+impl Problem {
+    pub fn new(cause: BackupFault, message: String) -> Self {
+        Self { cause, message, needed_bytes: None }
+    }
 }
 
 /// The kinds of problems, the most severe first. Their names are reasons of conditions and events.

@@ -356,10 +356,15 @@ pub struct Pods {
 pub struct PodSettings {
     /// The size of the data volume.
     pub storage_size: String,
+    /// The size up to which it grows by itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub storage_max_size: Option<String>,
     /// `None`: the default storage class of the cluster.
     pub storage_class: Option<String>,
     /// The size of a separate volume for logs. `None`: logs are on the data volume.
     pub log_size: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub log_max_size: Option<String>,
     /// Resource requests and limits, in the format of Kubernetes.
     pub resources: serde_json::Value,
     /// `limits.memory` in MiB. `MSSQL_MEMORY_LIMIT_MB` is derived from it.
@@ -382,16 +387,6 @@ impl PodSettings {
     pub fn server_memory_mib(&self) -> u64 {
         self.memory_limit_mib * 4 / 5
     }
-}
-
-/// A PersistentVolumeClaim as the spec asks for it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Claim {
-    pub name: String,
-    /// The size. When it grows, the operator enlarges the existing claim.
-    pub size: String,
-    /// The storage class. `None`: the default of the cluster.
-    pub class: Option<String>,
 }
 
 /// Whether this `MSSQL_PID` is Standard, or a Developer edition that behaves like Standard.

@@ -22,6 +22,7 @@ pub struct Site {
     pub major: u32,
     /// Bytes that are free on the volume.
     pub free: u64,
+    pub used: u64,
     data_folder: String,
     log_folder: String,
     pub databases: BTreeMap<DatabaseName, Present>,
@@ -41,7 +42,7 @@ pub struct Present {
 }
 
 pub const SITE: &str = "\
-SELECT CAST(SERVERPROPERTY('ProductVersion') AS nvarchar(128)) AS product_version, v.available_bytes,
+SELECT CAST(SERVERPROPERTY('ProductVersion') AS nvarchar(128)) AS product_version, v.available_bytes, v.total_bytes,
        CAST(SERVERPROPERTY('InstanceDefaultDataPath') AS nvarchar(260)) AS data_folder,
        CAST(SERVERPROPERTY('InstanceDefaultLogPath') AS nvarchar(260)) AS log_folder
 FROM sys.dm_os_volume_stats(1, 1) AS v;
@@ -67,6 +68,7 @@ pub fn read_site(answer: &Answer) -> Result<Site, String> {
     Ok(Site {
         major: version::major(&row.word("product_version")?).ok_or("invalid version")?,
         free: row.amount("available_bytes")?,
+        used: row.amount("total_bytes")?.saturating_sub(row.amount("available_bytes")?),
         data_folder: row.word("data_folder")?,
         log_folder: row.word("log_folder")?,
         databases,

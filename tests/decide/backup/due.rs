@@ -140,7 +140,7 @@ fn report(now: i64, change: Change, failures: &BackupFailures, before: &Coverage
 
 #[test]
 fn a_data_backup_that_fails_is_a_problem_where_the_log_needs_it_and_from_the_second_night_on() {
-    let data = Some(Problem { cause: BackupFault::StoreFull, message: String::new() });
+    let data = Some(Problem::new(BackupFault::StoreFull, String::new()));
     let (failures, full) =
         (BackupFailures { data, ..BackupFailures::default() }, Some(BackupFault::StoreFull));
     let told = |now, change| {

@@ -97,7 +97,7 @@ fn a_copy_goes_on_waits_for_a_gap_or_begins_again() {
 fn a_refused_backup_is_tried_again_after_its_time_or_when_it_was_stored_anew() {
     for (second, stored, expected) in [(59, 1, "VersionTooOld"), (60, 1, "L1-3"), (0, 0, "L1-3")] {
         let mut state = observed("F1-2 L1-3", Some("2"), TailLog);
-        let problem = Problem { cause: BackupFault::VersionTooOld, message: String::new() };
+        let problem = Problem::new(BackupFault::VersionTooOld, String::new());
         let refused = RefusedSet { problem, until: Duration::from_secs(60), stored: at(stored) };
         state.copy(&shop(), "shop-0").refused.insert("1".into(), refused);
         assert_eq!(gets(&mut state, second), expected, "{second}");

@@ -69,6 +69,8 @@ pub trait ContainerHost: Send + Sync + 'static {
     fn last_words(&self, container: &Container) -> Option<String>;
     /// The claim of this qualified name is gone, and its volume with it.
     fn delete_volume(&self, claim: &str);
+    /// The capacity of a claim has changed.
+    fn volume_has_grown(&self) {}
 }
 
 struct Inner {

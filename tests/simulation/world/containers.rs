@@ -378,6 +378,10 @@ fn is_sql_server(container: &Container) -> bool {
 }
 
 impl ContainerHost for Containers {
+    fn volume_has_grown(&self) {
+        self.sql.volume_has_grown();
+    }
+
     fn delete_volume(&self, claim: &str) {
         self.sql.delete_volume(claim);
     }

@@ -9,10 +9,11 @@ use super::{
     sql_door::{Door, Watched},
 };
 use futures::{FutureExt, future::BoxFuture};
+use quorate::model::quantity;
 use serde_json::Value;
 use standin::{
     faults::Faults,
-    instance::{self, Disk},
+    instance::{self, Disk, volume::Volume},
     server::{Server, ServerOptions},
     sim::SimNet,
     tds::{self, Encryption, TlsSettings},
@@ -31,6 +32,7 @@ const FAILED: i32 = 1;
 
 struct Process {
     host: String,
+    container: Container,
     server: Option<Server>,
     stop: Arc<Notify>,
 }
@@ -209,6 +211,18 @@ impl SqlHost {
         String::from_utf8(bytes).map_err(|error| error.to_string())
     }
 
+    /// Gives an instance's volumes the capacity of their claims.
+    fn expand_volumes(&self, container: &Container, server: &Server) {
+        for (name, volume) in [("data", Volume::Data), ("log", Volume::Log)] {
+            let find = |claim: &String| {
+                self.0.api.find("persistentvolumeclaims", &container.namespace, claim)
+            };
+            let claim = container.claims.get(name).and_then(find).unwrap_or_default();
+            let size = claim["status"]["capacity"]["storage"].as_str().and_then(quantity::parse);
+            server.instance.shared().expand(volume, size.unwrap_or_default() as i64);
+        }
+    }
+
     async fn run(self, container: Container, stop: Arc<Notify>) -> Result<(), String> {
         let (tls, sa_password) = (self.tls(&container)?, self.password(&container)?);
         if let Some(other) = self.0.substitute.get().and_then(|by| by(&container, &tls)) {
@@ -277,6 +291,7 @@ impl SqlHost {
         if let Some(process) = self.0.processes.lock().unwrap().get_mut(&container.uid) {
             process.server = Some(server.clone());
         }
+        self.expand_volumes(&container, &server);
         let watched = Watched::new(server.clone(), &container.host(), self.0.door.clone());
         let stop = async {
             tokio::select! {
@@ -298,7 +313,12 @@ impl ContainerHost for SqlHost {
 
     fn start(&self, container: &Container) -> BoxFuture<'static, i32> {
         let stop = Arc::new(Notify::new());
-        let process = Process { host: container.host(), server: None, stop: stop.clone() };
+        let process = Process {
+            host: container.host(),
+            container: container.clone(),
+            server: None,
+            stop: stop.clone(),
+        };
         self.0.processes.lock().unwrap().insert(container.uid.clone(), process);
         let (host, container, net) = (self.clone(), container.clone(), self.0.net.clone());
         async move {
@@ -327,6 +347,12 @@ impl ContainerHost for SqlHost {
         // A host without power cannot reset its connections.
         if self.0.net.is_up(&container.host()) {
             self.0.net.kill(&container.host());
+        }
+    }
+
+    fn volume_has_grown(&self) {
+        for process in self.0.processes.lock().unwrap().values() {
+            process.server.iter().for_each(|it| self.expand_volumes(&process.container, it));
         }
     }
 

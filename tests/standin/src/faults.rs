@@ -241,6 +241,10 @@ pub struct Switches {
     /// Free bytes of a volume of 20 GiB, before any database has grown. When they are used up,
     /// writes fail (9002).
     pub free_bytes: i64,
+    /// The same for the volume of `MSSQL_LOG_DIR`.
+    pub free_log_bytes: i64,
+    /// Each byte of log counts so many times in sizes, so that a few rows can fill a volume.
+    pub log_weight: u64,
     /// Each user database has memory-optimized data of this size. `sys.master_files` shows 0 for
     /// its container (SQL Server docs, that view, column `size`). A restore needs room for it.
     pub container_bytes: i64,
@@ -478,6 +482,8 @@ const DEFAULTS: Switches = Switches {
     prints_version: true,
     older_builds_start: true,
     free_bytes: 16 << 30,
+    free_log_bytes: 16 << 30,
+    log_weight: 1,
     container_bytes: 0,
     shows_windows_features: false,
     collation_change_takes: Duration::from_secs(10),

@@ -260,6 +260,7 @@ fn with_former(group: &Group, former: &Pods) -> Group {
     for (mode, now) in &group.pods.by_mode {
         let settings = pods.by_mode.entry(*mode).or_insert_with(|| now.clone());
         settings.storage_size.clone_from(&now.storage_size);
+
         settings.storage_class.clone_from(&now.storage_class);
         for field in ["labels", "annotations"] {
             settings.pod.remove(field);

@@ -99,7 +99,7 @@ impl Situation<'_> {
         let vanished = report
             .vanished
             .clone()
-            .map(|(_, message)| Problem { cause: BackupFault::BackupVanished, message });
+            .map(|(_, message)| Problem::new(BackupFault::BackupVanished, message));
         let warnings = [
             data,
             vanished,
@@ -192,7 +192,7 @@ impl Situation<'_> {
             }
             _ => return None,
         };
-        Some(Problem { cause, message })
+        Some(Problem::new(cause, message))
     }
 
     /// The hours are estimated once for each level.
@@ -214,14 +214,14 @@ impl Situation<'_> {
             "{begin}{}. To fix: get backups working, or enlarge the volume",
             left.unwrap_or_default()
         );
-        Some(reported.cloned().unwrap_or(Problem { cause: BackupFault::LogGrowing, message }))
+        Some(reported.cloned().unwrap_or(Problem::new(BackupFault::LogGrowing, message)))
     }
 
     fn clocks(&self) -> Option<Problem> {
         let message = "the clocks of the primary and the backup pod differ by over a minute, and \
                        restores use the primary's. To fix: synchronize the node clocks";
         let differ = self.now.duration_since(self.own_now).abs() > CLOCKS_APART;
-        differ.then(|| Problem { cause: BackupFault::ClocksDiffer, message: message.into() })
+        differ.then(|| Problem::new(BackupFault::ClocksDiffer, message.into()))
     }
 
     fn encrypted(&self) -> Option<Problem> {
@@ -239,6 +239,6 @@ impl Situation<'_> {
             ),
             None => return None,
         };
-        Some(Problem { cause: BackupFault::KeyNotInBackup, message })
+        Some(Problem::new(BackupFault::KeyNotInBackup, message))
     }
 }

@@ -27,7 +27,7 @@ pub fn steps(observation: &Observation) -> Vec<Step> {
 
 fn serve(observation: &Observation, request: &BackupRequest) -> [Option<Step>; 2] {
     let refuse = |cause, message: String| {
-        let problem = Problem { cause, message: message.clone() };
+        let problem = Problem::new(cause, message.clone());
         [
             answer(
                 request,
@@ -122,6 +122,6 @@ pub fn review(observation: &Observation) -> Option<Step> {
             ),
         };
     let message = format!("files of Backup {request} are missing in {place}; {why}");
-    let outcome = Some(JobOutcome::Failed(Problem { cause, message: message.clone() }));
+    let outcome = Some(JobOutcome::Failed(Problem::new(cause, message.clone())));
     Some(Step::UpdateBackupStatus { request, outcome, message })
 }

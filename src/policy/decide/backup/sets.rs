@@ -57,7 +57,7 @@ fn lineage<'a>(all: &[&'a BackupSet], fork: &'a str) -> BTreeSet<&'a str> {
 }
 
 fn problem(cause: BackupFault, message: String) -> Problem {
-    Problem { cause, message }
+    Problem::new(cause, message)
 }
 
 /// Why a backup cannot be restored, as far as its header shows.

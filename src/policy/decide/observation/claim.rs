@@ -1,7 +1,8 @@
-//! What Kubernetes reports about the volume claims of a group.
+//! The volume claims of a group, and how full they are.
 
+use crate::model::DatabaseName;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 /// The claims with the label of the group, by name.
 pub type Claims = BTreeMap<String, ClaimFacts>;
@@ -14,4 +15,28 @@ pub struct ClaimFacts {
     pub is_owned: bool,
     /// Kind and name of any other owner.
     pub other_owner: Option<String>,
+    /// The bytes that it requests.
+    pub requested: Option<u64>,
+    /// The bytes of its volume. `None`: it has none yet.
+    pub capacity: Option<u64>,
+}
+
+/// What fills the volumes of a group.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SpaceFacts {
+    /// The used bytes of volumes that may grow by themselves, by the name of the claim.
+    pub used: BTreeMap<String, u64>,
+    /// For a stage, the claims of the group that it replaces.
+    pub of_production: Claims,
+    /// The primary's logs that take more than a tenth of their volume.
+    pub large_logs: Vec<LargeLog>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LargeLog {
+    pub database: DatabaseName,
+    /// `log_reuse_wait_desc`
+    pub waits_for: String,
+    /// The time since its last backup.
+    pub backup_age: Duration,
 }

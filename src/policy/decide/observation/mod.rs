@@ -16,7 +16,7 @@ pub use backup::{
     BackupFacts, BackupRequest, JobFacts, JobState, LastDrill, Reported, RestoreFailure,
     TakenBackup,
 };
-pub use claim::{ClaimFacts, Claims};
+pub use claim::{ClaimFacts, Claims, LargeLog, SpaceFacts};
 pub use facts::{
     Behind, DatabaseFacts, DatabaseUser, Facts, GroupDatabase, GroupFacts, Member, OrphanedUser,
     Partner, Server, Setup, Stored,
@@ -133,6 +133,8 @@ pub struct Observation {
     pub claims: Option<Claims>,
     /// The fullest volume of the group, as of the last minutes.
     pub fullest_volume: Option<(ReplicaName, Volume)>,
+    #[serde(default)]
+    pub space: SpaceFacts,
     /// A sentence about a claim that does not have the size of the spec yet.
     pub pending_volume: Option<String>,
     /// Steps on instances or in Kubernetes that have failed every time since they were first tried.
@@ -360,6 +362,7 @@ impl Observation {
             claims: None,
             created: None,
             fullest_volume: None,
+            space: SpaceFacts::default(),
             pending_volume: None,
             failing: Vec::new(),
             staying: BTreeSet::new(),

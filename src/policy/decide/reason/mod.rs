@@ -484,10 +484,26 @@ reasons! {
     VolumeNearlyFull: Warning [],
         "A volume has less than 10% free.",
         "Checks it each minute.",
-        "Increase its size in `spec.storage`, and check log backups.";
+        "Raise `size` or `maxSize` in `spec.storage`, and check log backups.";
+    VolumeExpanding: Note [],
+        "A volume is 80% full, or smaller than the spec or those of the other replicas.",
+        "Requests a larger size, up to `maxSize`.";
+    VolumeNearMaximum: Warning [],
+        "A volume needs more than 75% of its `maxSize`.",
+        "Expands it no further than that.",
+        "Raise `maxSize`, or free space.";
+    VolumeLargerThanSpec: Note [],
+        "A volume is larger than `size`, and than `maxSize` if there is one.",
+        "Nothing: volumes cannot shrink.",
+        "Raise one of them, so that a rebuilt replica gets as much.";
+    LogNotTruncated: Warning [],
+        "A log takes over a tenth of its volume, and waits for a late backup, a replica or a \
+         transaction. Checked with `maxSize`, or if a volume is 80% full.",
+        "Expands the volume, if `maxSize` allows it. It never discards log.",
+        "Fix the cause in the message.";
     VolumePending: Warning [],
         "A volume has not reached the specified size yet.",
-        "Waits for the storage provider.",
+        "Waits for the storage provider, which may need hours between two expansions.",
         "Run `kubectl describe pvc`. If the file system resize stays pending, restart the pod.";
     PasswordHasLineEnd: Warning [],
         "A password in a Secret has a newline or byte order mark.",

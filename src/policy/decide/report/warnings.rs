@@ -7,6 +7,7 @@ use crate::{
         desired,
         diagnose::{View, list, utc},
         distributed::RUNNER,
+        growth,
         maintain::{migration, removed, routing},
         managed::{self, spec_login},
         observation::Failing,
@@ -104,6 +105,7 @@ pub fn warnings(view: &View<'_>) -> Vec<(Reason, String)> {
         );
         warn(Reason::NotWatched, Some(message));
     }
+    warnings.extend(growth::warnings(view.observation));
     warnings
 }
 
@@ -215,7 +217,7 @@ fn nearly_full(view: &View<'_>) -> Option<String> {
         [1, 5, 10].into_iter().find(|percent| volume.free < volume.size / 100 * percent)?;
     Some(format!(
         "a volume of {replica} has less than {percent} % free space, and writes stop when it is \
-         full. To fix: increase its size in spec.storage, and check log backups"
+         full. To fix: raise size or maxSize in spec.storage, and check log backups"
     ))
 }
 

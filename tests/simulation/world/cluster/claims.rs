@@ -22,6 +22,18 @@ pub fn control(cluster: &Cluster, namespace: &str) {
             if metadata["finalizers"].is_null() {
                 set(json!([PROTECTION]));
             }
+            // Volumes grow as soon as their claims ask for it, unless a condition holds them back.
+            let asked = &claim["spec"]["resources"]["requests"];
+            let status = &claim["status"];
+            if status["phase"] == "Bound"
+                && status["capacity"] != *asked
+                && status["conditions"].is_null()
+            {
+                api.change("resizer", "persistentvolumeclaims", namespace, name, |claim| {
+                    claim["status"]["capacity"] = asked.clone();
+                });
+                cluster.0.host.volume_has_grown();
+            }
             continue;
         }
         let is_used = api.all("pods", namespace).iter().any(|pod| {

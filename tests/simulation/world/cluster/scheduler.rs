@@ -7,26 +7,8 @@ use serde_json::{Value, json};
 /// The annotation with the node of a claim's volume. Volumes are local disks here.
 const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
 
-/// Volumes grow as soon as their claims ask for it, unless a condition holds them back.
-fn grow(api: &ApiServer, namespace: &str) {
-    for claim in api.all("persistentvolumeclaims", namespace) {
-        let asked = &claim["spec"]["resources"]["requests"];
-        if claim["status"]["phase"] == "Bound"
-            && claim["status"]["capacity"] != *asked
-            && claim["status"]["conditions"].is_null()
-        {
-            let (namespace, name) =
-                (text(&claim["metadata"]["namespace"]), text(&claim["metadata"]["name"]));
-            api.change("resizer", "persistentvolumeclaims", &namespace, &name, |claim| {
-                claim["status"]["capacity"] = claim["spec"]["resources"]["requests"].clone();
-            });
-        }
-    }
-}
-
 /// Binds every pod that has no node yet, if a node fits.
 pub fn schedule(api: &ApiServer, namespace: &str) {
-    grow(api, namespace);
     for pod in api.all("pods", namespace) {
         let bound = pod["spec"]["nodeName"].as_str().is_some_and(|node| !node.is_empty());
         if bound || !pod["metadata"]["deletionTimestamp"].is_null() {

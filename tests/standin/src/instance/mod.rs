@@ -11,7 +11,7 @@ pub mod restore;
 mod shared;
 pub mod sickness;
 pub mod snapshot;
-mod volume;
+pub mod volume;
 
 use crate::{
     backup::chain::Chain,
@@ -150,6 +150,8 @@ pub struct Shared {
     tasks: Mutex<Vec<AbortHandle>>,
     random: AtomicU64,
     alive: AtomicBool,
+    /// By how much each [`volume::Volume`] was expanded.
+    added_bytes: [std::sync::atomic::AtomicI64; 2],
     process: watch::Sender<sickness::Process>,
     pub clock: Clock,
     /// The backups and restores that are running, by the name of the database in lower case.
@@ -185,6 +187,7 @@ impl Instance {
                     .wrapping_mul(31),
         );
         let shared = Arc::new(Shared {
+            added_bytes: Default::default(),
             config,
             network,
             clock,

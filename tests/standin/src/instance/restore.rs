@@ -152,7 +152,7 @@ impl Restore {
         let container = self.shared.faults.get().container_bytes.unsigned_abs();
         let others = (header.chain.more_files.len() as u64 + 1) * FIRST_SIZE;
         let needs = (header.data_size + container + others).saturating_sub(has);
-        let free = self.shared.free_bytes();
+        let free = self.shared.free_bytes(super::volume::Volume::Data);
         if i128::from(needs) > i128::from(free) {
             let text = format!(
                 "There is insufficient free space on disk volume '/var/opt/mssql' to create the \

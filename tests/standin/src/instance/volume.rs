@@ -1,36 +1,73 @@
-//! The volume of the databases (switch `free_bytes`).
+//! The volumes of the databases (switches `free_bytes`, `free_log_bytes` and `log_weight`).
 
 use super::{SYSTEM, Shared};
 use crate::{
     errors::{Message, SqlResult},
     store::whole::FIRST_SIZE,
 };
+use std::sync::atomic::Ordering;
+
+/// The size of a volume that was not expanded.
+const USUAL_SIZE: i64 = 20 << 30;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Volume {
+    Data,
+    /// That of `MSSQL_LOG_DIR`.
+    Log,
+}
 
 impl Shared {
+    /// The file system has grown while the instance runs. Less than the usual size is ignored.
+    pub fn expand(&self, volume: Volume, size: i64) {
+        self.added_bytes[volume as usize].store((size - USUAL_SIZE).max(0), Ordering::Relaxed);
+    }
+
+    pub fn volume_of(&self, path: &str) -> Volume {
+        let folder = self.config.log_folder.as_ref();
+        if folder.is_some_and(|it| path.starts_with(&it.path)) { Volume::Log } else { Volume::Data }
+    }
+
+    pub fn total_bytes(&self, volume: Volume) -> i64 {
+        USUAL_SIZE + self.added_bytes[volume as usize].load(Ordering::Relaxed)
+    }
+
+    /// The free bytes of a volume before any database has grown.
+    fn room(&self, volume: Volume) -> i64 {
+        let switches = self.faults.get();
+        let free =
+            if volume == Volume::Log { switches.free_log_bytes } else { switches.free_bytes };
+        free.saturating_add(self.total_bytes(volume) - USUAL_SIZE)
+    }
+
     /// The free bytes of the switch, less what data files have grown by, and less the log that no
     /// longer fits into a new log file while it waits for a backup.
-    pub fn free_bytes(&self) -> i64 {
+    pub fn free_bytes(&self, volume: Volume) -> i64 {
         let chains: Vec<_> = self
             .entries()
             .iter()
             .map(|(name, entry)| (name.clone(), entry.chain.backed_up))
             .collect();
+        let weight = self.faults.get().log_weight;
+        let has_logs = (volume == Volume::Log) == self.config.log_folder.is_some();
         let grown = chains.into_iter().filter_map(|(name, backed_up)| {
             let database = self.database(&name)?;
-            let log = backed_up.map_or(0, |lsn| database.log_bytes_after(lsn.position));
-            Some(database.size() - FIRST_SIZE + log.saturating_sub(FIRST_SIZE))
+            let data = if volume == Volume::Data { database.size() - FIRST_SIZE } else { 0 };
+            let unsaved = backed_up.filter(|_| has_logs);
+            let log = unsaved.map_or(0, |lsn| database.log_bytes_after(lsn.position) * weight);
+            Some(data + log.saturating_sub(FIRST_SIZE))
         });
-        self.faults.get().free_bytes.saturating_sub_unsigned(grown.sum()).max(0)
+        self.room(volume).saturating_sub_unsigned(grown.sum()).max(0)
     }
 
-    /// No user database takes a write while the volume is full (SQL Server docs, "Troubleshoot a
+    /// No user database takes a write while a volume is full (SQL Server docs, "Troubleshoot a
     /// full transaction log"). SQL Server would first use up the room inside its files.
     pub fn has_room(&self, database: &str) -> SqlResult<()> {
         // Databases in memory cannot fill so much, and counting would slow every write down.
-        if self.faults.get().free_bytes >= 8 << 30
-            || SYSTEM.contains(&database)
-            || self.free_bytes() > 0
-        {
+        let is_light = self.faults.get().log_weight == 1;
+        let has_room =
+            |volume| is_light && self.room(volume) >= 8 << 30 || self.free_bytes(volume) > 0;
+        if SYSTEM.contains(&database) || [Volume::Data, Volume::Log].into_iter().all(has_room) {
             return Ok(());
         }
         Err(Message::new(

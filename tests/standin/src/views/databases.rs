@@ -4,6 +4,7 @@ use super::{Rows, View, groups::STATE, int, lsn, maybe, text};
 use crate::{
     backup::chain::{DURABILITIES, USER_ACCESS},
     instance::DatabaseMoment,
+    instance::volume::Volume,
     store::whole::FIRST_SIZE,
     tsql::state::State,
     value::Value,
@@ -274,10 +275,15 @@ fn own_files(state: &State, database: &str) -> Rows {
     files(state, database).into_iter().filter(|file| file.first() == id.as_ref()).map(row).collect()
 }
 
-/// Every file is on the same volume, of which only the sizes are known.
+/// On Linux only the sizes of a volume are known (SQL Server docs, that view).
 fn volumes(state: &State, database: &str) -> Rows {
-    let sizes = [int(20_i64 << 30), int(state.server.instance.shared().free_bytes())];
+    let shared = state.server.instance.shared();
+    let sizes = |volume| [int(shared.total_bytes(volume)), int(shared.free_bytes(volume))];
+    let [data, log] = [Volume::Data, Volume::Log].map(sizes);
     let row = |file: Vec<Value>| {
+        let is_log =
+            matches!(file.get(5), Some(Value::Text(path)) if shared.volume_of(path) == Volume::Log);
+        let sizes = if is_log { &log } else { &data };
         file.into_iter().take(2).chain(vec![Value::Null; 4]).chain(sizes.clone()).collect()
     };
     files(state, database).into_iter().map(row).collect()

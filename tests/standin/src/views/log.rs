@@ -102,7 +102,7 @@ fn log_stats(state: &State, _: &str) -> Rows {
         let secondary =
             shared.group_of(name).is_some_and(|group| group.state().role != Role::Primary);
         let own = |value: Value| if secondary { Value::Null } else { value };
-        let (total, used, since_backup) = sizes(&database, chain, holdup);
+        let (total, used, since_backup) = sizes(state, &database, chain, holdup);
         Some(vec![
             int(moment.entry.id),
             text(if moment.entry.full { "FULL" } else { "SIMPLE" }),
@@ -134,10 +134,11 @@ const GROWTH: u64 = 64 << 20;
 const LEAST_USED: u64 = 512 << 10;
 
 /// The bytes that a log has, that it uses, and that no backup has yet.
-fn sizes(database: &Database, chain: &Chain, holdup: Holdup) -> (u64, u64, u64) {
-    let used = LEAST_USED + database.log_bytes_after(holdup.after);
+fn sizes(state: &State, database: &Database, chain: &Chain, holdup: Holdup) -> (u64, u64, u64) {
+    let weight = state.server.instance.faults().get().log_weight;
+    let used = LEAST_USED + database.log_bytes_after(holdup.after) * weight;
     let total = FIRST_SIZE + used.saturating_sub(FIRST_SIZE).div_ceil(GROWTH) * GROWTH;
-    (total, used, chain.backed_up.map_or(0, |lsn| database.log_bytes_after(lsn.position)))
+    (total, used, chain.backed_up.map_or(0, |lsn| database.log_bytes_after(lsn.position) * weight))
 }
 
 fn space_usage(state: &State, database: &str) -> Rows {
@@ -145,7 +146,8 @@ fn space_usage(state: &State, database: &str) -> Rows {
         state.snapshot().databases.iter().find(|(name, _)| name.eq_ignore_ascii_case(database));
     let Some((name, moment)) = found else { return vec![] };
     let Some(database) = state.server.instance.shared().database(name) else { return vec![] };
-    let (total, used, since_backup) = sizes(&database, &moment.entry.chain, holdup(state, name));
+    let (total, used, since_backup) =
+        sizes(state, &database, &moment.entry.chain, holdup(state, name));
     let bytes = |bytes: u64| int(i64::try_from(bytes).unwrap_or(i64::MAX));
     let percent = used as f64 * 100.0 / total as f64;
     vec![vec![

@@ -64,7 +64,7 @@ pub fn last_backup<'a>(
     if let Some(why) = state.files.unreadable(name, since) {
         let message =
             format!("{why}. To fix: if it is not still uploading, upload it again or move it away");
-        return Err(Problem { cause: BackupFault::WaitingForFile, message });
+        return Err(Problem::new(BackupFault::WaitingForFile, message));
     }
     // The source was restored or re-created, and no tail will ever fit the copies.
     let is_replaced =
@@ -105,5 +105,5 @@ fn is_current(state: &ImportObservation, last: &BackupSet) -> Result<bool, Probl
          spec.restoreFrom in place of spec.importFrom; to open it with these files, set \
          spec.importFrom.cutover to {first}Now"
     );
-    Err(Problem { cause: BackupFault::RestoreFailed, message })
+    Err(Problem::new(BackupFault::RestoreFailed, message))
 }

@@ -114,7 +114,7 @@ pub fn key_expiry(observation: &Observation) -> Option<String> {
 /// `Restoring` or `Following`, with the progress.
 pub(super) fn state(observation: &Observation, job: &Job) -> Result<(Reason, String), Problem> {
     if let Some(wrong) = observation.backups.wrong_secrets.get(&job.store.secret) {
-        return Err(Problem { cause: BackupFault::StoreRefused, message: wrong.clone() });
+        return Err(Problem::new(BackupFault::StoreRefused, wrong.clone()));
     }
     let facts = jobs::facts(observation, job);
     if let Some(JobState::Ended(JobOutcome::Failed(problem))) = facts.map(|it| &it.state) {
@@ -131,8 +131,8 @@ pub(super) fn state(observation: &Observation, job: &Job) -> Result<(Reason, Str
         return Ok((Reason::Restoring, message));
     };
     let problems = all.iter().filter_map(|(name, (_, it))| Some((name, it.problem.as_ref()?)));
-    if let Some((name, Problem { cause, message })) = problems.min_by_key(|(_, it)| it.cause) {
-        return Err(Problem { cause: *cause, message: format!("{name}: {message:.900}") });
+    if let Some((name, Problem { cause, message, .. })) = problems.min_by_key(|(_, it)| it.cause) {
+        return Err(Problem::new(*cause, format!("{name}: {message:.900}")));
     }
     let are_following = all.iter().all(|(_, (_, it))| it.is_following);
     let lines: Vec<_> = all.iter().map(|(name, (it, _))| format!("{name}: {it:.900}")).collect();

@@ -1,0 +1,182 @@
+//! The size that each volume needs (docs/design/proofs.md, "Volumes").
+//!
+//! It follows from the used bytes and from the other claims. So nothing has to be remembered, and a
+//! reading from before an expansion asks for no second one.
+
+use super::{
+    Observation, Reason,
+    diagnose::list,
+    observation::{ClaimFacts, JobState, LargeLog},
+};
+use crate::model::{
+    backup::{BackupReport, JobOutcome},
+    backup_spec::JobKind,
+    claim::{self, Claim},
+    quantity,
+};
+use std::time::Duration;
+
+const GIB: u64 = 1 << 30;
+/// A volume grows when more than this percentage is used.
+const FULL: u64 = 80;
+/// The percentage that is used afterwards. The rest has to last through the hours that a cloud
+/// demands between two expansions.
+const AFTERWARDS: u64 = 60;
+/// A warning comes when this percentage of the maximum is used.
+const NEAR_MAXIMUM: u64 = 75;
+/// How often logs are taken to be backed up without `spec.backup`.
+const USUAL_LOG_INTERVAL: Duration = Duration::from_mins(30);
+
+/// The claims that have to request more, each with its new size. Kubernetes expands only a claim
+/// that has a volume.
+pub fn due(observation: &Observation) -> Vec<(String, String)> {
+    let group = &observation.group;
+    if group.paused || group.failover_only {
+        return Vec::new();
+    }
+    let all = claim::all(group);
+    let due = |claim: &Claim<'_>| {
+        let facts = facts(observation, claim).filter(|it| !it.is_terminating)?;
+        // A new size in the spec is the matter of applying its objects, which reports a refusal.
+        let may_grow = claim.max_size.is_some() || observation.is_applied();
+        let needed = needed(observation, claim, &all, facts.capacity?);
+        (may_grow && facts.requested? < needed).then(|| (claim.name.clone(), in_units(needed)))
+    };
+    all.iter().filter_map(due).collect()
+}
+
+fn needed(observation: &Observation, claim: &Claim<'_>, all: &[Claim<'_>], capacity: u64) -> u64 {
+    let Some(max_size) = claim.max_size else { return bytes(claim.size) };
+    let alike = all.iter().filter(|it| it.volume == claim.volume && it.mode == claim.mode);
+    let of_production = observation.space.of_production.iter().filter(|(name, _)| {
+        claim.mode.holds_data() && name.split('-').next() == Some(claim.volume)
+    });
+    let others = alike.filter_map(|it| facts(observation, it)).chain(of_production.map(|it| it.1));
+    let size = others.filter_map(|it| it.requested).fold(bytes(claim.size), u64::max);
+    let used = used(observation, claim, all);
+    let roomy = (used / AFTERWARDS).saturating_mul(100).div_ceil(GIB).saturating_mul(GIB);
+    let is_full = used > size.max(capacity) / 100 * FULL;
+    bytes(max_size).min(if is_full { roomy } else { size })
+}
+
+/// The most that any replica has on this volume, because each will get it, or that a restore needs.
+fn used(observation: &Observation, claim: &Claim<'_>, all: &[Claim<'_>]) -> u64 {
+    let holds_data = claim.mode.holds_data();
+    let copies =
+        all.iter().filter(|it| it.volume == claim.volume && it.mode.holds_data() == holds_data);
+    let measured = copies.filter_map(|it| observation.space.used.get(&it.name).copied());
+    let restored = for_restores(observation).filter(|_| holds_data && claim.volume == claim::DATA);
+    measured.chain(restored).max().unwrap_or_default()
+}
+
+/// What restores and imports that have found too little room need.
+fn for_restores(observation: &Observation) -> impl Iterator<Item = u64> {
+    let backups = &observation.backups;
+    let jobs = backups.jobs.iter().filter(|(kind, _)| **kind != JobKind::Drill);
+    let of_jobs = jobs.filter_map(|(_, job)| match &job.as_ref()?.state {
+        JobState::Ended(JobOutcome::Failed(problem)) => Some(problem),
+        _ => None,
+    });
+    let of_imports = backups.reports.values().filter_map(|row| match &row.report {
+        BackupReport::Restoring { import, .. } => import.as_ref()?.problem.as_ref(),
+        _ => None,
+    });
+    of_jobs.chain(of_imports).filter_map(|problem| problem.needed_bytes)
+}
+
+fn facts<'a>(observation: &'a Observation, claim: &Claim<'_>) -> Option<&'a ClaimFacts> {
+    observation.claims.as_ref()?.get(&claim.name)
+}
+
+fn bytes(size: &str) -> u64 {
+    quantity::parse(size).unwrap_or_default().ceil() as u64
+}
+
+/// A quantity of Kubernetes for exactly so many bytes.
+fn in_units(bytes: u64) -> String {
+    let units = [(GIB, "Gi"), (1_000_000_000, "G"), (1 << 20, "Mi")];
+    let unit = units.into_iter().find(|(unit, _)| bytes.is_multiple_of(*unit));
+    unit.map_or(bytes.to_string(), |(unit, name)| format!("{}{name}", bytes / unit))
+}
+
+/// They name no figure that changes all the time, which would change the status, too.
+pub fn warnings(observation: &Observation) -> Vec<(Reason, String)> {
+    let all = claim::all(&observation.group);
+    let logs = observation.space.large_logs.iter().find_map(|log| stuck(observation, log));
+    let found = [
+        (Reason::VolumeNearMaximum, near_maximum(observation, &all)),
+        (Reason::VolumePending, pending(observation, &all)),
+        (Reason::VolumeLargerThanSpec, larger(observation, &all)),
+        (Reason::LogNotTruncated, logs),
+    ];
+    found.into_iter().filter_map(|(reason, message)| Some((reason, message?))).collect()
+}
+
+fn near_maximum(observation: &Observation, all: &[Claim<'_>]) -> Option<String> {
+    let is_near = |claim: &&Claim<'_>| {
+        claim
+            .max_size
+            .is_some_and(|max| used(observation, claim, all) > bytes(max) / 100 * NEAR_MAXIMUM)
+    };
+    let claim = all.iter().find(is_near)?;
+    let field = if claim.volume == claim::LOG { "storage.log.maxSize" } else { "storage.maxSize" };
+    Some(format!(
+        "PVC {} needs more than {NEAR_MAXIMUM} % of its maximum of {}, and writes stop when that is \
+         full. To fix: raise {field}, or free space",
+        claim.name, claim.max_size?
+    ))
+}
+
+fn pending(observation: &Observation, all: &[Claim<'_>]) -> Option<String> {
+    let waits = |claim: &Claim<'_>| {
+        let facts = facts(observation, claim)?;
+        let requested = facts.requested.filter(|it| *it > bytes(claim.size))?;
+        (claim.max_size.is_some() && facts.capacity? < requested)
+            .then(|| format!("{} (to {})", claim.name, in_units(requested)))
+    };
+    Some(format!(
+        "the storage provider has yet to expand PVC {}; clouds allow that only once in several \
+         hours. If it lasts longer, see kubectl describe pvc",
+        list(all.iter().filter_map(waits))?
+    ))
+}
+
+fn larger(observation: &Observation, all: &[Claim<'_>]) -> Option<String> {
+    all.iter().find_map(|claim| {
+        let facts = facts(observation, claim)?;
+        let allowed = claim.max_size.unwrap_or(claim.size);
+        let has =
+            facts.requested.filter(|it| *it > bytes(allowed) && facts.capacity >= Some(*it))?;
+        Some(format!(
+            "PVC {} has {}, but the spec allows {allowed}: volumes cannot shrink, and a rebuilt \
+             replica may get a smaller one. To fix: raise size or maxSize in spec.storage",
+            claim.name,
+            in_units(has)
+        ))
+    })
+}
+
+/// Every log waits for its next backup, so that counts only if it is late.
+fn stuck(observation: &Observation, log: &LargeLog) -> Option<String> {
+    let interval =
+        observation.backup_spec().map_or(USUAL_LOG_INTERVAL, |it| it.policy.log_interval);
+    let (cause, remedy) = match log.waits_for.as_str() {
+        "LOG_BACKUP" if log.backup_age <= interval * 2 => return None,
+        "LOG_BACKUP" if observation.backup_spec().is_none() => {
+            ("it is not backed up", "set spec.backup, or check your own log backups")
+        }
+        "LOG_BACKUP" => ("its backups have stopped", "see condition Recoverable"),
+        "AVAILABILITY_REPLICA" => (
+            "a replica, twin or stage has not received it",
+            "bring that back or remove it; see conditions Synchronized and TwinFollows",
+        ),
+        "ACTIVE_TRANSACTION" => ("a transaction is still open", "find it with DBCC OPENTRAN"),
+        "REPLICATION" => ("change data capture or replication has not read it", "start that job"),
+        _ => return None,
+    };
+    Some(format!(
+        "the log of {} takes more than a tenth of its volume, and grows because {cause} ({}). To \
+         fix: {remedy}",
+        log.database, log.waits_for
+    ))
+}
