@@ -48,13 +48,17 @@ spec:
         [dyn(object.spec), oldObject == null ? dyn({}) : dyn(oldObject.spec)].map(spec, 'configuration' in spec ? spec.configuration : {})
         .map(all, all.map(key, type(all[key]) == map ? all[key].map(name, key + '.' + name + '=' + string(all[key][name])) : [key + '=' + string(all[key])])
         .map(lines, lines.filter(line, line.matches('^(?i)network[.](aad|kerberos|privilegedadaccount|disablesssd|enablekdcfromkrb5conf|forcesecureldap)'))))
+    - name: connections
+      expression: >-
+        [dyn(object.spec), oldObject == null ? dyn({}) : dyn(oldObject.spec)].map(spec,
+        ('logins' in spec ? spec.logins : []).map(login, 'connectionSecret' in login, [login.name, login.connectionSecret]))
     - name: now
       expression: >-
         [object.spec.image] + (has(object.spec.adminSecret) ? [object.spec.image + ' sa ' + object.spec.adminSecret.name + ' ' + object.spec.adminSecret.key] : [])
         + (has(object.spec.tls) && has(object.spec.tls.secretName) && object.spec.tls.secretName != ''
         ? [object.spec.image + ' tls ' + object.spec.tls.secretName] : [])
         + (has(object.spec.logins) ? object.spec.logins.map(login,
-        object.spec.image + ' login ' + login.passwordSecret.name + ' ' + login.passwordSecret.key + ' ' + login.name) : [])
+        object.spec.image + ' login ' + login.?passwordSecret.name.orValue('') + ' ' + login.?passwordSecret.key.orValue('') + ' ' + login.name) : [])
     - name: before
       expression: >-
         oldObject == null ? (variables.images.exists(start, object.spec.image.startsWith(start)) ? [object.spec.image] : [])
@@ -62,7 +66,7 @@ spec:
         + (has(oldObject.spec.tls) && has(oldObject.spec.tls.secretName) && oldObject.spec.tls.secretName != ''
         ? [oldObject.spec.image + ' tls ' + oldObject.spec.tls.secretName] : [])
         + (has(oldObject.spec.logins) ? oldObject.spec.logins.map(login,
-        oldObject.spec.image + ' login ' + login.passwordSecret.name + ' ' + login.passwordSecret.key + ' ' + login.name) : [])
+        oldObject.spec.image + ' login ' + login.?passwordSecret.name.orValue('') + ' ' + login.?passwordSecret.key.orValue('') + ' ' + login.name) : [])
   validations:
     - expression: >-
         variables.now.all(name, name in variables.before)
@@ -71,6 +75,13 @@ spec:
       message: >-
         the pods can read the group's Secrets: naming a Secret or login, changing spec.image, or creating a group with an image that
         policy quorate-secrets does not list requires permission to get secrets in this namespace
+      reason: Forbidden
+    - expression: >-
+        variables.connections[0] == variables.connections[1] ||
+        ['create', 'delete'].all(verb, authorizer.group('').resource('secrets').namespace(request.namespace).check(verb).allowed())
+      message: >-
+        Quorate writes and deletes the Secret that connectionSecret names: setting, changing or removing it requires permission to create and
+        delete secrets in this namespace
       reason: Forbidden
     - expression: >-
         (oldObject == null ? !has(object.spec.backup) && !has(object.spec.restoreFrom)

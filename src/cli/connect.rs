@@ -6,13 +6,10 @@ use super::{
 };
 use crate::{
     api::{self, AvailabilityGroup},
-    model::GroupRole,
-    resources,
+    model::{GroupRole, group::ConnectionSecret},
+    resources::{self, connection::Address},
 };
 use k8s_openapi::api::core::v1::Service;
-
-/// The port that drivers use if none is given.
-const DEFAULT_PORT: u16 = 1433;
 
 /// Everything that a client needs, except for login and password.
 pub async fn connect(session: KubeSession, name: &str) -> Result<String, String> {
@@ -50,7 +47,12 @@ pub async fn connect(session: KubeSession, name: &str) -> Result<String, String>
         }
         _ => format!("\nFor read-only access, use {readers}.\n"),
     };
-    text += "\nAdd your login and its password.\n\n";
+    text += "\nAdd your login and its password.\n";
+    for login in &group.logins {
+        let line = |it: &ConnectionSecret| format!("Secret {} has all of this for login {}.\n", it.name, login.name);
+        text.extend(login.connection.as_ref().map(line));
+    }
+    text += "\n";
     let Some(secret) = &group.pods.tls_secret else {
         let authority = resources::authority_name(&group);
         text += &wrapped(
@@ -76,37 +78,13 @@ pub async fn connect(session: KubeSession, name: &str) -> Result<String, String>
 /// The connection strings that `docs/guides/clients.md` recommends and explains. `expected` is the
 /// name in the server's certificate, if it is another one than `host`.
 pub fn strings(host: &str, number: u16, database: &str, expected: Option<&str>) -> String {
-    let port = |separator: char| {
-        if number == DEFAULT_PORT { String::new() } else { format!("{separator}{number}") }
-    };
-    let colon = port(':');
-    let comma = port(',');
-    let expected =
-        |option: &str| expected.map_or_else(String::new, |name| format!(";{option}={name}"));
-    let [jdbc, net, odbc] =
-        ["hostNameInCertificate", "Host Name In Certificate", "HostnameInCertificate"]
-            .map(expected);
-    let is_plain = database.chars().all(|c| c.is_alphanumeric() || "_-.".contains(c));
-    let braced =
-        if is_plain { database.into() } else { format!("{{{}}}", database.replace('}', "}}")) };
-    let quoted =
-        if is_plain { database.into() } else { format!("\"{}\"", database.replace('"', "\"\"")) };
-    // JDBC takes an IPv6 address only as a property (SQL Server docs, "Building the connection
-    // URL").
-    let url = if host.contains(':') {
-        format!(";serverName={host};portNumber={number}")
-    } else {
-        format!("{host}{colon}")
-    };
+    let address = Address { host, port: number, database, expected, login: None };
     format!(
-        "\
-JDBC:
-jdbc:sqlserver://{url};databaseName={braced};loginTimeout=15;queryTimeout=25;socketTimeout=30000{jdbc}
-.NET:
-Server={host}{comma};Database={quoted};Connect Timeout=15;Command Timeout=25;ConnectRetryCount=3{net}
-ODBC 18, with SQL_ATTR_QUERY_TIMEOUT = 25 (pyodbc: connection.timeout = 25):
-Driver={{ODBC Driver 18 for SQL Server}};Server={host}{comma};Database={braced};ConnectRetryCount=3{odbc}
-"
+        "JDBC:\n{}\n.NET:\n{}\nODBC 18, with SQL_ATTR_QUERY_TIMEOUT = 25 (pyodbc: connection.timeout \
+         = 25):\n{}\n",
+        address.jdbc(),
+        address.dotnet(),
+        address.odbc()
     )
 }
 

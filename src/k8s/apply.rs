@@ -10,6 +10,7 @@ use super::{
     read::data,
 };
 use crate::model::{metadata, name::hash};
+use k8s_openapi::api::core::v1::Secret;
 use kube::api::{DeleteParams, PostParams};
 use serde_json::{Map, Value, json};
 
@@ -60,6 +61,18 @@ impl Kube {
             undone.push(object.what);
         }
         Ok(())
+    }
+
+    /// Applies a Secret that is made from what `live` holds, whichever group has it. The API server
+    /// refuses that if somebody has changed it since.
+    pub async fn apply_over(&self, wanted: &Value, live: Option<&Secret>) -> Result<(), Error> {
+        let stamped = stamp(wanted);
+        let fields = match live.map(serde_json::to_value).transpose()? {
+            Some(live) if contains(&live, &stamped) => return Ok(()),
+            Some(live) => unless_changed(stamped, &live),
+            None => stamped,
+        };
+        self.of_manifest(wanted).apply(manager::OBJECTS, &fields).await
     }
 
     /// Applies some fields of an existing object, under a field manager of their own.

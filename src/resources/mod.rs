@@ -7,6 +7,7 @@
 
 pub mod backup;
 mod certificates;
+pub mod connection;
 pub mod format_1;
 mod image;
 mod names;
@@ -28,7 +29,7 @@ pub use image::{
 pub use names::*;
 pub use network_policy::{network_policy, unwanted_network_policy};
 pub use revision::revision;
-pub use secrets::{admin_secret, card, operator_history, operator_secret, own_secret};
+pub use secrets::{admin_secret, card, operator_history, operator_secret, own_secret, password};
 pub use services::{
     client_services, hand_over, route, route_traffic, services, unwanted_twin_service,
 };

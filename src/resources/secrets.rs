@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 /// A password of 24 characters from random bytes. It has characters of four classes, as SQL
 /// Server's policy requires.
-pub(super) fn password(random: &[u8; 24]) -> String {
+pub fn password(random: &[u8; 24]) -> String {
     const CLASSES: [&str; 4] =
         ["ABCDEFGHJKLMNPQRSTUVWXYZ", "abcdefghijkmnopqrstuvwxyz", "23456789", "-_.+="];
     let character = |(i, byte): (usize, &u8)| {

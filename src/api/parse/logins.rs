@@ -5,7 +5,7 @@ use crate::{
     api::v1alpha1::{AvailabilityGroupSpec, availability_group as spec},
     model::{
         DatabaseName, GroupName, Login, LoginName, backup::LOGIN, backup_spec::login_secret,
-        name::is_same,
+        group::ConnectionSecret, name::is_same,
     },
 };
 use std::collections::BTreeMap;
@@ -29,13 +29,17 @@ pub(super) fn logins(
             );
             continue;
         }
-        let password_secret =
-            names::secret_key(validator, &format!("{at}.passwordSecret"), &login.password_secret);
-        found.push(Login {
-            name,
-            password_secret,
-            databases: login_databases(validator, &at, spec, login),
+        let connection = login.connection_secret.as_ref().map(|secret| {
+            let field = format!("{at}.connectionSecret");
+            check_connection(validator, &field, secret, group, &found);
+            let databases = login.databases.iter().map(|it| &it.name);
+            let database = databases.chain(spec.databases.iter().map(|it| &it.name)).next();
+            let database = database.cloned().unwrap_or("master".into());
+            ConnectionSecret { name: secret.clone(), database }
         });
+        let Some(password_secret) = password_secret(validator, &at, spec, login) else { continue };
+        let databases = login_databases(validator, &at, spec, login);
+        found.push(Login { name, password_secret, databases, connection });
     }
     // Its databases are those that a pass finds in the group.
     let of_backups = LoginName::new(LOGIN).ok().filter(|_| spec.backup.is_some());
@@ -44,8 +48,57 @@ pub(super) fn logins(
         name,
         password_secret,
         databases: BTreeMap::new(),
-    }));
+ connection: None,
+ }));
     found
+}
+
+/// The ends of the names of the Secrets that Quorate has for itself.
+const OWN_SECRETS: [&str; 10] = [
+    "admin", "backup-access", "backup-login", "ca-key", "card", "certificates", "operator",
+    "operator-history", "tls", "tls-history",
+];
+
+fn check_connection(validator: &mut Validator, field: &str, name: &str, group: &GroupName, others: &[Login]) {
+    names::object(validator, field, name);
+    let is_own = OWN_SECRETS.iter().any(|end| name == format!("{group}-{end}"));
+    validator.require(!is_own, field, "is a Secret that Quorate needs itself", "choose another name");
+    let is_taken = others.iter().filter_map(|it| it.connection.as_ref()).any(|it| it.name == name);
+    validator.require(!is_taken, field, "is that of another login", "choose another name");
+}
+
+/// A generated password is kept in the connection Secret itself.
+fn password_secret(
+    validator: &mut Validator,
+    at: &str,
+    spec: &AvailabilityGroupSpec,
+    login: &spec::Login,
+) -> Option<(String, String)> {
+    let field = format!("{at}.passwordSecret");
+    match (&login.password_secret, &login.connection_secret) {
+        (Some(given), connection) => {
+            validator.require(
+                connection.as_ref() != Some(&given.name) || given.key == "password",
+                &field,
+                "names another key of connectionSecret than password",
+                "use a Secret of your own",
+            );
+            Some(names::secret_key(validator, &field, given))
+        }
+        (None, Some(connection)) => {
+            validator.require(
+                spec.twin.is_none(),
+                &field,
+                "is needed with spec.twin, or each region would generate its own password",
+                "name a Secret that has the same password in both",
+            );
+            Some((connection.clone(), "password".into()))
+        }
+        (None, None) => {
+            validator.reject(field, "is missing", "set it, or set connectionSecret to have a password generated");
+            None
+        }
+    }
 }
 
 fn login_databases(

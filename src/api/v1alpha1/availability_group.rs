@@ -403,7 +403,12 @@ pub struct Database {
 }
 
 /// An application login.
+#[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+#[x_kube(validation =
+    Rule::new("has(self.passwordSecret) || has(self.connectionSecret)")
+    .message("a login needs a password; set passwordSecret, or connectionSecret to have one \
+              generated"))]
 #[serde(rename_all = "camelCase")]
 pub struct Login {
     /// Name of the SQL Server login: 1 to 128 characters.
@@ -418,8 +423,12 @@ pub struct Login {
         .message("a login name must not be 'sa' or begin with 'quorate_' or '##': those are \
                   reserved"))]
     pub name: String,
-    /// Secret with the login's password.
-    pub password_secret: SecretKey,
+    /// Secret with the login's password. Default: a generated one, in `connectionSecret`.
+    pub password_secret: Option<SecretKey>,
+    /// Name of a Secret that Quorate keeps for the application, with host, port, database, user,
+    /// password, CA and connection strings. It is deleted when this field is removed. Default: none.
+    #[schemars(length(min = 1, max = 253), regex(pattern = "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"))]
+    pub connection_secret: Option<String>,
     /// Databases in which the login has a user, and its roles there. Removing an entry does not
     /// drop the user.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -59,6 +59,9 @@ pub struct AvailabilityGroupStatus {
     /// Logins in the spec, and those removed from it that still exist.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub logins: Vec<String>,
+    /// The logins' connection Secrets, and those that have left the spec and are yet to be deleted.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub connection_secrets: Vec<String>,
     /// For `sa` and each login, the resourceVersion of the Secret whose password is set on every
     /// replica.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]

@@ -1,9 +1,9 @@
 //! The list of a group's readers.
 
-use super::rollout::{admission::Admission, checks::Checks};
+use super::{connection_secrets::ConnectionSecrets, rollout::{admission::Admission, checks::Checks}};
 use crate::{
     controller::{
-        backup::BackupReader,
+        backup::{BackupReader, history::HistoryTrimmer},
         managed::ManagedReader,
         readers::{
             ReadContext, Reader, claims::ClaimReader, diagnostics::Diagnostics,
@@ -54,6 +54,9 @@ readers! {
     users: Users,
     orphaned_users: OrphanedUsers,
     diagnostics: Diagnostics,
+    // These two also write what no plan depends on.
+    connection_secrets: ConnectionSecrets,
+    backup_history: HistoryTrimmer,
     // Hibernation stops pods by it, so it is read last.
     claims: ClaimReader,
 }

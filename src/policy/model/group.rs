@@ -146,6 +146,16 @@ pub struct Login {
     pub password_secret: (String, String),
     /// The database roles of the login, by database.
     pub databases: BTreeMap<DatabaseName, Vec<String>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub connection: Option<ConnectionSecret>,
+}
+
+/// The Secret from which an application connects.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ConnectionSecret {
+    pub name: String,
+    /// The first database of the login, or else of the group.
+    pub database: String,
 }
 
 /// The fixed database roles that grant rights. Every database has them.

@@ -126,6 +126,9 @@ pub struct Observation {
     /// The resourceVersions of those Secrets, by login.
     #[serde(default)]
     pub password_versions: BTreeMap<String, String>,
+    /// The connection Secrets that the group has, or is to have.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub connection_secrets: BTreeSet<String>,
     /// The logins whose Secrets have a line end or a byte order mark in the password.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub odd_passwords: Vec<String>,
@@ -358,7 +361,8 @@ impl Observation {
             request: None,
             passwords: String::new(),
             password_versions: BTreeMap::new(),
-            odd_passwords: Vec::new(),
+            connection_secrets: BTreeSet::new(),
+odd_passwords: Vec::new(),
             claims: None,
             created: None,
             fullest_volume: None,
