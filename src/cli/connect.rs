@@ -49,7 +49,9 @@ pub async fn connect(session: KubeSession, name: &str) -> Result<String, String>
     };
     text += "\nAdd your login and its password.\n";
     for login in &group.logins {
-        let line = |it: &ConnectionSecret| format!("Secret {} has all of this for login {}.\n", it.name, login.name);
+        let line = |it: &ConnectionSecret| {
+            format!("Secret {} has all of this for login {}.\n", it.name, login.name)
+        };
         text.extend(login.connection.as_ref().map(line));
     }
     text += "\n";

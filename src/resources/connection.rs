@@ -106,7 +106,8 @@ pub fn secret(
     password: &str,
     authorities: &str,
 ) -> Value {
-    let [host, read_only] = services.client_services().map(|it| format!("{it}.{}.svc", group.namespace));
+    let [host, read_only] =
+        services.client_services().map(|it| format!("{it}.{}.svc", group.namespace));
     let address = Address {
         host: &host,
         port: group.pods.read_write.port(),

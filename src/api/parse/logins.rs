@@ -48,21 +48,40 @@ pub(super) fn logins(
         name,
         password_secret,
         databases: BTreeMap::new(),
- connection: None,
- }));
+        connection: None,
+    }));
     found
 }
 
 /// The ends of the names of the Secrets that Quorate has for itself.
 const OWN_SECRETS: [&str; 10] = [
-    "admin", "backup-access", "backup-login", "ca-key", "card", "certificates", "operator",
-    "operator-history", "tls", "tls-history",
+    "admin",
+    "backup-access",
+    "backup-login",
+    "ca-key",
+    "card",
+    "certificates",
+    "operator",
+    "operator-history",
+    "tls",
+    "tls-history",
 ];
 
-fn check_connection(validator: &mut Validator, field: &str, name: &str, group: &GroupName, others: &[Login]) {
+fn check_connection(
+    validator: &mut Validator,
+    field: &str,
+    name: &str,
+    group: &GroupName,
+    others: &[Login],
+) {
     names::object(validator, field, name);
     let is_own = OWN_SECRETS.iter().any(|end| name == format!("{group}-{end}"));
-    validator.require(!is_own, field, "is a Secret that Quorate needs itself", "choose another name");
+    validator.require(
+        !is_own,
+        field,
+        "is a Secret that Quorate needs itself",
+        "choose another name",
+    );
     let is_taken = others.iter().filter_map(|it| it.connection.as_ref()).any(|it| it.name == name);
     validator.require(!is_taken, field, "is that of another login", "choose another name");
 }
@@ -95,7 +114,11 @@ fn password_secret(
             Some((connection.clone(), "password".into()))
         }
         (None, None) => {
-            validator.reject(field, "is missing", "set it, or set connectionSecret to have a password generated");
+            validator.reject(
+                field,
+                "is missing",
+                "set it, or set connectionSecret to have a password generated",
+            );
             None
         }
     }

@@ -1,6 +1,7 @@
 //! Observes the backups and restores of a group: the reports of their pods on the primary, and
 //! their Jobs. No reconcile waits for that.
 
+pub mod history;
 pub mod status;
 
 pub use status::known;

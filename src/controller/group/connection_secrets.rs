@@ -36,7 +36,8 @@ impl Reader for ConnectionSecrets {
     }
 
     async fn read(&mut self, context: ReadContext<'_>) {
-        let ReadContext { observation, failures, shared, object, instances, snapshot, .. } = context;
+        let ReadContext { observation, failures, shared, object, instances, snapshot, .. } =
+            context;
         let group = &instances.group;
         let stored = || object.status.iter().flat_map(|it| it.connection_secrets.clone()).collect();
         let known = self.known.get_or_insert_with(stored);
@@ -52,9 +53,17 @@ impl Reader for ConnectionSecrets {
         let stored = observation.primary().and_then(|it| it.stored.passwords.as_ref());
         let are_passwords_set = stored == Some(&access.version);
         let has_users = has_users(object);
-        let inputs = (group.generation, &access.version, &services, &authorities, are_passwords_set, has_users);
+        let inputs = (
+            group.generation,
+            &access.version,
+            &services,
+            &authorities,
+            are_passwords_set,
+            has_users,
+        );
         let inputs = hash(&format!("{inputs:?}"));
-        if !self.work.is_running() && std::mem::replace(&mut self.inputs, inputs.clone()) != inputs {
+        if !self.work.is_running() && std::mem::replace(&mut self.inputs, inputs.clone()) != inputs
+        {
             self.work.expire();
         }
         let work = || {
@@ -63,7 +72,9 @@ impl Reader for ConnectionSecrets {
                 group: group.clone(),
                 access: access.clone(),
                 groups: groups_beside(shared, group),
-                new_passwords: listed(group).map(|_| resources::password(&(shared.random)())).collect(),
+                new_passwords: listed(group)
+                    .map(|_| resources::password(&(shared.random)()))
+                    .collect(),
                 services,
                 authorities,
                 are_passwords_set,
@@ -107,7 +118,11 @@ fn groups_beside(shared: &Shared, group: &Group) -> Vec<GroupBeside> {
     let beside = all.iter().filter_map(|it| it.parse()).map(|guarded| {
         let object = guarded.0.as_ref().ok();
         let secrets = object.iter().flat_map(|it| &it.spec.logins).flat_map(|login| {
-            login.password_secret.iter().map(|it| it.name.clone()).chain(login.connection_secret.clone())
+            login
+                .password_secret
+                .iter()
+                .map(|it| it.name.clone())
+                .chain(login.connection_secret.clone())
         });
         GroupBeside {
             name: guarded.name_any(),
@@ -153,7 +168,12 @@ impl SecretWriter {
         Some((gone, errors.first().map(ToString::to_string)))
     }
 
-    async fn write(&self, login: &Login, wanted: &ConnectionSecret, new_password: &str) -> Result<(), Error> {
+    async fn write(
+        &self,
+        login: &Login,
+        wanted: &ConnectionSecret,
+        new_password: &str,
+    ) -> Result<(), Error> {
         let live = self.kube.get::<Secret>(&self.group.namespace, &wanted.name).await?;
         if let Some(live) = &live
             && !self.may_write(live)?
@@ -173,7 +193,13 @@ impl SecretWriter {
             false => present.or(given),
         };
         let Some(password) = password else { return Ok(()) };
-        let secret = connection::secret(&self.group, &self.services, (&login.name, wanted), password, &self.authorities);
+        let secret = connection::secret(
+            &self.group,
+            &self.services,
+            (&login.name, wanted),
+            password,
+            &self.authorities,
+        );
         self.kube.apply_over(&secret, live.as_ref()).await
     }
 
@@ -181,7 +207,8 @@ impl SecretWriter {
     /// password.
     fn may_write(&self, live: &Secret) -> Result<bool, Error> {
         let name = live.name_any();
-        let owner = live.labels().get(GROUP).filter(|_| live.type_.as_deref() == Some(connection::TYPE));
+        let owner =
+            live.labels().get(GROUP).filter(|_| live.type_.as_deref() == Some(connection::TYPE));
         let Some(owner) = owner else {
             return Err(Error::Refused(format!(
                 "Secret {name} exists, and is not a connection Secret of Quorate; choose another \

@@ -1,6 +1,9 @@
 //! The list of a group's readers.
 
-use super::{connection_secrets::ConnectionSecrets, rollout::{admission::Admission, checks::Checks}};
+use super::{
+    connection_secrets::ConnectionSecrets,
+    rollout::{admission::Admission, checks::Checks},
+};
 use crate::{
     controller::{
         backup::{BackupReader, history::HistoryTrimmer},

@@ -40,7 +40,7 @@ pub(in crate::sql) fn group() -> Group {
         logins: vec![AppLogin {
             name: LoginName::new("o'shop").unwrap(),
             password_secret: ("shop-db".into(), "password".into()),
-connection: None,
+            connection: None,
             databases: [(database, vec!["db_datareader".into(), "db_datawriter".into()])].into(),
         }],
         secondary_connections: SecondaryConnections::All,

@@ -124,7 +124,7 @@ pub fn status(
         replicas: report.replicas.clone(),
         databases: databases(observation, report, before),
         logins: logins(observation),
- connection_secrets: observation.connection_secrets.iter().cloned().collect(),
+        connection_secrets: observation.connection_secrets.iter().cloned().collect(),
         password_versions: password_versions(observation, before),
         election: None,
         upgrade: None,

@@ -38,6 +38,9 @@ pub struct BackupFacts {
     pub was_recoverable: bool,
     /// The drill in the status.
     pub last_drill: Option<LastDrill>,
+    /// Why a replica refuses to delete old entries from msdb.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub untrimmed: Option<String>,
 }
 
 impl BackupFacts {

@@ -362,7 +362,7 @@ impl Observation {
             passwords: String::new(),
             password_versions: BTreeMap::new(),
             connection_secrets: BTreeSet::new(),
-odd_passwords: Vec::new(),
+            odd_passwords: Vec::new(),
             claims: None,
             created: None,
             fullest_volume: None,

@@ -535,6 +535,10 @@ reasons! {
         "A database has had no log backup for a day.",
         "Nothing: the group has no `spec.backup`.",
         "Set `spec.backup` or take log backups yourself, or the log keeps growing.";
+    HistoryNotTrimmed: Warning [],
+        "SQL Server refuses to delete old entries of Quorate's backups from `msdb`.",
+        "Retries every hour. Backups are not affected.",
+        "Fix the reported error, or run `sp_delete_backuphistory` yourself.";
     ScriptUserLeft: Warning [],
         "An upgrade script's database user has no login but still owns objects, such as a \
          certificate.",

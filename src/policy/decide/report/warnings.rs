@@ -91,6 +91,7 @@ pub fn warnings(view: &View<'_>) -> Vec<(Reason, String)> {
     warn(Reason::VolumeNearlyFull, nearly_full(view));
     warn(Reason::VolumePending, view.observation.pending_volume.clone());
     warn(Reason::LogBackupOverdue, overdue(view));
+    warn(Reason::HistoryNotTrimmed, untrimmed(view));
     warn(Reason::UnlistedLogin, unlisted(&view.observation.unlisted_logins));
     warn(Reason::ScriptUserLeft, script_users(view));
     warn(Reason::UserWithoutLogin, super::orphans::in_words(&view.observation.orphaned_users));
@@ -218,6 +219,14 @@ fn nearly_full(view: &View<'_>) -> Option<String> {
     Some(format!(
         "a volume of {replica} has less than {percent} % free space, and writes stop when it is \
          full. To fix: raise size or maxSize in spec.storage, and check log backups"
+    ))
+}
+
+fn untrimmed(view: &View<'_>) -> Option<String> {
+    Some(format!(
+        "old backup history cannot be deleted from msdb on {}. To fix: correct that, or run \
+         sp_delete_backuphistory there regularly",
+        view.observation.backups.untrimmed.as_ref()?
     ))
 }
 

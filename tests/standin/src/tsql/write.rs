@@ -117,6 +117,14 @@ impl Session {
             ));
         }
         let (database, table) = resolve(&SessionFacts::new(self), &name);
+        if let Statement::Delete(delete) = statement
+            && let Some(view) = crate::views::find_in(&database, "", &table)
+            && ["dbo.backup", "dbo.restore"].iter().any(|start| view.key.starts_with(start))
+        {
+            self.delete_history(view.key, delete)?;
+            out(Output::Done(Some(self.rowcount.unsigned_abs())));
+            return Ok(());
+        }
         let target =
             self.on_connection(&database, |connection| schema::target(connection, &table))?;
         let target = target.ok_or_else(|| invalid_object(&name))?;

@@ -48,6 +48,61 @@ pub(super) const VIEWS: &[View] = &[
         rows: from_history,
     },
     View {
+        key: "dbo.backupfile",
+        columns: "backup_set_id int, first_family_number tinyint, first_media_number smallint, \
+                  filegroup_name nvarchar(128), page_size int, file_number numeric(10,0), \
+                  backed_up_page_count numeric(10,0), file_type char(1), source_file_block_size \
+                  numeric(10,0), file_size numeric(20,0), logical_name nvarchar(128), \
+                  physical_drive nvarchar(260), physical_name nvarchar(260), state tinyint, \
+                  state_desc nvarchar(64), create_lsn numeric(25,0), drop_lsn numeric(25,0), \
+                  file_guid uniqueidentifier, read_only_lsn numeric(25,0), read_write_lsn \
+                  numeric(25,0), differential_base_lsn numeric(25,0), differential_base_guid \
+                  uniqueidentifier, backup_size numeric(20,0), filegroup_guid uniqueidentifier, \
+                  is_readonly bit, is_present bit",
+        permission: None,
+        rows: from_history,
+    },
+    View {
+        key: "dbo.backupfilegroup",
+        columns: "backup_set_id int, name nvarchar(128), filegroup_id int, filegroup_guid \
+                  uniqueidentifier, type char(2), type_desc nvarchar(60), is_default bit, \
+                  is_readonly bit, log_filegroup_guid uniqueidentifier",
+        permission: None,
+        rows: from_history,
+    },
+    View {
+        key: "dbo.backupmediaset",
+        columns: "media_set_id int, media_uuid uniqueidentifier, media_family_count tinyint, \
+                  name nvarchar(128), description nvarchar(255), software_name nvarchar(128), \
+                  software_vendor_id int, MTF_major_version tinyint, mirror_count tinyint, \
+                  is_password_protected bit, is_compressed bit, is_encrypted bit",
+        permission: None,
+        rows: from_history,
+    },
+    // Restores are not recorded, so these three stay empty.
+    View {
+        key: "dbo.restorehistory",
+        columns: "restore_history_id int, restore_date datetime, destination_database_name \
+                  nvarchar(128), user_name nvarchar(128), backup_set_id int, restore_type \
+                  char(1), replace bit, recovery bit, restart bit, stop_at datetime, \
+                  device_count tinyint, stop_at_mark_name nvarchar(128), stop_before bit",
+        permission: None,
+        rows: from_history,
+    },
+    View {
+        key: "dbo.restorefile",
+        columns: "restore_history_id int, file_number numeric(10,0), destination_phys_drive \
+                  nvarchar(260), destination_phys_name nvarchar(260)",
+        permission: None,
+        rows: from_history,
+    },
+    View {
+        key: "dbo.restorefilegroup",
+        columns: "restore_history_id int, filegroup_name nvarchar(128)",
+        permission: None,
+        rows: from_history,
+    },
+    View {
         key: "sys.credentials",
         columns: "credential_id int, name sysname, credential_identity nvarchar(4000), \
                   create_date datetime, modify_date datetime, target_type nvarchar(100), \
@@ -80,7 +135,7 @@ fn from_history(_: &State, _: &str) -> Rows {
 }
 
 /// The rows of a table of msdb for the backups after the first `known` ones. Each backup is a media
-/// set of its own.
+/// set of its own. Its files, filegroups and media set have one row each, with nothing but the id.
 pub(super) fn history(key: &str, columns: &Present, all: &[Taken], known: usize) -> Rows {
     let mut rows = Rows::new();
     for (taken, id) in all.iter().skip(known).zip(known as i64 + 1..) {
@@ -93,6 +148,10 @@ pub(super) fn history(key: &str, columns: &Present, all: &[Taken], known: usize)
                 name => headers::value(&taken.header, name, *kind),
             });
             rows.push(cells.collect());
+            continue;
+        }
+        if key != "dbo.backupmediafamily" {
+            rows.push(vec![int(id)]);
             continue;
         }
         for (device, number) in taken.devices.iter().zip(1_u8..) {

@@ -23,7 +23,10 @@ mod sessions;
 mod triggers;
 
 use crate::{
-    backup::{chain::Lsn, history::Taken},
+    backup::{
+        chain::Lsn,
+        history::{Deleted, Taken},
+    },
     catalog::Data,
     errors::{Message, SqlResult},
     tsql::{convert, emit::quote, kind, state::State},
@@ -167,9 +170,9 @@ pub struct Filled {
     key: &'static str,
     columns: Present,
     rows: Rows,
-    /// For the backup history: all backups. They grow to thousands and never change, so the
-    /// temporary table is not emptied, and only gets the new ones.
-    history: Option<Arc<Vec<Taken>>>,
+    /// For the backup history: all backups, and the rows that were deleted. They grow to thousands,
+    /// so the temporary table is not emptied, and only gets the changes.
+    history: Option<(Arc<Vec<Taken>>, Arc<Deleted>)>,
     /// For `sys.configurations`: the catalog. That temporary table is not emptied either.
     options: Option<Arc<Data>>,
 }
@@ -196,7 +199,9 @@ pub fn rows(key: &str, state: &State, database: &str) -> SqlResult<Filled> {
         key: view.key,
         columns,
         rows,
-        history: key.starts_with("dbo.backup").then(|| state.server.history.all()),
+        history: key
+            .starts_with("dbo.backup")
+            .then(|| (state.server.history.all(), state.server.history.deleted())),
         options: (key == options::KEY).then(|| state.data.clone()),
     })
 }
@@ -274,10 +279,23 @@ impl Filled {
         if let Some(data) = &self.options {
             return options::missing(connection, data).map_err(failed);
         }
-        let Some(all) = &self.history else { return Ok(vec![]) };
-        let last = format!("SELECT IFNULL(MAX(media_set_id), 0) FROM temp.{}", quote(self.key));
-        let known: u32 = connection.query_row(&last, [], |row| row.get(0)).map_err(failed)?;
-        Ok(backups::history(self.key, &self.columns, all, known as usize))
+        let Some(((all, deleted), (_, id, _))) = self.history.as_ref().zip(self.columns.first())
+        else {
+            return Ok(vec![]);
+        };
+        let table = format!("temp.{}", quote(self.key));
+        let range = format!("SELECT IFNULL(MIN({id}), 0), IFNULL(MAX({id}), 0) FROM {table}");
+        let (first, last): (i64, i64) = connection
+            .query_row(&range, [], |row| Ok((row.get(0)?, row.get(1)?)))
+            .map_err(failed)?;
+        let mut rows = backups::history(self.key, &self.columns, all, last as usize);
+        if let Some(deleted) = deleted.get(self.key) {
+            let ids: Vec<_> = deleted.range(first..=last).map(i64::to_string).collect();
+            let delete = format!("DELETE FROM {table} WHERE {id} IN ({})", ids.join(", "));
+            connection.execute(&delete, []).map_err(failed)?;
+            rows.retain(|row| !matches!(row.first(), Some(Value::Int(id)) if deleted.contains(id)));
+        }
+        Ok(rows)
     }
 
     fn create(&self, connection: &Connection) -> SqlResult<()> {

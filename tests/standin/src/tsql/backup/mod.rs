@@ -1,6 +1,7 @@
 //! BACKUP and RESTORE in a session: permissions, options and messages.
 
 mod devices;
+mod history;
 mod paths;
 mod progress;
 mod restore;
