@@ -642,6 +642,16 @@ spec:
                           x-kubernetes-preserve-unknown-fields: true
                         maxItems: 64
                         type: array
+                      envFrom:
+                        description: |-
+                          ConfigMaps and Secrets with variables of the SQL Server container. Quorate does not check
+                          their keys.
+                        items:
+                          maxProperties: 64
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                        maxItems: 16
+                        type: array
                       hostAliases:
                         description: Additional entries for `/etc/hosts`, as in a pod.
                         items:
@@ -670,10 +680,11 @@ spec:
                         maxProperties: 64
                         type: object
                         x-kubernetes-validations:
-                        - message: "pod.labels must not begin with app.kubernetes.io/ or quorate.dev/: they are set by the operator; remove them"
+                        - message: "pod.labels must not have the labels that the operator sets: quorate.dev/*, and app.kubernetes.io/name, instance, managed-by and component; remove them"
                           rule: >-
-                            self.all(key, !key.startsWith('app.kubernetes.io/') &&
-                            !key.startsWith('quorate.dev/'))
+                            self.all(key, !key.startsWith('quorate.dev/') && !(key in
+                            ['app.kubernetes.io/name', 'app.kubernetes.io/instance', 'app.kubernetes.io/managed-by',
+                            'app.kubernetes.io/component']))
                       nodeSelector:
                         additionalProperties:
                           maxLength: 63
@@ -700,7 +711,9 @@ spec:
                         maxLength: 253
                         type: string
                       sidecars:
-                        description: Additional containers, as in a pod. A failing one causes no failover.
+                        description: |-
+                          Additional containers, as in a pod. A failing one causes no failover. With `restartPolicy:
+                          Always` it is a native sidecar, which starts before SQL Server and stops after it.
                         items:
                           maxProperties: 64
                           type: object
@@ -872,6 +885,11 @@ spec:
                           Separate volume for transaction logs. Cannot be added or removed later. Default: logs are on
                           the data volume.
                         properties:
+                          maxSize:
+                            description: "Size up to which the log volumes grow by themselves. Default: they do not."
+                            maxLength: 32
+                            minLength: 1
+                            type: string
                           size:
                             description: |-
                               Log volume size, such as `10Gi`. Volumes cannot shrink, so an increase can be reverted only
@@ -886,6 +904,18 @@ spec:
                         - fieldPath: .size
                           message: storage.log.size must be a quantity above 0, such as 10Gi
                           rule: isQuantity(self.size) && quantity(self.size).isGreaterThan(quantity('0'))
+                        - fieldPath: .maxSize
+                          message: >-
+                            storage.log.maxSize must be a quantity of at least storage.log.size, such as
+                            200Gi; raise or remove it
+                          rule: "!has(self.maxSize) || isQuantity(self.maxSize) && (!isQuantity(self.size) || !quantity(self.maxSize).isLessThan(quantity(self.size)))"
+                      maxSize:
+                        description: |-
+                          Size up to which the data volumes grow by themselves, whenever one is 80% full. Default: they
+                          do not.
+                        maxLength: 32
+                        minLength: 1
+                        type: string
                       size:
                         description: |-
                           Data volume size, such as `20Gi`. Volumes cannot shrink, so an increase can be reverted only
@@ -907,6 +937,11 @@ spec:
                     - fieldPath: .size
                       message: storage.size must be a quantity above 0, such as 20Gi
                       rule: isQuantity(self.size) && quantity(self.size).isGreaterThan(quantity('0'))
+                    - fieldPath: .maxSize
+                      message: >-
+                        storage.maxSize must be a quantity of at least storage.size, such as 200Gi;
+                        raise or remove it
+                      rule: "!has(self.maxSize) || isQuantity(self.maxSize) && (!isQuantity(self.size) || !quantity(self.maxSize).isLessThan(quantity(self.size)))"
                     - message: "storage.log cannot be added or removed later: the log files already exist"
                       rule: has(self.log) == has(oldSelf.log)
                 required:
@@ -1648,6 +1683,16 @@ spec:
                           x-kubernetes-preserve-unknown-fields: true
                         maxItems: 64
                         type: array
+                      envFrom:
+                        description: |-
+                          ConfigMaps and Secrets with variables of the SQL Server container. Quorate does not check
+                          their keys.
+                        items:
+                          maxProperties: 64
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                        maxItems: 16
+                        type: array
                       hostAliases:
                         description: Additional entries for `/etc/hosts`, as in a pod.
                         items:
@@ -1676,10 +1721,11 @@ spec:
                         maxProperties: 64
                         type: object
                         x-kubernetes-validations:
-                        - message: "pod.labels must not begin with app.kubernetes.io/ or quorate.dev/: they are set by the operator; remove them"
+                        - message: "pod.labels must not have the labels that the operator sets: quorate.dev/*, and app.kubernetes.io/name, instance, managed-by and component; remove them"
                           rule: >-
-                            self.all(key, !key.startsWith('app.kubernetes.io/') &&
-                            !key.startsWith('quorate.dev/'))
+                            self.all(key, !key.startsWith('quorate.dev/') && !(key in
+                            ['app.kubernetes.io/name', 'app.kubernetes.io/instance', 'app.kubernetes.io/managed-by',
+                            'app.kubernetes.io/component']))
                       nodeSelector:
                         additionalProperties:
                           maxLength: 63
@@ -1706,7 +1752,9 @@ spec:
                         maxLength: 253
                         type: string
                       sidecars:
-                        description: Additional containers, as in a pod. A failing one causes no failover.
+                        description: |-
+                          Additional containers, as in a pod. A failing one causes no failover. With `restartPolicy:
+                          Always` it is a native sidecar, which starts before SQL Server and stops after it.
                         items:
                           maxProperties: 64
                           type: object
@@ -1878,6 +1926,11 @@ spec:
                           Separate volume for transaction logs. Cannot be added or removed later. Default: logs are on
                           the data volume.
                         properties:
+                          maxSize:
+                            description: "Size up to which the log volumes grow by themselves. Default: they do not."
+                            maxLength: 32
+                            minLength: 1
+                            type: string
                           size:
                             description: |-
                               Log volume size, such as `10Gi`. Volumes cannot shrink, so an increase can be reverted only
@@ -1892,6 +1945,18 @@ spec:
                         - fieldPath: .size
                           message: storage.log.size must be a quantity above 0, such as 10Gi
                           rule: isQuantity(self.size) && quantity(self.size).isGreaterThan(quantity('0'))
+                        - fieldPath: .maxSize
+                          message: >-
+                            storage.log.maxSize must be a quantity of at least storage.log.size, such as
+                            200Gi; raise or remove it
+                          rule: "!has(self.maxSize) || isQuantity(self.maxSize) && (!isQuantity(self.size) || !quantity(self.maxSize).isLessThan(quantity(self.size)))"
+                      maxSize:
+                        description: |-
+                          Size up to which the data volumes grow by themselves, whenever one is 80% full. Default: they
+                          do not.
+                        maxLength: 32
+                        minLength: 1
+                        type: string
                       size:
                         description: |-
                           Data volume size, such as `20Gi`. Volumes cannot shrink, so an increase can be reverted only
@@ -1913,6 +1978,11 @@ spec:
                     - fieldPath: .size
                       message: storage.size must be a quantity above 0, such as 20Gi
                       rule: isQuantity(self.size) && quantity(self.size).isGreaterThan(quantity('0'))
+                    - fieldPath: .maxSize
+                      message: >-
+                        storage.maxSize must be a quantity of at least storage.size, such as 200Gi;
+                        raise or remove it
+                      rule: "!has(self.maxSize) || isQuantity(self.maxSize) && (!isQuantity(self.size) || !quantity(self.maxSize).isLessThan(quantity(self.size)))"
                     - message: "storage.log cannot be added or removed later: the log files already exist"
                       rule: has(self.log) == has(oldSelf.log)
                 required:
@@ -2317,6 +2387,14 @@ spec:
                 items:
                   description: An application login.
                   properties:
+                    connectionSecret:
+                      description: |-
+                        Name of a Secret that Quorate keeps for the application, with host, port, database, user,
+                        password, CA and connection strings. It is deleted when this field is removed. Default: none.
+                      maxLength: 253
+                      minLength: 1
+                      pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                      type: string
                     databases:
                       description: |-
                         Databases in which the login has a user, and its roles there. Removing an entry does not
@@ -2361,7 +2439,7 @@ spec:
                           self.lowerAscii() != 'sa' && !self.lowerAscii().startsWith('quorate_') &&
                           !self.startsWith('##')
                     passwordSecret:
-                      description: Secret with the login's password.
+                      description: "Secret with the login's password. Default: a generated one, in `connectionSecret`."
                       properties:
                         key:
                           description: Key in the Secret, such as `password`.
@@ -2381,8 +2459,12 @@ spec:
                       type: object
                   required:
                   - name
-                  - passwordSecret
                   type: object
+                  x-kubernetes-validations:
+                  - message: >-
+                      a login needs a password; set passwordSecret, or connectionSecret to have one
+                      generated
+                    rule: has(self.passwordSecret) || has(self.connectionSecret)
                 maxItems: 100
                 type: array
                 x-kubernetes-list-map-keys:
@@ -2390,8 +2472,8 @@ spec:
                 x-kubernetes-list-type: map
               metadata:
                 description: |-
-                  Labels and annotations for every object that the operator creates for the group. Existing
-                  volume claims are not updated.
+                  Labels and annotations for every object that the operator creates for the group. They
+                  are updated in place.
                 properties:
                   annotations:
                     additionalProperties:
@@ -2408,10 +2490,11 @@ spec:
                     maxProperties: 64
                     type: object
                     x-kubernetes-validations:
-                    - message: "metadata.labels must not begin with app.kubernetes.io/ or quorate.dev/: they are set by the operator; remove them"
+                    - message: "metadata.labels must not have the labels that the operator sets: quorate.dev/*, and app.kubernetes.io/name, instance, managed-by and component; remove them"
                       rule: >-
-                        self.all(key, !key.startsWith('app.kubernetes.io/') &&
-                        !key.startsWith('quorate.dev/'))
+                        self.all(key, !key.startsWith('quorate.dev/') && !(key in
+                        ['app.kubernetes.io/name', 'app.kubernetes.io/instance', 'app.kubernetes.io/managed-by',
+                        'app.kubernetes.io/component']))
                 type: object
               paused:
                 description: "If true, the operator stops managing this group, including failover. Default: false."
@@ -2944,6 +3027,16 @@ spec:
                       x-kubernetes-preserve-unknown-fields: true
                     maxItems: 64
                     type: array
+                  envFrom:
+                    description: |-
+                      ConfigMaps and Secrets with variables of the SQL Server container. Quorate does not check
+                      their keys.
+                    items:
+                      maxProperties: 64
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    maxItems: 16
+                    type: array
                   hostAliases:
                     description: Additional entries for `/etc/hosts`, as in a pod.
                     items:
@@ -2972,10 +3065,11 @@ spec:
                     maxProperties: 64
                     type: object
                     x-kubernetes-validations:
-                    - message: "pod.labels must not begin with app.kubernetes.io/ or quorate.dev/: they are set by the operator; remove them"
+                    - message: "pod.labels must not have the labels that the operator sets: quorate.dev/*, and app.kubernetes.io/name, instance, managed-by and component; remove them"
                       rule: >-
-                        self.all(key, !key.startsWith('app.kubernetes.io/') &&
-                        !key.startsWith('quorate.dev/'))
+                        self.all(key, !key.startsWith('quorate.dev/') && !(key in
+                        ['app.kubernetes.io/name', 'app.kubernetes.io/instance', 'app.kubernetes.io/managed-by',
+                        'app.kubernetes.io/component']))
                   nodeSelector:
                     additionalProperties:
                       maxLength: 63
@@ -3002,7 +3096,9 @@ spec:
                     maxLength: 253
                     type: string
                   sidecars:
-                    description: Additional containers, as in a pod. A failing one causes no failover.
+                    description: |-
+                      Additional containers, as in a pod. A failing one causes no failover. With `restartPolicy:
+                      Always` it is a native sidecar, which starts before SQL Server and stops after it.
                     items:
                       maxProperties: 64
                       type: object
@@ -3794,6 +3890,11 @@ spec:
                       Separate volume for transaction logs. Cannot be added or removed later. Default: logs are on
                       the data volume.
                     properties:
+                      maxSize:
+                        description: "Size up to which the log volumes grow by themselves. Default: they do not."
+                        maxLength: 32
+                        minLength: 1
+                        type: string
                       size:
                         description: |-
                           Log volume size, such as `10Gi`. Volumes cannot shrink, so an increase can be reverted only
@@ -3808,6 +3909,18 @@ spec:
                     - fieldPath: .size
                       message: storage.log.size must be a quantity above 0, such as 10Gi
                       rule: isQuantity(self.size) && quantity(self.size).isGreaterThan(quantity('0'))
+                    - fieldPath: .maxSize
+                      message: >-
+                        storage.log.maxSize must be a quantity of at least storage.log.size, such as
+                        200Gi; raise or remove it
+                      rule: "!has(self.maxSize) || isQuantity(self.maxSize) && (!isQuantity(self.size) || !quantity(self.maxSize).isLessThan(quantity(self.size)))"
+                  maxSize:
+                    description: |-
+                      Size up to which the data volumes grow by themselves, whenever one is 80% full. Default: they
+                      do not.
+                    maxLength: 32
+                    minLength: 1
+                    type: string
                   size:
                     description: |-
                       Data volume size, such as `20Gi`. Volumes cannot shrink, so an increase can be reverted only
@@ -3829,6 +3942,11 @@ spec:
                 - fieldPath: .size
                   message: storage.size must be a quantity above 0, such as 20Gi
                   rule: isQuantity(self.size) && quantity(self.size).isGreaterThan(quantity('0'))
+                - fieldPath: .maxSize
+                  message: >-
+                    storage.maxSize must be a quantity of at least storage.size, such as 200Gi;
+                    raise or remove it
+                  rule: "!has(self.maxSize) || isQuantity(self.maxSize) && (!isQuantity(self.size) || !quantity(self.maxSize).isLessThan(quantity(self.size)))"
                 - message: "storage.log cannot be added or removed later: the log files already exist"
                   rule: has(self.log) == has(oldSelf.log)
               synchronous:
@@ -4362,6 +4480,16 @@ spec:
                           x-kubernetes-preserve-unknown-fields: true
                         maxItems: 64
                         type: array
+                      envFrom:
+                        description: |-
+                          ConfigMaps and Secrets with variables of the SQL Server container. Quorate does not check
+                          their keys.
+                        items:
+                          maxProperties: 64
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                        maxItems: 16
+                        type: array
                       hostAliases:
                         description: Additional entries for `/etc/hosts`, as in a pod.
                         items:
@@ -4390,10 +4518,11 @@ spec:
                         maxProperties: 64
                         type: object
                         x-kubernetes-validations:
-                        - message: "pod.labels must not begin with app.kubernetes.io/ or quorate.dev/: they are set by the operator; remove them"
+                        - message: "pod.labels must not have the labels that the operator sets: quorate.dev/*, and app.kubernetes.io/name, instance, managed-by and component; remove them"
                           rule: >-
-                            self.all(key, !key.startsWith('app.kubernetes.io/') &&
-                            !key.startsWith('quorate.dev/'))
+                            self.all(key, !key.startsWith('quorate.dev/') && !(key in
+                            ['app.kubernetes.io/name', 'app.kubernetes.io/instance', 'app.kubernetes.io/managed-by',
+                            'app.kubernetes.io/component']))
                       nodeSelector:
                         additionalProperties:
                           maxLength: 63
@@ -4420,7 +4549,9 @@ spec:
                         maxLength: 253
                         type: string
                       sidecars:
-                        description: Additional containers, as in a pod. A failing one causes no failover.
+                        description: |-
+                          Additional containers, as in a pod. A failing one causes no failover. With `restartPolicy:
+                          Always` it is a native sidecar, which starts before SQL Server and stops after it.
                         items:
                           maxProperties: 64
                           type: object
@@ -4592,6 +4723,11 @@ spec:
                           Separate volume for transaction logs. Cannot be added or removed later. Default: logs are on
                           the data volume.
                         properties:
+                          maxSize:
+                            description: "Size up to which the log volumes grow by themselves. Default: they do not."
+                            maxLength: 32
+                            minLength: 1
+                            type: string
                           size:
                             description: |-
                               Log volume size, such as `10Gi`. Volumes cannot shrink, so an increase can be reverted only
@@ -4606,6 +4742,18 @@ spec:
                         - fieldPath: .size
                           message: storage.log.size must be a quantity above 0, such as 10Gi
                           rule: isQuantity(self.size) && quantity(self.size).isGreaterThan(quantity('0'))
+                        - fieldPath: .maxSize
+                          message: >-
+                            storage.log.maxSize must be a quantity of at least storage.log.size, such as
+                            200Gi; raise or remove it
+                          rule: "!has(self.maxSize) || isQuantity(self.maxSize) && (!isQuantity(self.size) || !quantity(self.maxSize).isLessThan(quantity(self.size)))"
+                      maxSize:
+                        description: |-
+                          Size up to which the data volumes grow by themselves, whenever one is 80% full. Default: they
+                          do not.
+                        maxLength: 32
+                        minLength: 1
+                        type: string
                       size:
                         description: |-
                           Data volume size, such as `20Gi`. Volumes cannot shrink, so an increase can be reverted only
@@ -4627,6 +4775,11 @@ spec:
                     - fieldPath: .size
                       message: storage.size must be a quantity above 0, such as 20Gi
                       rule: isQuantity(self.size) && quantity(self.size).isGreaterThan(quantity('0'))
+                    - fieldPath: .maxSize
+                      message: >-
+                        storage.maxSize must be a quantity of at least storage.size, such as 200Gi;
+                        raise or remove it
+                      rule: "!has(self.maxSize) || isQuantity(self.maxSize) && (!isQuantity(self.size) || !quantity(self.maxSize).isLessThan(quantity(self.size)))"
                     - message: "storage.log cannot be added or removed later: the log files already exist"
                       rule: has(self.log) == has(oldSelf.log)
                 required:
@@ -5070,6 +5223,13 @@ spec:
               connected:
                 description: "Connected replicas out of the desired number, including the primary: `3/3`."
                 type: string
+              connectionSecrets:
+                description: >-
+                  The logins' connection Secrets, and those that have left the spec and are yet
+                  to be deleted.
+                items:
+                  type: string
+                type: array
               databases:
                 description: Databases that are in the spec or were ever in the group.
                 items:
@@ -5692,7 +5852,9 @@ spec:
                     description: The old primary.
                     type: string
                   kind:
-                    description: Planned, Unplanned, Forced, or Restart if the same replica became primary again.
+                    description: |-
+                      Planned, Unplanned, Forced, or Restart if the same replica became primary again, or any
+                      replica after hibernation.
                     type: string
                   steps:
                     description: The failover's phases, in order.

@@ -60,15 +60,25 @@ impl RestoreSession for Destination<'_> {
         backup: &RestoreStatement<'_>,
         files: &[DatabaseFile],
     ) -> Result<(), BackupError> {
-        self.pod
-            .long(self.at, "restore", &backup.apply(files), STALL, self.progress)
-            .await
+        let ended =
+            self.pod.long(self.at, "restore", &backup.apply(files), STALL, self.progress).await;
+        ended
             .map(drop)
+            .map_err(|error| BackupError { needed_bytes: needed(&error, self.site), ..error })
     }
 
     async fn allow_contained(&self) -> Result<(), BackupError> {
         self.pod.execute(self.at, ALLOW_CONTAINED).await.map(drop)
     }
+}
+
+/// What the data volume has to hold, by error 3257. It names the bytes that are required and those
+/// that are available. If the second are not those of that volume, the log's is meant.
+fn needed(error: &BackupError, site: &Site) -> Option<u64> {
+    let after =
+        |word: &str| error.message.split_once(word)?.1.split(' ').next()?.parse::<u64>().ok();
+    let is_of_data = after(" only ")?.abs_diff(site.free) <= site.free / 10;
+    Some(site.used.saturating_add(after(" requires ")?)).filter(|_| is_of_data && error.is(&[3257]))
 }
 
 pub(super) fn check_version(

@@ -114,7 +114,7 @@ impl BackupError {
             "{}{remedy}",
             store::without_signatures(&refusal.to_string()).trim_end_matches('.')
         );
-        Self { cause, is_transient, number: Some(refusal.number), message }
+        Self { cause, is_transient, number: Some(refusal.number), message, needed_bytes: None }
     }
 
     pub fn is(&self, numbers: &[i32]) -> bool {

@@ -23,6 +23,7 @@ mod pod;
 mod prepare;
 pub mod print_sql;
 pub mod print_upgrade;
+mod random;
 pub mod recovery;
 pub mod report;
 #[cfg(unix)]
@@ -186,16 +187,4 @@ fn crds() -> Result<String, String> {
     let crds = crate::api::crds().map_err(|error| error.to_string())?;
     let texts: Result<Vec<_>, _> = crds.iter().map(|(_, crd)| crate::api::to_yaml(crd)).collect();
     Ok(texts.map_err(|error| error.to_string())?.join("---\n"))
-}
-
-/// Random bytes from the operating system, read through the TLS provider.
-fn random() -> [u8; 24] {
-    let mut bytes = [0; 24];
-    let provider = rustls::crypto::ring::default_provider();
-    if provider.secure_random.fill(&mut bytes).is_err() {
-        // This does not happen in practice: without randomness there is no TLS either, so no
-        // command gets this far.
-        std::process::abort();
-    }
-    bytes
 }

@@ -1,6 +1,6 @@
 //! `quorate run`: starts the operator.
 
-use super::{Exit, random};
+use super::{Exit, random::random};
 use crate::{
     controller::{self, Options},
     leader::End,

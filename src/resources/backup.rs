@@ -73,6 +73,13 @@ fn with_data(group: &Group) -> impl Iterator<Item = &ReplicaName> {
     group.replicas.iter().filter(|(_, mode)| mode.holds_data()).map(|(name, _)| name)
 }
 
+/// The Secrets that no backup or restore of the spec needs, with just enough fields to delete them.
+pub fn unwanted_secrets(group: &Group) -> impl Iterator<Item = Value> {
+    let login = group.backups.backup.is_none().then(|| login_secret(&group.name));
+    let access = (!group.backups.is_asked_for()).then(|| access_name(group));
+    login.into_iter().chain(access).map(|name| own_secret(group, &name))
+}
+
 /// The Deployment, with just enough fields to delete it.
 pub fn unwanted_deployment(group: &Group) -> Value {
     object(group, "apps/v1", "Deployment", &format!("{}-backup", group.name), true)

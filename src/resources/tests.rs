@@ -1,8 +1,5 @@
 use super::*;
-use crate::model::{
-    DatabaseName, Mode,
-    group::{Claim, PodSettings},
-};
+use crate::model::{DatabaseName, Mode, group::PodSettings};
 use rcgen::{CertificateParams, Issuer, KeyPair};
 use rustls::{
     RootCertStore,
@@ -298,8 +295,9 @@ fn a_set_goes_only_when_its_last_member_has_left() {
 
 #[test]
 fn claims_have_the_names_that_a_stateful_set_gives_them() {
-    let first = Claim { name: "data-orders-0".into(), size: "20Gi".into(), class: None };
-    assert_eq!(claims(&group())[0], first);
+    let group = group();
+    let first = &claim::all(&group)[0];
+    assert_eq!((first.name.as_str(), first.size), ("data-orders-0", "20Gi"));
 }
 
 #[test]

@@ -17,12 +17,14 @@ const GUARDED: &[(&str, &str)] = &[
     ("geo.*", "copy['namespace'] == request.namespace"),
     ("encryption.*", "'encryption'"),
     ("image", "object.spec.image.startsWith"),
+    ("logins.connectionSecret", "login.connectionSecret"),
     ("logins.name", "login.name"),
-    ("logins.passwordSecret.key", "login.passwordSecret.key"),
-    ("logins.passwordSecret.name", "login.passwordSecret.name"),
+    ("logins.passwordSecret.key", "login.?passwordSecret.key"),
+    ("logins.passwordSecret.name", "login.?passwordSecret.name"),
     ("pod.dnsConfig", "'dnsConfig'"),
     ("pod.dnsPolicy", "'dnsPolicy'"),
     ("pod.env", "'env'"),
+    ("pod.envFrom", "'envFrom'"),
     ("pod.hostAliases", "'hostAliases'"),
     ("pod.securityContext", "'securityContext'"),
     ("pod.serviceAccountName", "'serviceAccountName'"),
@@ -61,7 +63,7 @@ const FREE: &[&str] = &[
      pod.priorityClassName",
     "pod.annotations pod.labels metadata.annotations metadata.labels resources.limits \
      resources.requests",
-    "storage.size storage.log.size storage.storageClassName",
+    "storage.size storage.maxSize storage.log.size storage.log.maxSize storage.storageClassName",
     // Settings of the group's own instances, and of Quorate's work on them.
     "collation edition certificateRotation acceptDataLoss",
     "update.restart update.window.schedule update.window.timeZone",
@@ -73,6 +75,7 @@ const GUARDED_REMOVALS: &[(&str, &str)] = &[
     ("backup", "has(object.spec.backup) == has(oldObject.spec.backup)"),
     ("configuration", "variables.signIn[1 - side]"),
     ("encryption", "!(field in dyn(oldObject.spec))"),
+    ("logins", "variables.connections[0] == variables.connections[1]"),
     ("pod", "variables.pods[0] == variables.pods[1]"),
     ("serverObjects", "!(field in dyn(oldObject.spec))"),
     ("tls", "oldObject.spec.?tls.?secretName"),
@@ -82,7 +85,7 @@ const GUARDED_REMOVALS: &[(&str, &str)] = &[
 /// Those that anybody may remove. That only ends a use of a Secret or an address, and leaves
 /// logins, keys and data as they are.
 const FREE_REMOVALS: &str =
-    "databases geo importFrom logins readOnlyRouting restoreFrom script.job stageOf";
+    "databases geo importFrom readOnlyRouting restoreFrom script.job stageOf";
 
 /// Keys of `spec.configuration`, or their sections, that let nobody in. A setting that weakens TLS
 /// gives the editor no password, because clients choose what they accept.

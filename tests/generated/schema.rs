@@ -224,11 +224,11 @@ fn databases_logins_and_configuration_are_checked() {
     )]);
     refused(
         &[("/spec/pod", json!({"labels": {"quorate.dev/role": "x"}}))],
-        "pod.labels must not begin with",
+        "pod.labels must not have the labels that the operator sets",
     );
     refused(
         &[("/spec/metadata", json!({"labels": {"quorate.dev/role": "x"}}))],
-        "metadata.labels must not begin with",
+        "metadata.labels must not have the labels that the operator sets",
     );
     let service = |settings: Value| [("/spec/services", json!({"readWrite": settings}))];
     let balancer = json!({"type": "LoadBalancer", "loadBalancerClass": "x/y", "loadBalancerSourceRanges": ["10.0.0.0/8"], "port": 1434});

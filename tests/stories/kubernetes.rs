@@ -4,7 +4,10 @@ use crate::world::{ControlPlane, apiserver::link::Act};
 use quorate::{
     k8s::{Error, Kube, manager},
     leader::Candidate,
-    model::group::Claim,
+    model::{
+        Mode,
+        claim::{self, Claim},
+    },
 };
 use serde_json::json;
 use std::{
@@ -204,7 +207,14 @@ async fn a_claim_grows_never_shrinks_and_is_told_until_its_volume_has_grown() {
     let plane = ControlPlane::start(8);
     let kube = door(&plane).await;
     let grow = async |size: &str| {
-        let claim = Claim { name: "data-orders-0".into(), size: size.into(), class: None };
+        let claim = Claim {
+            name: "data-orders-0".into(),
+            volume: claim::DATA,
+            mode: Mode::Synchronous,
+            size,
+            max_size: None,
+            class: None,
+        };
         kube.grow("shop", &claim).await
     };
     let change = |change: fn(&mut serde_json::Value)| {
@@ -220,7 +230,7 @@ async fn a_claim_grows_never_shrinks_and_is_told_until_its_volume_has_grown() {
     }));
     change(|claim| claim["status"]["capacity"] = json!({ "storage": "20Gi" }));
     assert_eq!(grow("20480Mi").await, Ok(None));
-    assert!(grow("10Gi").await.unwrap_err().to_string().contains("volumes cannot shrink"));
+    assert!(!writes(&plane, async { grow("10Gi").await.map(drop) }).await);
     for _ in 0..2 {
         assert!(
             grow("30Gi").await.unwrap().unwrap().contains("has 20Gi, pending expansion to 30Gi")

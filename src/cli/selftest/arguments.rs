@@ -125,6 +125,7 @@ impl SelftestArguments {
 /// Up to 24 random digits and consonants, which spell no word.
 pub fn random_text(length: usize) -> String {
     const LETTERS: &[u8] = b"bcdfghjklmnpqrstvwxz23456789";
-    let letters = crate::cli::random().map(|byte| LETTERS.get(usize::from(byte) % LETTERS.len()));
+    let letters =
+        crate::cli::random::random().map(|byte| LETTERS.get(usize::from(byte) % LETTERS.len()));
     letters.into_iter().flatten().take(length).copied().map(char::from).collect()
 }

@@ -8,10 +8,7 @@ use crate::{
         runtime::background::Background,
     },
     model::ReplicaName,
-    sql::{
-        Batch, RunAs,
-        backup::history::{AT_ONCE, read_deleted, trim},
-    },
+    sql::backup::history::{AT_ONCE, read_deleted, trim},
 };
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::Instant;
@@ -68,8 +65,7 @@ async fn run(
     days: u32,
 ) -> Option<Result<bool, String>> {
     instances.servers = instances.servers.separate().into();
-    let batch = Batch::new(RunAs::Admin, trim(days)).within(60);
-    Some(match instances.run(&replica, &batch).await {
+    Some(match instances.run(&replica, &trim(days)).await {
         Ok(answer) => read_deleted(&answer).map(|deleted| deleted >= AT_ONCE),
         Err(error) if error.number().is_none_or(|it| BUSY.contains(&it)) => Ok(true),
         Err(error) => Err(error.to_string()),

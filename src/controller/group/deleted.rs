@@ -1,7 +1,11 @@
 //! Reports the volumes and Secrets that Kubernetes deletes with a group.
 
 use crate::{
-    api::AvailabilityGroup, controller::shared::Shared, decide::Reason, model::Group, resources,
+    api::AvailabilityGroup,
+    controller::shared::Shared,
+    decide::Reason,
+    model::{Group, claim},
+    resources,
 };
 use kube::{api::ObjectMeta, core::PartialObjectMetaExt as _};
 use serde_json::{Value, json};
@@ -43,7 +47,7 @@ pub fn report(shared: &Shared, group: Option<&Arc<Group>>) {
 }
 
 fn owned(group: &Group) -> Vec<(String, Value)> {
-    let claims = crate::model::claim::all(group).into_iter().map(|claim| {
+    let claims = claim::all(group).into_iter().map(|claim| {
         let metadata = json!({ "name": claim.name, "namespace": group.namespace });
         (
             format!("PVC {}", claim.name),

@@ -163,7 +163,11 @@ async fn backup_pod(
 ) -> Result<(), Error> {
     let group = &*desired::for_objects(observation);
     let Some(backup) = &group.backups.backup else {
-        return kube.remove(&resources::backup::unwanted_deployment(group)).await;
+        kube.remove(&resources::backup::unwanted_deployment(group)).await?;
+        for secret in resources::backup::unwanted_secrets(group) {
+            kube.remove(&secret).await?;
+        }
+        return Ok(());
     };
     kube.create_if_absent(&resources::backup::passwords(group, [random(), random()])).await?;
     let mut backup = backup.clone();

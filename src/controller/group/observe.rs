@@ -129,7 +129,7 @@ async fn spec(
         .await;
         return None;
     };
-    state.update.recall(&shared.kube, group, &mut state.failures).await;
+    state.update.recall(shared, group, &mut state.failures).await;
     state.store_secrets.read(&shared.kube, group).await;
     state.spec.set_authorities(state.store_secrets.authorities(state.update.settled_pods()));
     state.spec.group().cloned()

@@ -23,10 +23,10 @@ pub fn all(
 ) -> BTreeMap<ReplicaName, Replica> {
     let mut replicas = BTreeMap::new();
     for (name, mode) in state.probes.replicas(group, stored::record_of(object).as_ref()) {
-        let restarted_at =
-            shared.stores.restarted_at(&group.namespace, &group.name.stateful_set(mode));
+        let set = shared.stores.set(&group.namespace, &group.name.stateful_set(mode));
+        let restarted_at = set.as_ref().and_then(|it| it.restarted_at.as_deref());
         let pod = snapshot.pods.get(&name).map(|pod| PodFacts {
-            awaits_restart: restarted_at.is_some_and(|at| is_from_before(pod, &at)),
+            awaits_restart: restarted_at.is_some_and(|at| is_from_before(pod, at)),
             ..pod_facts(shared, &name, pod, state)
         });
         let probe =

@@ -191,10 +191,10 @@ impl Stores {
         self.owned.iter().all(Cache::was_listed).then(|| format!("{:?}", all.collect::<Vec<_>>()))
     }
 
-    /// The time of the last `kubectl rollout restart` of a StatefulSet.
-    pub fn restarted_at(&self, namespace: &str, set: &str) -> Option<String> {
+    /// The StatefulSet of this name, if it belongs to a group.
+    pub fn set(&self, namespace: &str, name: &str) -> Option<Arc<Owned>> {
         let [sets, ..] = &self.owned;
-        sets.get(namespace, set)?.restarted_at.clone()
+        sets.get(namespace, name)
     }
 
     /// Makes every watch begin with a list again.

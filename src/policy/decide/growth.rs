@@ -84,6 +84,19 @@ fn for_restores(observation: &Observation) -> impl Iterator<Item = u64> {
     of_jobs.chain(of_imports).filter_map(|problem| problem.needed_bytes)
 }
 
+/// Whether the volume with the primary's logs is below its maximum.
+pub fn logs_can_grow(observation: &Observation) -> bool {
+    let all = claim::all(&observation.group);
+    let of_primary = |volume| {
+        let name = claim::name(volume, observation.primary_name()?);
+        all.iter().find(|it| it.name == name)
+    };
+    of_primary(claim::LOG).or(of_primary(claim::DATA)).is_some_and(|claim| {
+        let capacity = facts(observation, claim).and_then(|it| it.capacity);
+        claim.max_size.zip(capacity).is_some_and(|(max_size, has)| has < bytes(max_size))
+    })
+}
+
 fn facts<'a>(observation: &'a Observation, claim: &Claim<'_>) -> Option<&'a ClaimFacts> {
     observation.claims.as_ref()?.get(&claim.name)
 }

@@ -2,7 +2,7 @@
 
 use crate::{
     model::{backup::LOGIN, name::literal},
-    sql::{Answer, cells::row},
+    sql::{Answer, Batch, RunAs, cells::row},
 };
 
 /// The most backups that one batch deletes.
@@ -13,10 +13,10 @@ const FULL_IS_OLDER: u32 = 8;
 /// `sp_delete_backuphistory` would also delete the entries of people and other tools, and all in one
 /// transaction. This deletes from the same tables, one backup at a time, and gives way to a backup
 /// that writes its entry.
-pub fn trim(retention_days: u32) -> String {
+pub fn trim(retention_days: u32) -> Batch {
     let of_restores = "restore_history_id IN (SELECT r.restore_history_id FROM \
                        msdb.dbo.restorehistory AS r WHERE r.backup_set_id = @set)";
-    format!(
+    let text = format!(
         "\
 SET XACT_ABORT ON;
 SET LOCK_TIMEOUT 2000;
@@ -50,7 +50,8 @@ END;
 SELECT @deleted AS deleted;",
         login = literal(LOGIN),
         of_fulls = retention_days + FULL_IS_OLDER,
-    )
+    );
+    Batch::new(RunAs::Admin, text).within(60)
 }
 
 pub fn read_deleted(answer: &Answer) -> Result<u64, String> {
@@ -61,6 +62,6 @@ pub fn read_deleted(answer: &Answer) -> Result<u64, String> {
 mod tests {
     #[test]
     fn only_old_entries_of_the_own_login_are_deleted() {
-        insta::assert_snapshot!(super::trim(14));
+        insta::assert_snapshot!(super::trim(14).text);
     }
 }

@@ -1,5 +1,5 @@
 use super::*;
-use crate::sql::statement::tests::group;
+use crate::sql::{space::VOLUME, statement::tests::group};
 
 #[test]
 fn everything_is_asked_in_one_batch() {

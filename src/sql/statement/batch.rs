@@ -77,7 +77,7 @@ impl Batch {
         }
     }
 
-    pub(super) fn within(self, seconds: u64) -> Self {
+    pub(in crate::sql) fn within(self, seconds: u64) -> Self {
         Self { within: Duration::from_secs(seconds), ..self }
     }
 }

@@ -63,6 +63,8 @@ impl World {
             managed: Default::default(),
             odd_passwords: vec![],
             fullest_volume: None,
+            space: Default::default(),
+            connection_secrets: BTreeSet::new(),
             password_versions: Default::default(),
             pending_volume: None,
             at: self.clock.as_millis() as i64,

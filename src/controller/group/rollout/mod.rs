@@ -7,7 +7,10 @@ pub mod placement;
 
 use crate::{
     api::AvailabilityGroup,
-    controller::runtime::{backoff::Tries, failures::Failures},
+    controller::{
+        runtime::{backoff::Tries, failures::Failures},
+        shared::Shared,
+    },
     decide::{
         Observation, Plan, Reason, Step,
         observation::{FailedPod, Replica, UpdateFacts},
@@ -33,6 +36,8 @@ pub struct Rollout {
     has_recalled: bool,
     /// Attempts to write the present ones into the annotation. `None`: they are there.
     unsaved: Option<Tries>,
+    /// The UID of the StatefulSet that has the annotation.
+    set: Option<String>,
     /// Whether the StatefulSet of each mode had the settled settings after the last reconcile.
     had_former: BTreeMap<Mode, bool>,
 }
@@ -113,7 +118,15 @@ impl Rollout {
     /// Reads the settings that the pods had last when all of them were in order, and stores them
     /// when they have changed. The next process needs them even if the spec changes while none
     /// runs.
-    pub async fn recall(&mut self, kube: &Kube, group: &Group, failures: &mut Failures) {
+    pub async fn recall(&mut self, shared: &Shared, group: &Group, failures: &mut Failures) {
+        let kube = &shared.kube;
+        let set = shared.stores.set(&group.namespace, &group.name.stateful_set(Mode::Synchronous));
+        if let Some(uid) = set.and_then(|it| it.version.0.clone())
+            && self.set.replace(uid.clone()).is_some_and(|old| old != uid)
+            && self.settled.is_some()
+        {
+            self.unsaved = Some(Tries::first());
+        }
         let outcome = match self.unsaved {
             _ if !self.has_recalled => self.read(kube, group).await,
             Some(tries) if tries.is_due() => self.save(kube, group, tries).await,

@@ -7,7 +7,7 @@ use super::{
     superseded::take_link,
 };
 use crate::{
-    decide::{Observation, diagnose::View, twin},
+    decide::{Observation, diagnose::View, growth, twin},
     model::{
         DatabaseName, Lsn, Role,
         backup::BackupReport,
@@ -25,6 +25,8 @@ const SHUTS_OUT: Duration = Duration::from_secs(10);
 /// The leader drops the link when the log that it holds for the twin has filled its volume to this
 /// percentage.
 pub const LOG_LIMIT: i64 = 70;
+/// The same while the volume can grow, which it tries first.
+const LIMIT_WHILE_GROWING: i64 = 90;
 /// SQL Server 2022 is the first in which a link can demand the other side for every commit.
 pub const WITH_REQUIRED: u32 = 16;
 
@@ -186,7 +188,9 @@ fn leading(pair: &Pair<'_>) -> Option<TwinRecord> {
     }
     let receives =
         |name| pair.is_connected() && link.databases.get(name).is_some_and(|copy| !copy.suspended);
-    let is_full = own.held.iter().any(|(name, held)| held.percent >= LOG_LIMIT && !receives(name));
+    let limit =
+        if growth::logs_can_grow(pair.observation) { LIMIT_WHILE_GROWING } else { LOG_LIMIT };
+    let is_full = own.held.iter().any(|(name, held)| held.percent >= limit && !receives(name));
     // A link that was made a moment ago has not had the time to connect.
     let unlinked = pair.observation.twin.unlinked_since.map(|since| pair.observation.since(since));
     let is_hopeless =

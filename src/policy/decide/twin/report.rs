@@ -224,8 +224,8 @@ fn unconnected(pair: &Pair<'_>) -> (Reason, String) {
     }
     if record.freed_log && record.state.leads() && pair.link().is_none() {
         let message = format!(
-            "the distributed AG was dropped because log retained for {twin} filled {LOG_LIMIT} % \
-             of the volume; on its return {twin} is reseeded, or with spec.restoreFrom restores \
+            "the distributed AG was dropped because log retained for {twin} filled at least \
+             {LOG_LIMIT} % of the volume; on its return {twin} is reseeded, or with spec.restoreFrom restores \
              log backups"
         );
         return (Reason::LogHeldBack, message);
