@@ -5,7 +5,10 @@ use crate::{
     questions::{Found, Question, answer, moved, questions, seconds, yes_or_no},
 };
 use futures::FutureExt;
-use quorate::decide::Step;
+use quorate::{
+    decide::Step,
+    sql::{RunAs, backup::history::trim, space::LARGE_LOGS},
+};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -23,6 +26,10 @@ questions! { ABOUT_BACKUPS;
     "Does OFFLINE end a running backup, and not wait for it?" yes,
         "`backup_delays_offline`; else a switchover has to end the sessions of `quorate_backup` \
          first" => offline_during_backup;
+    "Can the entries of a backup and of its restore be deleted from the tables of msdb?" yes,
+        "`src/sql/backup/history.rs`: else groups with backups warn with `HistoryNotTrimmed`" => history_is_trimmed;
+    "Does the login that looks see the size of a log, and what it waits for?" yes,
+        "`src/sql/space.rs`: else `LogNotTruncated` is never reported" => logs_are_seen;
 }
 
 /// Options with which a backup of `shop` is restored as `more`.
@@ -68,6 +75,33 @@ WHILE @@VERSION NOT LIKE N'%stand-in%' AND (SELECT COUNT(*) FROM {name}.dbo.fill
     INSERT INTO {name}.dbo.filler (text) SELECT text FROM {name}.dbo.filler;"
     );
     instances.aside(0, &sql).await.map(drop).map_err(said)
+}
+
+async fn history_is_trimmed(instances: &Instances) -> Found {
+    let used = format!(
+        "BACKUP DATABASE [shop] TO DISK = N'shop.bak' WITH FORMAT; RESTORE DATABASE [more] FROM \
+         DISK = N'shop.bak' WITH {BESIDE};"
+    );
+    instances.person(0, &used).await.map_err(said)?;
+    let newest = of_last(instances, 0, "backup_set_id").await?;
+    let batch = trim(1).text;
+    let (_, rest) = batch.split_once("WHERE s.user_name").unwrap();
+    let (old, _) = rest.split_once("ORDER BY").unwrap();
+    let batch =
+        batch.replace(&format!("s.user_name{old}"), &format!("s.backup_set_id = {newest} "));
+    if let Err(error) = instances.person(0, &batch).await {
+        return yes_or_no(false, error);
+    }
+    let left = format!("SELECT COUNT(*) FROM msdb.dbo.backupset WHERE backup_set_id = {newest};");
+    let left = instances.count(0, &left).await?;
+    yes_or_no(left == 0, format!("{left} of it are left"))
+}
+
+async fn logs_are_seen(instances: &Instances) -> Found {
+    let every_log = LARGE_LOGS.replace("> v.total_bytes / 10", "> 0 AND v.total_bytes > 0");
+    let sql = every_log.replace("SELECT d.name, ", "SELECT ");
+    let seen = instances.text_as(RunAs::Look.name(), 0, &sql).await?;
+    yes_or_no(seen.is_some(), format!("it waits for {seen:?}"))
 }
 
 async fn base_after_failover(instances: &Instances) -> Found {

@@ -6,7 +6,7 @@ use crate::{
 };
 use quorate::{
     decide::Step,
-    sql::{RunAs, probe, script::MAY_BEGIN, statement::name},
+    sql::{RunAs, script::MAY_BEGIN, space, statement::name},
 };
 use std::time::Duration;
 
@@ -90,7 +90,7 @@ pub async fn own_permission_is_seen(instances: &Instances) -> Found {
 
 pub async fn volume_is_seen(instances: &Instances) -> Found {
     let sizes = "CONCAT(v.available_bytes, N' of ', v.total_bytes)";
-    let sql = quorate::sql::space::VOLUME.replace("v.total_bytes, v.available_bytes", sizes);
+    let sql = space::VOLUME.replace("v.total_bytes, v.available_bytes", sizes);
     let seen = instances.text_as(RunAs::Look.name(), 0, &sql).await?.unwrap_or_default();
     let is_seen = seen.starts_with(|c| matches!(c, '1'..='9'));
     yes_or_no(is_seen, format!("{seen} bytes; compare that with df /var/opt/mssql"))

@@ -5,7 +5,7 @@ use crate::{
     errors::{Message, SqlResult},
     store::whole::FIRST_SIZE,
 };
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicI64, Ordering};
 
 /// The size of a volume that was not expanded.
 const USUAL_SIZE: i64 = 20 << 30;
@@ -20,7 +20,12 @@ pub enum Volume {
 impl Shared {
     /// The file system has grown while the instance runs. Less than the usual size is ignored.
     pub fn expand(&self, volume: Volume, size: i64) {
-        self.added_bytes[volume as usize].store((size - USUAL_SIZE).max(0), Ordering::Relaxed);
+        self.added_to(volume).store((size - USUAL_SIZE).max(0), Ordering::Relaxed);
+    }
+
+    fn added_to(&self, volume: Volume) -> &AtomicI64 {
+        let [data, log] = &self.added_bytes;
+        if volume == Volume::Log { log } else { data }
     }
 
     pub fn volume_of(&self, path: &str) -> Volume {
@@ -29,7 +34,7 @@ impl Shared {
     }
 
     pub fn total_bytes(&self, volume: Volume) -> i64 {
-        USUAL_SIZE + self.added_bytes[volume as usize].load(Ordering::Relaxed)
+        USUAL_SIZE + self.added_to(volume).load(Ordering::Relaxed)
     }
 
     /// The free bytes of a volume before any database has grown.

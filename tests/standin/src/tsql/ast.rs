@@ -335,6 +335,8 @@ pub enum DatabaseStatement {
     Outside(String, String),
     /// DBCC CHECKDB: `quiet` means WITH NO_INFOMSGS.
     Check { database: Option<Given>, quiet: bool },
+    /// UPDATE STATISTICS of a table
+    Statistics(ObjectName),
     /// CREATE DATABASE ENCRYPTION KEY: the certificate, and the length of the key in bits.
     CreateKey(String, u16),
     /// ALTER DATABASE ENCRYPTION KEY: another certificate, and the length of a regenerated key.

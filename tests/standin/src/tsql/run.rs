@@ -326,7 +326,9 @@ impl Session {
         let what = match statement {
             DatabaseStatement::Drop { .. } => return self.no_transaction("DROP DATABASE"),
             DatabaseStatement::Reconfigure(_) => return self.no_transaction("RECONFIGURE"),
-            DatabaseStatement::Checkpoint | DatabaseStatement::Check { .. } => return Ok(()),
+            DatabaseStatement::Checkpoint
+            | DatabaseStatement::Check { .. }
+            | DatabaseStatement::Statistics(_) => return Ok(()),
             _ if self.depth == 0 => return Ok(()),
             DatabaseStatement::Create(..) => "CREATE DATABASE",
             _ => "ALTER DATABASE",

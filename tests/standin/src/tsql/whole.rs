@@ -70,6 +70,7 @@ impl Session {
             DatabaseStatement::Check { database, quiet } => {
                 self.check_database(database.as_ref(), *quiet, out)
             }
+            DatabaseStatement::Statistics(table) => self.update_statistics(table).await,
             DatabaseStatement::CreateKey(certificate, bits) => {
                 self.create_encryption_key(certificate, *bits)
             }

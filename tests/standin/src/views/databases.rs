@@ -216,7 +216,7 @@ fn recovery_status(state: &State, _: &str) -> Rows {
 }
 
 /// Only the data file has a differential base and a point at which a restore goes on.
-fn files(state: &State, _: &str) -> Rows {
+pub(super) fn files(state: &State, _: &str) -> Rows {
     let mut rows = Rows::new();
     for (name, DatabaseMoment { entry, .. }) in &state.snapshot().databases {
         let Some(database) = state.server.instance.shared().database(name) else { continue };

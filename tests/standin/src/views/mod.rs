@@ -16,6 +16,7 @@ pub mod headers;
 mod log;
 mod objects;
 mod options;
+mod performance;
 mod principals;
 mod security;
 mod server;
@@ -65,6 +66,9 @@ pub fn parameters(key: &str) -> &'static [&'static str] {
     match key {
         "sys.dm_db_log_stats" => &["$row.database_id = $value"],
         "sys.dm_os_volume_stats" => &["$row.database_id = $value", "$row.file_id = $value"],
+        "sys.dm_io_virtual_file_stats" => {
+            &["coalesce($row.database_id = $value, 1)", "coalesce($row.file_id = $value, 1)"]
+        }
         // The first and the last LSN, as `0x00000025:00000010:0001` or NULL.
         "sys.fn_dblog" => &[
             "coalesce($row.`Current LSN` >= substr($value, 3), 1)",
@@ -85,6 +89,7 @@ fn all() -> impl Iterator<Item = &'static View> {
         security::VIEWS,
         principals::VIEWS,
         server::VIEWS,
+        performance::VIEWS,
         options::VIEWS,
         features::VIEWS,
         sessions::VIEWS,

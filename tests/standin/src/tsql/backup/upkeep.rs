@@ -1,12 +1,28 @@
-//! DBCC CHECKDB (SQL Server docs, the page of that name).
+//! DBCC CHECKDB and UPDATE STATISTICS (SQL Server docs, the pages of those names).
 
 use crate::{
     ddl::Given,
     errors::{Message, SqlResult},
-    tsql::session::{Out, Session},
+    tsql::{
+        ast::ObjectName,
+        emit::resolve,
+        read::SessionFacts,
+        schema,
+        session::{Out, Session},
+    },
 };
 
 impl Session {
+    /// There are no statistics here. It needs what a change of the table would need.
+    pub(in crate::tsql) async fn update_statistics(&mut self, name: &ObjectName) -> SqlResult<()> {
+        let (database, table) = resolve(&SessionFacts::new(self), name);
+        if self.on_connection(&database, |it| schema::target(it, &table))?.is_none() {
+            return Err(Message::new(2706, 16, format!("Table '{}' does not exist.", name.name)));
+        }
+        self.may("ALTER", &database, &table)?;
+        self.write_all(&database, &[]).await
+    }
+
     pub(in crate::tsql) fn check_database(
         &self,
         name: Option<&Given>,

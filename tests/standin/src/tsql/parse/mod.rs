@@ -140,6 +140,9 @@ fn one(c: &mut Cursor) -> SqlResult<Statement> {
             }
             None => modification(c, &["INSERT", "SELECT"]),
         },
+        "UPDATE" if c.accept(&["UPDATE", "STATISTICS"]) => {
+            Ok(Statement::Database(DatabaseStatement::Statistics(c.object_name()?)))
+        }
         "UPDATE" => modification(c, &["UPDATE", "SET"]),
         "DELETE" => modification(c, &["DELETE"]),
         "IF" => flow::condition(c),

@@ -31,6 +31,7 @@ mod sickness;
 mod sides;
 mod tools;
 mod triggers;
+mod upkeep;
 mod urls;
 mod versions;
 mod views;
