@@ -13,6 +13,7 @@ mod fewer_facts;
 mod forced;
 mod formats;
 mod gate;
+mod growth;
 mod health;
 mod histories;
 mod parts;

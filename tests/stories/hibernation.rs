@@ -109,3 +109,23 @@ async fn hibernation_can_be_called_off_at_each_step() {
     }
     stage.ends_well(seconds(60), vec![writer]).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_wake_on_another_replica_is_no_failover_that_delays_the_next_one() {
+    let stage = Stage::ready(Setup::new(9_151)).await;
+    hibernate(&stage, true);
+    says(&stage, "Ready", "Hibernated", 120).await;
+    stage.loses_its_volume("orders-0");
+    hibernate(&stage, false);
+    stage
+        .until("a primary", seconds(200), |it| it.group()["status"]["lastFailover"].is_object())
+        .await;
+    let last = stage.group()["status"]["lastFailover"].clone();
+    assert!(last["to"] != "orders-0" && last["kind"] == "Restart", "{last}");
+    let is_ready = |it: &Stage| {
+        let reason = it.condition("FailoverReady").unwrap().1;
+        assert_ne!(reason, "AntiFlap");
+        reason == "Healthy"
+    };
+    stage.until("ready for a failover", seconds(400), is_ready).await;
+}

@@ -53,6 +53,13 @@ fn fields() -> Vec<(&'static str, Value, &'static str)> {
         ("configurationOnly.replicas", json!(2), "spec.configurationOnly"),
         ("requiredSynchronizedSecondariesToCommit", json!(7), "spec.requiredSynchronized"),
         ("storage.size", json!("1 GB"), "spec.storage.size"),
+        ("storage.maxSize", json!("1Mi"), "spec.storage.maxSize"),
+        (
+            "logins",
+            json!([{ "name": "app", "connectionSecret": "orders-admin" }]),
+            "connectionSecret",
+        ),
+        ("pod.envFrom", json!([{ "prefix": "A_" }]), "spec.pod.envFrom"),
         ("resources.requests.memory", json!("3Gi"), "spec.resources"),
         ("pod.labels", json!({ "quorate.dev/role": "primary" }), "spec.pod.labels"),
         ("metadata.labels", json!({ "quorate.dev/group": "other" }), "spec.metadata.labels"),

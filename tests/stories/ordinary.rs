@@ -16,7 +16,11 @@ async fn warns(stage: &Stage, reason: &str, words: &str) {
 }
 
 pub fn login(stage: &Stage, name: &str, password: &str) -> Value {
-    stage.with(("v1", "Secret"), ("shop", name), ("stringData", json!({ "password": password })));
+    stage.with(
+        ("v1", "Secret"),
+        (&stage.namespace, name),
+        ("stringData", json!({ "password": password })),
+    );
     json!({ "name": name, "passwordSecret": { "name": name, "key": "password" } })
 }
 

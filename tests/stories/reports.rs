@@ -39,7 +39,8 @@ pub const FAILURES: [Failure; 4] = [
 
 /// Rights that the test leaves out, each with the reason. No group needs them in these stories, or
 /// there is no way to report that they are missing.
-const APART: [(&str, &str); 8] = [
+const APART: [(&str, &str); 9] = [
+    ("create /pods", "`updates::kubectl` refuses the dry run"),
     ("get /serviceaccounts", "only for the pull Secrets of a user's own Job"),
     ("create events.k8s.io/events", "what could be told without it is in the status"),
     ("update internal.quorate.dev/statuses", "a policy asks for it, no request does"),
@@ -80,6 +81,7 @@ fn desired(seed: u64) -> Setup {
         spec["services"] = json!({ "allowFrom": [{ "podSelector": {} }] });
         spec["logins"] = json!([{
             "name": "shop", "passwordSecret": { "name": "shop-db", "key": "password" },
+            "connectionSecret": "of-shop",
             "databases": [{ "name": "orders", "roles": ["db_datareader", "db_datawriter"] }],
         }]);
     })
@@ -110,6 +112,7 @@ fn a_morning(stage: &Stage) {
         spec["certificateRotation"] = "2027".into();
         spec["requiredSynchronizedSecondariesToCommit"] = 2.into();
         spec["services"]["allowFrom"] = json!([]);
+        spec["logins"][0]["connectionSecret"] = "renamed".into();
         spec["logins"][0]["databases"][0]["roles"] = json!(["db_datareader"]);
     });
     stage.with(

@@ -2,6 +2,7 @@
 //! write.
 
 mod engines;
+mod kubectl;
 mod mistakes;
 mod policy;
 

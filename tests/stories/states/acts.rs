@@ -2,9 +2,11 @@
 
 use crate::{
     objects::OBJECTS,
+    ordinary,
     stage::{Stage, condition_of, seconds},
     twins::regions,
 };
+use quorate::model::metadata::RESTARTED_AT;
 use serde_json::{Value, json};
 use std::sync::LazyLock;
 use strum::IntoEnumIterator as _;
@@ -32,6 +34,10 @@ pub enum Act {
     DeleteUpgrade,
     AbortUpgrade,
     Pause,
+    RolloutRestart,
+    /// Sets `storage.maxSize` for volumes that are nearly full.
+    LetVolumesGrow,
+    AddConnectionSecret,
     Remove(String),
 }
 
@@ -132,6 +138,24 @@ impl Act {
                 });
             }
             Self::Pause => edit(&|spec| spec["paused"] = true.into()),
+            Self::RolloutRestart => {
+                let now = stage.plane.clock.stamp();
+                stage.plane.api.change("person", "statefulsets", &stage.namespace, group, |set| {
+                    set["spec"]["template"]["metadata"]["annotations"][RESTARTED_AT] = now.into();
+                });
+            }
+            Self::LetVolumesGrow => {
+                stage.host.faults().set(|it| it.free_bytes = 3 << 30);
+                edit(&|spec| spec["storage"]["maxSize"] = "50Gi".into());
+            }
+            Self::AddConnectionSecret => {
+                let mut login = ordinary::login(stage, "report", "Report-word-1");
+                login["connectionSecret"] = "of-report".into();
+                let mut logins = object["spec"]["logins"].as_array().cloned().unwrap_or_default();
+                logins.retain(|it| it["name"] != "report");
+                logins.push(login);
+                edit(&|spec| spec["logins"] = json!(logins));
+            }
             // The schema refuses this, and the simulated API server knows no such rules.
             Self::Remove(field)
                 if field.ends_with("From") && object["status"]["restored"].is_null() => {}

@@ -67,7 +67,7 @@ fn status(stage: &Stage, upgrade: &Value) -> Value {
     stage.plane.api.find("rollingupgrades", "shop", name).unwrap_or_default()["status"].clone()
 }
 
-async fn comes_to(stage: &Stage, upgrade: &Value, step: &str) {
+pub async fn comes_to(stage: &Stage, upgrade: &Value, step: &str) {
     for _ in 0..4_000 {
         if status(stage, upgrade)["step"] == step {
             return;
@@ -86,7 +86,7 @@ fn apply(stage: &Stage, manifests: &[Value; 2], script: &str) {
 }
 
 /// Prints the manifests and applies them. Nothing is rehearsed, and nothing needs an approval.
-async fn begin(stage: &Stage, wanted: UpgradeArguments, script: &str) -> [Value; 2] {
+pub async fn begin(stage: &Stage, wanted: UpgradeArguments, script: &str) -> [Value; 2] {
     let (text, mut manifests) = stage.printed(wanted).await;
     assert!(text.contains("has no spec.backup, so orders-v2 cannot be restored"), "{text}");
     let spec = manifests[1]["spec"].as_object_mut().unwrap();
@@ -96,7 +96,7 @@ async fn begin(stage: &Stage, wanted: UpgradeArguments, script: &str) -> [Value;
 }
 
 /// Deletes what has left Git.
-async fn prune(stage: &Stage, upgrade: &Value) {
+pub async fn prune(stage: &Stage, upgrade: &Value) {
     let group = upgrade["spec"]["production"]["availabilityGroup"].as_str().unwrap();
     let name = upgrade["metadata"]["name"].as_str().unwrap();
     stage.plane.api.remove("git", "rollingupgrades", "shop", name, None);

@@ -37,8 +37,9 @@ const FEATURES: &[Feature] = &[
     |spec| spec["encryption"] = json!({ "certificates": [{ "secretName": CERTIFICATE }] }),
     |spec| {
         let secret = json!({ "name": "report", "key": "password" });
-        spec["logins"] = json!([{ "name": "report", "passwordSecret": secret }]);
+        spec["logins"] = json!([{ "name": "report", "passwordSecret": secret, "connectionSecret": "of-report" }]);
     },
+    |spec| spec["storage"]["maxSize"] = "50Gi".into(),
 ];
 
 const CERTIFICATE: &str = "one";

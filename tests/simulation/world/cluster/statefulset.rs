@@ -34,6 +34,14 @@ fn control_one(api: &ApiServer, set: &Value) {
             {
                 api.remove(WHO, "pods", &namespace, &pod, Some(0));
             }
+            Some(orphan) if orphan["metadata"]["ownerReferences"][0].is_null() => {
+                let selector = set["spec"]["selector"]["matchLabels"].as_object().unwrap();
+                if selector.iter().all(|(key, value)| orphan["metadata"]["labels"][key] == *value) {
+                    api.change(WHO, "pods", &namespace, &pod, |pod| {
+                        pod["metadata"]["ownerReferences"] = json!([owner(set, true)]);
+                    });
+                }
+            }
             Some(_) => {}
         }
     }

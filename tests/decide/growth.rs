@@ -1,0 +1,120 @@
+//! The sizes that volumes get, and the warnings about them.
+
+use super::world::{World, group};
+use quorate_policy::{
+    decide::{
+        Observation, Reason, growth,
+        observation::{ClaimFacts, LargeLog},
+    },
+    model::{DatabaseName, Mode, group::PodSettings},
+};
+use std::time::Duration;
+
+const GIB: u64 = 1 << 30;
+
+fn claim(requested: u64, capacity: Option<u64>) -> ClaimFacts {
+    let capacity = capacity.map(|it| it * GIB);
+    ClaimFacts { requested: Some(requested * GIB), capacity, ..ClaimFacts::default() }
+}
+
+/// A spec with 20Gi and a maximum of 100Gi. `used` is that of the first replica.
+fn observed(sizes: [u64; 3], used: Option<u64>) -> Observation {
+    let mut world = World::new(group(3, false));
+    world.healthy();
+    let mut observation = world.observe();
+    let settings = PodSettings {
+        storage_size: "20Gi".into(),
+        storage_max_size: Some("100Gi".into()),
+        ..PodSettings::default()
+    };
+    observation.group.pods.by_mode.insert(Mode::Synchronous, settings);
+    let claims =
+        (0..).zip(sizes).map(|(i, size)| (format!("data-orders-{i}"), claim(size, Some(size))));
+    observation.claims = Some(claims.collect());
+    observation.space.used.extend(used.map(|it| ("data-orders-0".into(), it * GIB)));
+    observation
+}
+
+fn due(observation: &Observation) -> String {
+    let all =
+        growth::due(observation).into_iter().map(|(name, size)| format!("{}:{size}", &name[12..]));
+    all.collect::<Vec<_>>().join(" ")
+}
+
+fn reasons(observation: &Observation) -> Vec<Reason> {
+    growth::warnings(observation).into_iter().map(|(reason, _)| reason).collect()
+}
+
+#[test]
+fn all_replicas_grow_when_one_is_full_and_stay_within_the_maximum() {
+    use Reason::{VolumeLargerThanSpec, VolumeNearMaximum};
+    for (sizes, used, expected, warning) in [
+        ([20, 20, 20], None, "", None),
+        ([20, 20, 20], Some(15), "", None),
+        ([20, 20, 20], Some(17), "0:29Gi 1:29Gi 2:29Gi", None),
+        // The same reading after the expansion.
+        ([29, 29, 29], Some(17), "", None),
+        // A rebuilt replica, also while no instance answers.
+        ([50, 50, 20], None, "2:50Gi", None),
+        ([80, 80, 80], Some(70), "0:100Gi 1:100Gi 2:100Gi", None),
+        ([100, 100, 100], Some(76), "", Some(VolumeNearMaximum)),
+        // A person has expanded one beyond the maximum.
+        ([150, 20, 20], Some(10), "1:100Gi 2:100Gi", Some(VolumeLargerThanSpec)),
+    ] {
+        let observation = observed(sizes, used);
+        assert_eq!(due(&observation), expected, "{sizes:?} {used:?}");
+        assert_eq!(reasons(&observation), Vec::from_iter(warning), "{sizes:?} {used:?}");
+    }
+}
+
+#[test]
+fn a_claim_is_left_alone_without_facts_a_maximum_or_a_valid_spec() {
+    type Change = fn(&mut Observation);
+    fn last(observation: &mut Observation) -> &mut ClaimFacts {
+        observation.claims.as_mut().unwrap().get_mut("data-orders-2").unwrap()
+    }
+    let table: [(Change, &str); 6] = [
+        (|it| it.group.paused = true, ""),
+        (|it| it.group.failover_only = true, ""),
+        (|it| it.claims = None, ""),
+        (|it| it.group.pods.by_mode.values_mut().for_each(|it| it.storage_max_size = None), ""),
+        (|it| last(it).capacity = None, "0:29Gi 1:29Gi"),
+        (|it| last(it).is_terminating = true, "0:29Gi 1:29Gi"),
+    ];
+    for (row, (change, expected)) in table.into_iter().enumerate() {
+        let mut observation = observed([20; 3], Some(17));
+        change(&mut observation);
+        assert_eq!(due(&observation), expected, "row {row}");
+    }
+}
+
+#[test]
+fn the_logs_of_the_primary_can_grow_until_their_volume_has_the_maximum() {
+    assert!(growth::logs_can_grow(&observed([99, 100, 100], None)));
+    assert!(!growth::logs_can_grow(&observed([100, 99, 99], None)));
+    assert!(!growth::logs_can_grow(&Observation { claims: None, ..observed([20; 3], None) }));
+}
+
+#[test]
+fn a_large_log_is_reported_with_what_it_waits_for() {
+    for (waits_for, minutes, cause) in [
+        ("LOG_BACKUP", 60, None),
+        ("LOG_BACKUP", 61, Some("it is not backed up")),
+        ("AVAILABILITY_REPLICA", 1, Some("a replica, twin or stage has not received it")),
+        ("ACTIVE_TRANSACTION", 1, Some("DBCC OPENTRAN")),
+        ("REPLICATION", 1, Some("change data capture")),
+        ("CHECKPOINT", 600, None),
+    ] {
+        let mut observation = observed([20; 3], None);
+        observation.space.large_logs.push(LargeLog {
+            database: DatabaseName::new("orders").unwrap(),
+            waits_for: waits_for.into(),
+            backup_age: Duration::from_mins(minutes),
+        });
+        match (growth::warnings(&observation).as_slice(), cause) {
+            ([], None) => {}
+            ([(Reason::LogNotTruncated, message)], Some(cause)) if message.contains(cause) => {}
+            other => panic!("{waits_for} {minutes}: {other:?}"),
+        }
+    }
+}
