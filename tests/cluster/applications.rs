@@ -5,6 +5,7 @@ mod client;
 mod drivers;
 mod fixture;
 mod hibernation;
+mod maintenance;
 mod node_port;
 mod server_objects;
 mod sidecars;

@@ -247,3 +247,26 @@ fn speed(restored: &Value) -> String {
         (restored["bytes"].as_f64().unwrap() / 1e6, restored["seconds"].as_f64().unwrap());
     format!("{megabytes:.1} MB in {seconds} s, {:.1} MB/s", megabytes / seconds.max(1.0))
 }
+
+#[test]
+#[ignore = "needs the lab"]
+fn a_group_comes_back_from_the_volume_behind_the_gateway_of_the_example() {
+    let _namespaces = ["store", NAMESPACE].map(Namespace::new);
+    // That gives the nodes the image.
+    lab(&["store", "store"]);
+    let example = with_the_stand_in(include_str!("../../deploy/examples/backup-volume.yaml"));
+    let example = example.replace("versity/versitygw:v1.8.0", "lab.local/s3:1");
+    let folder = tempfile::tempdir().unwrap();
+    let commands: Vec<_> = example.lines().filter_map(|line| line.strip_prefix("#   ")).collect();
+    shell(&format!("cd {}\n{}", folder.path().display(), commands.join("\n")));
+    apply(&example);
+    wait_for_condition(240, &GROUP, "Recoverable", "True");
+    sql("orders", "CREATE TABLE dbo.kept (id int); INSERT INTO dbo.kept VALUES (4711)");
+    back_up_once("orders", 120);
+
+    kubectl(&["delete", "ag/orders", "deployment/gateway", "-n", NAMESPACE]);
+    kubectl(&["delete", "pvc,secrets", "-n", NAMESPACE, "--selector=quorate.dev/group=orders"]);
+    apply(&example);
+    wait_for_condition(300, &GROUP, "Ready", "True");
+    assert_eq!(sql("orders", "SELECT id FROM dbo.kept"), "[4711]\n");
+}

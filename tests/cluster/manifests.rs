@@ -5,6 +5,11 @@ use crate::support::*;
 use serde_json::{Value, json};
 
 const NAMESPACE: &str = "manifests";
+/// What Pod Security asks of a pod.
+const CONFINED: &str = r#"{"spec": {
+    "securityContext": {"runAsNonRoot": true, "seccompProfile": {"type": "RuntimeDefault"}},
+    "containers": [{"name": "own", "image": "none",
+        "securityContext": {"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}}}]}}"#;
 
 fn definitions() {
     for file in ["availabilitygroups", "backups", "failovers", "rollingupgrades"] {
@@ -65,6 +70,13 @@ fn what_cannot_be_is_refused_with_the_name_of_the_field() {
         ("spec.resources", with("resources", json!({ "limits": { "memory": "1Gi" } }))),
         ("spec.resources", with("resources", json!({}))),
         ("spec.storage.size", with("storage/size", json!("much"))),
+        ("spec.storage.maxSize", with("storage/maxSize", json!("10Gi"))),
+        (
+            "spec.storage.log.maxSize",
+            with("storage/log", json!({ "size": "1Gi", "maxSize": "much" })),
+        ),
+        ("spec.logins[0]", with("logins", json!([{ "name": "shop" }]))),
+        ("spec.metadata.labels", with("metadata/labels", json!({ "app.kubernetes.io/name": "a" }))),
     ] {
         refused(&manifest, field);
     }
@@ -214,6 +226,20 @@ fn whoever_has_the_operators_token_changes_nothing_that_is_not_quorates() {
     kubectl(&["label", "configmap", "theirs", "-n", NAMESPACE, "quorate.dev/group=orders"]);
     of_theirs("annotate", "a=b").unwrap();
 
+    let run = [
+        "run",
+        "own",
+        "--image=none",
+        "--labels=quorate.dev/group=orders",
+        "-n",
+        NAMESPACE,
+        "--as",
+        account,
+    ];
+    let refusal = try_kubectl(&[&run[..], &["--overrides", CONFINED]].concat()).unwrap_err();
+    assert!(refusal.contains("only in a dry run"), "{refusal}");
+    kubectl(&[&run[..], &["--overrides", CONFINED, "--dry-run=server"]].concat());
+
     kubectl(&["create", "service", "clusterip", "shop", "-n", NAMESPACE, "--tcp=80"]);
     let on_service =
         |verb: &[&str]| try_kubectl(&[verb, &["-n", NAMESPACE, "--as", account]].concat());
@@ -323,6 +349,33 @@ fn a_secret_is_named_by_those_who_may_read_it() {
 
 #[test]
 #[ignore = "needs the lab"]
+fn a_connection_secret_is_named_by_those_who_may_create_and_delete_secrets() {
+    let _namespace = with_policies();
+    let allow = |verbs: &str| {
+        let name = verbs.replace(',', "-");
+        kubectl(&["create", "role", &name, "-n", NAMESPACE, "--verb", verbs, "--resource=secrets"]);
+        kubectl(&[
+            "create",
+            "rolebinding",
+            &name,
+            "-n",
+            NAMESPACE,
+            "--role",
+            &name,
+            "--user=editor",
+        ]);
+    };
+    allow("get,create");
+    let named = with("logins", json!([{ "name": "shop", "connectionSecret": "shop" }]));
+    is_refused(&named, "permission to create and delete secrets");
+    try_apply_as("admin", &["--as-group=system:masters"], &named.to_string()).unwrap();
+    is_refused(&group(), "permission to create and delete secrets");
+    allow("delete");
+    wait_until(10, "it is accepted with the rights", || ask(&group()));
+}
+
+#[test]
+#[ignore = "needs the lab"]
 fn where_backups_go_is_decided_by_those_who_may_read_secrets() {
     let _namespace = with_policies();
     let store = |bucket: &str| json!({ "store": { "endpoint": "s3.example", "bucket": bucket, "secretName": "key" } });
@@ -368,6 +421,7 @@ fn take_the_right(verb: &str, resource: &str, fields: &[(&str, Value)]) {
 fn what_runs_in_the_pods_is_decided_by_those_who_may_create_pods() {
     let fields = [
         ("pod/env", json!([{ "name": "TZ", "value": "Europe/Berlin" }])),
+        ("pod/envFrom", json!([{ "secretRef": { "name": "of-others" } }])),
         ("pod/volumes", json!([{ "name": "scratch", "emptyDir": {} }])),
         ("pod/volumeMounts", json!([{ "name": "scratch", "mountPath": "/scratch" }])),
         ("pod/sidecars", json!([{ "name": "exporter", "image": "of-the-editor:1" }])),

@@ -66,7 +66,7 @@ pub(super) fn accepted(folder: &str) -> [usize; 2] {
 
 #[test]
 fn every_example_is_accepted_by_the_schema_and_by_the_parser() {
-    assert_eq!(accepted("deploy/examples"), [15, 7]);
+    assert_eq!(accepted("deploy/examples"), [17, 7]);
 }
 
 #[test]
@@ -94,8 +94,8 @@ fn rights_have_no_wildcards_and_never_list_secrets() {
             if words("resources").contains(&"secrets".to_string()) {
                 assert_eq!(
                     words("verbs"),
-                    ["get", "create", "patch"],
-                    "secrets are read and made by name"
+                    ["get", "create", "patch", "delete"],
+                    "secrets are used by name"
                 );
             }
         }

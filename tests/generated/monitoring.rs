@@ -6,6 +6,16 @@ use std::{collections::BTreeSet, fs, process::Command};
 const TESTS: &str = include_str!("alerts-test.yaml");
 const DASHBOARD: &str = include_str!("../../deploy/monitoring/dashboard.json");
 
+/// Those of Quorate's dashboard, and of the example for SQL Server's own metrics.
+fn panels() -> Vec<Value> {
+    let example = &super::deploy::read("deploy/examples/exporter-monitoring.yaml")[1];
+    let panels = |text: &str| -> Vec<Value> {
+        serde_json::from_value(serde_json::from_str::<Value>(text).unwrap()["panels"].take())
+            .unwrap()
+    };
+    [DASHBOARD, example["data"]["sql-server.json"].as_str().unwrap()].map(panels).concat()
+}
+
 /// Runs the tool in a folder with these files.
 fn promtool(arguments: &[&str], files: &[(&str, &str)]) {
     let Ok(promtool) = std::env::var("QUORATE_PROMTOOL") else {
@@ -45,8 +55,7 @@ fn each_alert_fires_in_time_and_only_for_its_cause() {
 
 #[test]
 fn each_panel_of_the_dashboard_says_what_its_numbers_mean() {
-    let dashboard: Value = serde_json::from_str(DASHBOARD).unwrap();
-    for panel in dashboard["panels"].as_array().unwrap() {
+    for panel in panels() {
         let (title, shown) = (&panel["title"], &panel["fieldConfig"]["defaults"]);
         assert!(
             title.is_string() && panel["description"].is_string(),
@@ -62,8 +71,8 @@ fn each_panel_of_the_dashboard_says_what_its_numbers_mean() {
 #[test]
 fn prometheus_understands_each_query_of_the_dashboard() {
     let dashboard: Value = serde_json::from_str(DASHBOARD).unwrap();
-    let panels = dashboard["panels"].as_array().unwrap().iter();
-    let targets = panels.flat_map(|panel| panel["targets"].as_array().unwrap());
+    let panels = panels();
+    let targets = panels.iter().flat_map(|panel| panel["targets"].as_array().unwrap());
     let queries = targets.chain(dashboard["annotations"]["list"].as_array().unwrap());
     let rules = queries.enumerate().map(|(index, query)| {
         let expression = query["expr"]

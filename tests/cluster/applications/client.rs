@@ -1,4 +1,4 @@
-//! Runs the clients in `tests/drivers` with the connection strings of the guide.
+//! Runs the clients in `tests/drivers` with the connection strings of the guide or of a Secret.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -40,10 +40,38 @@ impl Driver {
     /// Starts a client that trusts `authority`. It connects as `sa` with its first batch.
     pub(super) fn start(&self, intent: Intent, authority: &Path) -> Client {
         let folder = tempfile::tempdir().unwrap();
+        self.spawn(&self.connection(intent, authority, folder.path()), authority, folder)
+    }
+
+    /// Starts a client that has nothing but the keys of a connection Secret.
+    pub(super) fn start_from(&self, key: impl Fn(&str) -> String) -> Client {
+        let folder = tempfile::tempdir().unwrap();
+        let authority = folder.path().join("ca.crt");
+        std::fs::write(&authority, key("ca.crt")).unwrap();
+        let connection = match self.name.as_str() {
+            "go-mssqldb" => key("uri"),
+            "mssql-jdbc" => {
+                format!("{};{}", key("jdbc-url"), trust_store(&authority, folder.path()))
+            }
+            "tedious" => {
+                let login = json!({ "userName": key("username"), "password": key("password") });
+                let port: u16 = key("port").parse().unwrap();
+                json!({
+                    "server": key("host"), "options": { "port": port, "database": key("database") },
+                    "authentication": { "type": "default", "options": login },
+                })
+                .to_string()
+            }
+            name => key(name),
+        };
+        self.spawn(&connection, &authority, folder)
+    }
+
+    fn spawn(&self, connection: &str, authority: &Path, folder: TempDir) -> Client {
         let mut command = Command::new(&self.command[0]);
         command.args(&self.command[1..]).stdin(Stdio::piped()).stdout(Stdio::piped());
         command.env("SSL_CERT_FILE", authority).env("NODE_EXTRA_CA_CERTS", authority);
-        command.env("CONNECTION", self.connection(intent, authority, folder.path()));
+        command.env("CONNECTION", connection);
         // Node.js would make an inherited pipe non-blocking, for this process too.
         let mut child = command.stderr(Stdio::piped()).spawn().unwrap();
         let mut errors = child.stderr.take().unwrap();

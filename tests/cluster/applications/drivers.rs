@@ -110,3 +110,30 @@ fn a_driver_that_trusts_another_authority_refuses_the_server() {
         assert!(refusal.contains("certificat"), "{}: {refusal}", driver.name);
     }
 }
+
+#[test]
+#[ignore = "needs the lab"]
+fn every_driver_connects_from_a_connection_secret_alone_also_after_a_rotation() {
+    let _shop = shared_group();
+    let secret = ["secret", "orders-maintenance", "-n", NAMESPACE];
+    let key = |key: &str| {
+        let template = format!("--output=go-template={{{{index .data {key:?} | base64decode}}}}");
+        kubectl(&[&["get"], &secret[..], &[&template]].concat())
+    };
+    let all_connect = || {
+        for driver in Driver::all() {
+            let mut client = driver.start_from(key);
+            let ask = || client.run("SELECT CONCAT(SUSER_SNAME(), N' in ', DB_NAME())");
+            assert_eq!(wait_until(60, &driver.name, ask), "maintenance in orders");
+        }
+    };
+    all_connect();
+    // It has what each kind of connection string has to quote.
+    let password = r#"Tricky 1;x=}{"'@/%&"#;
+    let patch = serde_json::json!({ "stringData": { "password": password } }).to_string();
+    kubectl(&[&["patch"], &secret[..], &["--patch", &patch]].concat());
+    wait_until(90, "the strings have it", || {
+        key("uri").contains("Tricky").then_some(()).ok_or("no")
+    });
+    all_connect();
+}

@@ -1,6 +1,7 @@
-//! The group of these tests: the example with the exporter, plus routing and server objects.
+//! The group of these tests: the examples with the exporter and with maintenance, plus routing,
+//! server objects and a native sidecar.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 
 use crate::{shop::*, support::*};
@@ -8,28 +9,39 @@ use crate::{shop::*, support::*};
 pub(super) const REPLICAS: [&str; 3] = ["orders-0", "orders-1", "orders-2"];
 pub(super) const NODE_PORT: u16 = 30043;
 
+fn objects(example: &str) -> Vec<Value> {
+    serde_saphyr::from_multiple(&with_the_stand_in(example)).unwrap()
+}
+
 pub(super) fn example() -> String {
-    let example = with_the_stand_in(include_str!("../../../deploy/examples/exporter.yaml"));
-    let image = example.split_whitespace().find(|word| word.contains("/sql_exporter:")).unwrap();
-    let example = example.trim_end().replace(image, "lab.local/sql-exporter:1");
-    format!(
-        "
-apiVersion: v1
-kind: Secret
-metadata: {{name: orders-exporter, namespace: {NAMESPACE}}}
-stringData: {{password: Metrics-4711-lab}}
----
-{example}
-  failover: {{minimumIntervalSeconds: 0}}
-  configuration: {{sqlagent.enabled: true, standin.routes_on_any_address: true}}
-  services: {{readWrite: {{type: NodePort, nodePort: {NODE_PORT}}}}}
-  readOnlyRouting: {{}}
-  serverObjects:
-    logins: Synchronize
-    agentJobs: Synchronize
-    settings: {{max degree of parallelism: 4}}
-"
-    )
+    let mut all = objects(include_str!("../../../deploy/examples/exporter.yaml"));
+    let mut group = all.pop().unwrap();
+    all.extend(objects(include_str!("../../../deploy/examples/maintenance.yaml")));
+    let maintained = all.pop().unwrap();
+    let spec = &mut group["spec"];
+    spec["logins"].as_array_mut().unwrap().push(maintained["spec"]["logins"][0].clone());
+    spec["pod"]["sidecars"][0]["image"] = "lab.local/sql-exporter:1".into();
+    spec["pod"]["sidecars"].as_array_mut().unwrap().push(json!({
+        "name": "native", "image": "lab.local/pause:1", "restartPolicy": "Always",
+        "securityContext": { "readOnlyRootFilesystem": true },
+    }));
+    spec["pod"]["envFrom"] =
+        json!([{ "secretRef": { "name": "orders-exporter" }, "prefix": "OF_" }]);
+    spec["failover"] = json!({ "minimumIntervalSeconds": 0 });
+    spec["configuration"] =
+        json!({ "sqlagent.enabled": true, "standin.routes_on_any_address": true });
+    spec["services"] = json!({ "readWrite": { "type": "NodePort", "nodePort": NODE_PORT } });
+    spec["readOnlyRouting"] = json!({});
+    spec["serverObjects"]["logins"] = "Synchronize".into();
+    spec["serverObjects"]["agentJobs"] = "Synchronize".into();
+    spec["serverObjects"]["settings"] = json!({ "max degree of parallelism": 4 });
+    let password = json!({
+        "apiVersion": "v1", "kind": "Secret",
+        "metadata": { "name": "orders-exporter", "namespace": NAMESPACE },
+        "stringData": { "password": "Metrics-4711-lab" },
+    });
+    all.extend([password, group]);
+    all.iter().map(|object| format!("---\n{object}\n")).collect()
 }
 
 /// The group, which is made unless an earlier test has left it, and its primary.

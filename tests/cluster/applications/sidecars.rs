@@ -1,11 +1,22 @@
-//! Debian's prometheus-sql-exporter beside SQL Server, working and broken.
+//! Containers beside SQL Server: Debian's prometheus-sql-exporter, working and broken, and a native
+//! sidecar.
 
 use std::process::Command;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::fixture::*;
 use crate::{shop::*, support::*};
+
+/// The name and the first label of each metric that the example's panels ask for.
+fn series_of_the_dashboard() -> impl Iterator<Item = (&'static str, String)> {
+    let example = include_str!("../../../deploy/examples/exporter-monitoring.yaml");
+    let (_, panels) = example.split_once("\"panels\"").unwrap();
+    panels.match_indices("sql_").map(|(at, _)| {
+        let (name, labels) = panels[at..].split_once('{').unwrap();
+        (name, labels.split(',').next().unwrap().replace('\\', ""))
+    })
+}
 
 fn wait_for_the_metric_of(replica: &str) {
     let page = format!("{}:9237/metrics", host_of(replica));
@@ -14,7 +25,10 @@ fn wait_for_the_metric_of(replica: &str) {
     wait_until(90, &format!("{replica} serves a metric from SQL"), || {
         let metrics = attempt(Command::new("lab").args(["get", &page]), None)?;
         let is_there = metrics.lines().any(|line| parts.iter().all(|part| line.contains(part)));
-        if is_there { Ok(()) } else { Err(metrics) }
+        let is_served = |(name, label): (&str, String)| {
+            metrics.lines().any(|line| line.starts_with(name) && line.contains(&label))
+        };
+        if is_there && series_of_the_dashboard().all(is_served) { Ok(()) } else { Err(metrics) }
     });
 }
 
@@ -32,9 +46,55 @@ fn warning(group: &Value) -> Option<String> {
 
 #[test]
 #[ignore = "needs the lab"]
-fn the_exporter_of_the_example_serves_a_metric_of_its_own_instance() {
+fn the_exporter_of_the_example_serves_the_metrics_of_the_dashboard_for_its_own_instance() {
     let _shop = shared_group();
     REPLICAS.into_iter().for_each(wait_for_the_metric_of);
+}
+
+#[test]
+#[ignore = "needs the lab"]
+fn a_native_sidecar_runs_with_its_context_completed_and_sql_server_gets_variables_from_a_secret() {
+    let (_shop, primary) = shared_group();
+    let pod = kubectl_json(&["get", "pod", "-n", NAMESPACE, &primary]);
+    assert!(pod["status"]["initContainerStatuses"][1]["state"]["running"].is_object(), "{pod}");
+    let context = &pod["spec"]["initContainers"][1]["securityContext"];
+    assert_eq!(context["readOnlyRootFilesystem"], true);
+    assert_eq!(context["capabilities"]["drop"][0], "ALL");
+    let exec = ["exec", &primary, "-n", NAMESPACE, "--container=mssql", "--", "sh", "-c"];
+    kubectl(&[&exec[..], &["test -n \"$OF_password\""]].concat());
+}
+
+#[test]
+#[ignore = "needs the lab"]
+fn no_pod_is_deleted_for_a_successor_that_pod_security_or_a_quota_refuses() {
+    let _shop = shared_group();
+    let before = pods();
+    let is_blocked = |words: &str| {
+        wait_for(60, words, &GROUP, |group| {
+            let conditions = group["status"]["conditions"].to_string();
+            (reason(group, "Ready") == "UpdateBlocked" && conditions.contains(words)).then_some(())
+        });
+    };
+    let add = |path: &str, value: Value| {
+        let patch = json!([{ "op": "add", "path": format!("/spec/pod/{path}"), "value": value }]);
+        kubectl(
+            &[&["patch"], &GROUP[..], &["--type=json", "--patch", &patch.to_string()]].concat(),
+        );
+    };
+    add("sidecars/1/securityContext", json!({ "privileged": true }));
+    is_blocked("violates PodSecurity");
+
+    kubectl(&["create", "quota", "disk", "-n", NAMESPACE, "--hard=requests.ephemeral-storage=1Mi"]);
+    wait_for(30, "the quota counts", &["quota", "disk", "-n", NAMESPACE], |quota| {
+        quota["status"]["used"].is_object().then_some(())
+    });
+    add("sidecars/1/resources", json!({ "requests": { "ephemeral-storage": "2Mi" } }));
+    add("sidecars/1/securityContext", json!({ "readOnlyRootFilesystem": true }));
+    is_blocked("exceeded quota");
+    apply(&example());
+    wait_until_settled();
+    kubectl(&["delete", "quota", "disk", "-n", NAMESPACE]);
+    assert_eq!(pods(), before);
 }
 
 #[test]

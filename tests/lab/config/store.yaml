@@ -16,10 +16,15 @@ spec:
   - name: s3
     image: lab.local/s3:1
     imagePullPolicy: Never
+    # Not every file system has extended attributes, so they get a folder.
+    args: [--port, ":9000", --cert, /tls/tls.crt, --key, /tls/tls.key, --keep-alive, posix, --sidecar, /data/attributes, /data/buckets]
     env:
-    - {name: ACCESS_KEY_ID, valueFrom: {secretKeyRef: {name: s3, key: accessKeyId}}}
-    - {name: SECRET_ACCESS_KEY, valueFrom: {secretKeyRef: {name: s3, key: secretAccessKey}}}
+    - {name: ROOT_ACCESS_KEY_ID, valueFrom: {secretKeyRef: {name: s3, key: accessKeyId}}}
+    - {name: ROOT_SECRET_ACCESS_KEY, valueFrom: {secretKeyRef: {name: s3, key: secretAccessKey}}}
     securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
     startupProbe: {tcpSocket: {port: 9000}, periodSeconds: 1, failureThreshold: 60}
-    volumeMounts: [{name: tls, mountPath: /tls}, {name: data, mountPath: /data}]
+    volumeMounts:
+    - {name: tls, mountPath: /tls}
+    - {name: data, mountPath: /data/buckets/backups, subPath: buckets/backups}
+    - {name: data, mountPath: /data/attributes, subPath: attributes}
   volumes: [{name: tls, secret: {secretName: s3}}, {name: data, emptyDir: {}}]

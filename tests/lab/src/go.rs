@@ -12,8 +12,13 @@ const SETTINGS: [(&str, &str); 3] = [("CGO_ENABLED", "0"), ("GOGC", "off"), ("GO
 
 /// A command of `go` for all packages in a folder.
 pub(crate) fn command(folder: &Path, arguments: &[&str]) -> Command {
+    command_for("./...", folder, arguments)
+}
+
+/// The same for the packages that a pattern names.
+pub(crate) fn command_for(packages: &str, folder: &Path, arguments: &[&str]) -> Command {
     let mut command = Command::new("go");
-    command.args(arguments).args(["-trimpath", "-buildvcs=false", COMPILED, "./..."]);
+    command.args(arguments).args(["-trimpath", "-buildvcs=false", COMPILED, packages]);
     command.current_dir(folder).envs(SETTINGS);
     command
 }

@@ -20,7 +20,6 @@ const EXEMPT: &[&str] = &[
     "tests/engine/update.sh",
     "tests/grammar/parse.py",
     "tests/lab/programs/kubernetes.py",
-    "tests/lab/programs/s3/main.go",
     "tests/standin/tests/clients/common.py",
     "tests/standin/tests/clients/freetds.py",
     "tests/standin/tests/clients/odbc.py",

@@ -20,11 +20,10 @@ const SECRET: &str = "shop-backups";
 const KEY: [(&str, &str); 2] =
     [("accessKeyId", "LAB"), ("secretAccessKey", "key/of+TheLab0123456789")];
 
-/// The source of the S3 server, of which there is no ready-made package.
-const SOURCE: [(&str, &str); 3] = [
+/// The versions of the S3 server, of which there is no ready-made package.
+const SOURCE: [(&str, &str); 2] = [
     ("go.mod", include_str!("../programs/go.mod")),
     ("go.sum", include_str!("../programs/go.sum")),
-    ("main.go", include_str!("../programs/s3/main.go")),
 ];
 
 /// Builds the server, unless it is there. Tests cannot, because the lab's network leads nowhere.
@@ -32,7 +31,7 @@ pub(crate) fn program(progress: Progress) -> Result<PathBuf> {
     let folder = install::once("s3", &SOURCE.map(|(_, text)| text).concat(), |folder| {
         SOURCE.iter().try_for_each(|(name, text)| fs::write(folder.join(name), text).at(folder))?;
         progress.say("building the S3 server");
-        let mut command = go::command(folder, &["build", "-ldflags=-s -w", "-o=s3"]);
+        let mut command = go::command_for("tool", folder, &["build", "-ldflags=-s -w", "-o=s3"]);
         install::download(&mut command, folder, "building the S3 server", progress)
     })?;
     Ok(folder.join("s3"))
