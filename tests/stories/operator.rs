@@ -52,7 +52,10 @@ async fn a_panic_of_the_operator_is_told_and_its_work_begins_again() {
     stage.is_faulty.store(true, Ordering::Relaxed);
     stage.change(|spec| spec["storage"]["size"] = "2Gi".into());
     let fault = ("False".to_owned(), "OperatorFault".to_owned());
-    let told = |stage: &Stage| stage.condition("Ready").as_ref() == Some(&fault);
+    let told = |stage: &Stage| {
+        stage.condition("Ready").as_ref() == Some(&fault)
+            && !stage.events("OperatorFault").is_empty()
+    };
     stage.until("the fault is told", Duration::from_secs(10), told).await;
     let group = stage.group();
     assert_eq!(group["status"]["failover"], "OperatorFault");

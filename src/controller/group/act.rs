@@ -120,8 +120,11 @@ pub async fn execute(
         None => actor.take_steps(plan).await,
     };
     let routed = actor.routed;
-    if !plan.reason.has(Effect::Electing) {
-        state.expansion.run(&shared.kube, &observation, &writes, &mut state.failures).await;
+    if !plan.reason.has(Effect::Electing)
+        && let Some(message) =
+            state.expansion.run(&shared.kube, &observation, &mut state.failures).await
+    {
+        writes.announce(Reason::VolumeExpanding, &message);
     }
 
     let failing = state.failures.all();

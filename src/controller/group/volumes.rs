@@ -1,11 +1,10 @@
 //! Checks the volume claims of a group before it acts, gives them their owners, and expands
 //! them.
 
-use super::writes::KubeWriter;
 use crate::{
     controller::runtime::{backoff::Tries, failures::Failures},
     decide::{
-        Observation, Reason,
+        Observation,
         diagnose::list,
         growth,
         volumes::{is_expendable, names, with_wrong_owner},
@@ -21,16 +20,16 @@ use crate::{
 pub struct Expansion(Option<Tries>);
 
 impl Expansion {
+    /// Returns what it has asked for, in words.
     pub async fn run(
         &mut self,
         kube: &Kube,
         observation: &Observation,
-        writes: &KubeWriter,
         failures: &mut Failures,
-    ) {
+    ) -> Option<String> {
         let due = growth::due(observation);
         if !due.is_empty() && self.0.is_some_and(|tries| !tries.is_due()) {
-            return;
+            return None;
         }
         let mut error = None;
         let mut expanded = Vec::new();
@@ -40,11 +39,10 @@ impl Expansion {
                 Err(why) => error = error.or(Some(why.to_string())),
             }
         }
-        if let Some(claims) = list(expanded) {
-            writes.announce(Reason::VolumeExpanding, &format!("expanding PVC {claims}"));
-        }
+
         self.0 = error.is_some().then(|| self.0.map_or_else(Tries::first, Tries::again));
         failures.work("expanding its volumes", error);
+        Some(format!("expanding PVC {}", list(expanded)?))
     }
 }
 

@@ -66,7 +66,7 @@ fn a_native_sidecar_runs_with_its_context_completed_and_sql_server_gets_variable
 
 #[test]
 #[ignore = "needs the lab"]
-fn no_pod_is_deleted_for_a_successor_that_pod_security_or_a_quota_refuses() {
+fn pods_restart_only_for_successors_that_pod_security_and_a_quota_admit() {
     let _shop = shared_group();
     let before = pods();
     let is_blocked = |words: &str| {
@@ -84,17 +84,22 @@ fn no_pod_is_deleted_for_a_successor_that_pod_security_or_a_quota_refuses() {
     add("sidecars/1/securityContext", json!({ "privileged": true }));
     is_blocked("violates PodSecurity");
 
-    kubectl(&["create", "quota", "disk", "-n", NAMESPACE, "--hard=requests.ephemeral-storage=1Mi"]);
-    wait_for(30, "the quota counts", &["quota", "disk", "-n", NAMESPACE], |quota| {
-        quota["status"]["used"].is_object().then_some(())
-    });
+    let quota = ["quota", "-n", NAMESPACE, "tight"];
+    kubectl(&[&["create"], &quota[..], &["--hard=pods=3,requests.ephemeral-storage=1Mi"]].concat());
+    wait_for(30, "the quota counts", &quota, |it| it.pointer("/status/used").map(drop));
     add("sidecars/1/resources", json!({ "requests": { "ephemeral-storage": "2Mi" } }));
     add("sidecars/1/securityContext", json!({ "readOnlyRootFilesystem": true }));
     is_blocked("exceeded quota");
     apply(&example());
     wait_until_settled();
-    kubectl(&["delete", "quota", "disk", "-n", NAMESPACE]);
     assert_eq!(pods(), before);
+
+    // The quota has no room for a fourth pod, and needs none.
+    kubectl(&["rollout", "restart", "statefulset/orders", "-n", NAMESPACE]);
+    wait_for_condition(30, &GROUP, "Updated", "False");
+    wait_for_condition(400, &GROUP, "Updated", "True");
+    assert!(pods().iter().all(|(name, uid)| before[name] != *uid));
+    kubectl(&[&["delete"], &quota[..]].concat());
 }
 
 #[test]

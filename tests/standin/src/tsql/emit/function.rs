@@ -290,7 +290,11 @@ impl Emitter<'_> {
             ));
         }
         if let Some((_, kind)) = SCALAR.iter().find(|(known, _)| *known == name) {
-            let first = arguments.first().and_then(|piece| piece.kind);
+            // None returns text of a fixed length (SQL Server docs, RTRIM and the others).
+            let first = match arguments.first().and_then(|piece| piece.kind) {
+                Some(SqlType::NChar(length)) => Some(SqlType::NVarChar(length)),
+                other => other,
+            };
             return Ok(Piece::new(format!("tsql_{name}({list})"), kind.or(first)));
         }
         if name == "eventdata" {

@@ -8,7 +8,7 @@ async fn counters_and_file_statistics_need_view_server_state() {
     let s = &mut shop().await;
     run(s, &format!("CREATE LOGIN app WITH PASSWORD = N'{PASSWORD}'")).await.fine();
     let app = &mut login(&s.server, "app", "").await.unwrap();
-    let connections = "SELECT cntr_value, DATALENGTH(counter_name) FROM \
+    let connections = "SELECT cntr_value, DATALENGTH(counter_name), RTRIM(counter_name) FROM \
                        sys.dm_os_performance_counters WHERE counter_name = N'User Connections'";
     let files = "SELECT COUNT(*), MIN(size_on_disk_bytes) FROM \
                  sys.dm_io_virtual_file_stats(DB_ID(N'shop'), NULL)";
@@ -16,7 +16,7 @@ async fn counters_and_file_statistics_need_view_server_state() {
         assert_eq!(run(app, sql).await.numbers()[0], 300, "{sql}");
     }
     run(s, "GRANT VIEW SERVER STATE TO app").await.fine();
-    assert_eq!(run(app, connections).await.row(), ["2", "256"]);
+    assert_eq!(run(app, connections).await.row(), ["2", "256", "User Connections"]);
     assert_eq!(run(app, files).await.row(), ["2", "8388608"]);
 }
 
