@@ -39,7 +39,9 @@ spec:
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           volumeMounts:
             - {name: tls, mountPath: /tls}
-            - {name: backups, mountPath: /buckets/backups, subPath: backups}
+            - {name: backups, mountPath: /buckets, subPath: buckets}
+            # This creates the bucket.
+            - {name: backups, mountPath: /buckets/backups, subPath: buckets/backups}
             - {name: backups, mountPath: /attributes, subPath: attributes}
       volumes:
         - {name: tls, secret: {secretName: gateway-tls}}

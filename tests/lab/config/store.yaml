@@ -25,6 +25,8 @@ spec:
     startupProbe: {tcpSocket: {port: 9000}, periodSeconds: 1, failureThreshold: 60}
     volumeMounts:
     - {name: tls, mountPath: /tls}
+    - {name: data, mountPath: /data}
+    # These two create their folders.
     - {name: data, mountPath: /data/buckets/backups, subPath: buckets/backups}
     - {name: data, mountPath: /data/attributes, subPath: attributes}
   volumes: [{name: tls, secret: {secretName: s3}}, {name: data, emptyDir: {}}]
