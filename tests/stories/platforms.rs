@@ -45,6 +45,8 @@ async fn a_pod_is_ready_only_while_every_database_on_it_is_synchronized() {
         "it catches up",
     );
     stage.until("ready again", seconds(60), |stage| is_ready(stage, "orders-2")).await;
+    // The status is the last write of the same reconcile.
+    stage.pass(Duration::from_millis(100)).await;
     stage.check(stage.group()["status"]["synced"] == "2/2", "not before it is synchronized");
     stage.ends_well(seconds(60), vec![client]).await;
 }
