@@ -37,7 +37,9 @@ impl Reader for Admission {
         if self.generation != group.generation || one_of_each.is_empty() {
             *self = Self { generation: group.generation, ..Self::default() };
         }
-        if !one_of_each.is_empty() && is_steady && !group.paused {
+        // Pods may wait for days, and `check_successor` asks again before each of them is deleted.
+        let has_passed = self.refusal.get() == Some(&None);
+        if !one_of_each.is_empty() && !has_passed && is_steady && !group.paused {
             let ask = || {
                 let sets = group.pods.by_mode.keys().zip(resources::stateful_sets(group));
                 let pod =
