@@ -69,7 +69,7 @@ async fn a_manual_update_is_left_to_people_and_stops_one_that_is_under_way() {
         stage.plane.api.remove("user", "pods", "shop", pod, None);
         stage
             .until("it has the image", seconds(120), |stage| {
-                image(stage, pod) == NEWER && stage.is_ready()
+                image(stage, pod) == NEWER && stage.is_ready() && stage.message("Ready") != told
             })
             .await;
     }
