@@ -297,7 +297,7 @@ fn a_set_goes_only_when_its_last_member_has_left() {
 fn claims_have_the_names_that_a_stateful_set_gives_them() {
     let group = group();
     let first = &claim::all(&group)[0];
-    assert_eq!((first.name.as_str(), first.size), ("data-orders-0", "20Gi"));
+    assert_eq!((first.name.as_str(), first.size, first.class), ("data-orders-0", "20Gi", None));
 }
 
 #[test]
