@@ -158,3 +158,16 @@ async fn only_old_entries_of_quorate_leave_msdb_and_a_refusal_is_reported() {
     assert_eq!(entries("orders-0", "user_name = N'sa'").await, 1);
     assert!(entries("orders-1", "user_name = N'quorate_backup'").await >= new);
 }
+
+#[tokio::test(start_paused = true)]
+async fn trimming_that_always_times_out_is_reported() {
+    budget(120_000);
+    let (stage, _bucket) = protected(setup(9_133)).await;
+    stage.host.door().slow_down("DELETE FROM msdb.dbo.backupset", seconds(100));
+    stage.pass(TRIMMED).await;
+    assert!(stage.events("HistoryNotTrimmed").is_empty(), "one timeout is no reason");
+    let is_told = |stage: &Stage| !stage.events("HistoryNotTrimmed").is_empty();
+    stage.until("it is reported", seconds(2_400), is_told).await;
+    assert!(warning(&stage, "HistoryNotTrimmed").await.contains("outcome unknown"));
+    assert!(stage.is_ready());
+}

@@ -8,7 +8,10 @@ use crate::{
         runtime::background::Background,
     },
     model::ReplicaName,
-    sql::backup::history::{AT_ONCE, read_deleted, trim},
+    sql::{
+        self,
+        backup::history::{AT_ONCE, read_deleted, trim},
+    },
 };
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::Instant;
@@ -20,12 +23,21 @@ const SOON: Duration = Duration::from_secs(30);
 const FIRST: Duration = Duration::from_mins(10);
 /// Another session has the tables: a lock timeout, or a deadlock.
 const BUSY: [i32; 2] = [1222, 1205];
+/// So many batches in a row may be interrupted before that is reported.
+const MOST_INTERRUPTED: u32 = 10;
+
+/// How the last batch on a replica ended.
+enum Outcome {
+    Done,
+    /// Entries may be left. It has the number of batches in a row that were interrupted.
+    More(u32),
+    Failed(String),
+}
 
 #[derive(Default)]
 pub struct HistoryTrimmer {
     since: Option<Instant>,
-    /// For each replica, whether entries are left, or why SQL Server refuses.
-    replicas: BTreeMap<ReplicaName, Background<Result<bool, String>>>,
+    replicas: BTreeMap<ReplicaName, Background<Outcome>>,
 }
 
 impl Reader for HistoryTrimmer {
@@ -49,11 +61,16 @@ impl Reader for HistoryTrimmer {
         let answering = observation.members().map(|(name, ..)| name).filter(|_| may_begin);
         for name in answering {
             let last = self.replicas.entry(name.clone()).or_default();
-            let every = if last.get() == Some(&Ok(true)) { SOON } else { HOURLY };
-            last.ask(every, || run(instances.clone(), name.clone(), days)).await;
+            let (every, interrupted) = match last.get() {
+                Some(Outcome::More(interrupted)) => (SOON, *interrupted),
+                Some(Outcome::Failed(_)) => (HOURLY, MOST_INTERRUPTED),
+                Some(Outcome::Done) | None => (HOURLY, 0),
+            };
+            last.ask(every, || run(instances.clone(), name.clone(), days, interrupted)).await;
         }
-        let refusal = |(name, last): (_, &Background<Result<_, String>>)| {
-            Some(format!("{name}: {:.300}", last.get()?.as_ref().err()?))
+        let refusal = |(name, last): (_, &Background<Outcome>)| match last.get()? {
+            Outcome::Failed(why) => Some(format!("{name}: {why:.300}")),
+            _ => None,
         };
         observation.backups.untrimmed = self.replicas.iter().find_map(refusal);
     }
@@ -63,11 +80,17 @@ async fn run(
     mut instances: Instances,
     replica: ReplicaName,
     days: u32,
-) -> Option<Result<bool, String>> {
+    interrupted: u32,
+) -> Option<Outcome> {
     instances.servers = instances.servers.separate().into();
-    Some(match instances.run(&replica, &trim(days)).await {
-        Ok(answer) => read_deleted(&answer).map(|deleted| deleted >= AT_ONCE),
-        Err(error) if error.number().is_none_or(|it| BUSY.contains(&it)) => Ok(true),
-        Err(error) => Err(error.to_string()),
+    let may_pass = |error: &sql::Error| error.number().is_none_or(|it| BUSY.contains(&it));
+    Some(match instances.run(&replica, &trim(days)).await.map(|answer| read_deleted(&answer)) {
+        Ok(Ok(deleted)) if deleted < AT_ONCE => Outcome::Done,
+        Ok(Ok(_)) => Outcome::More(0),
+        Ok(Err(why)) => Outcome::Failed(why),
+        Err(error) if may_pass(&error) && interrupted < MOST_INTERRUPTED => {
+            Outcome::More(interrupted + 1)
+        }
+        Err(error) => Outcome::Failed(error.to_string()),
     })
 }

@@ -536,7 +536,7 @@ reasons! {
         "Nothing: the group has no `spec.backup`.",
         "Set `spec.backup` or take log backups yourself, or the log keeps growing.";
     HistoryNotTrimmed: Warning [],
-        "SQL Server refuses to delete old entries of Quorate's backups from `msdb`.",
+        "Deleting old entries of Quorate's backups from `msdb` is refused, or keeps timing out.",
         "Retries every hour. Backups are not affected.",
         "Fix the reported error, or run `sp_delete_backuphistory` yourself.";
     ScriptUserLeft: Warning [],
