@@ -37,6 +37,33 @@ async fn rollout_restart_restarts_each_pod_once_and_loses_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn rollout_restart_waits_for_the_end_of_a_pause_and_is_done_by_waking() {
+    let stage = Stage::ready(Setup::new(9_144)).await;
+    let before = uids(&stage);
+    stage.change(|spec| spec["paused"] = true.into());
+    says(&stage, "Ready", "Paused", 10).await;
+    rollout_restart(&stage);
+    stage.pass(seconds(30)).await;
+    assert_eq!(uids(&stage), before);
+    assert_eq!(stage.condition("Updated").unwrap().0, "False", "{}", stage.message("Updated"));
+
+    stage.change(|spec| {
+        spec["paused"] = false.into();
+        spec["hibernate"] = true.into();
+    });
+    says(&stage, "Ready", "Hibernated", 300).await;
+    rollout_restart(&stage);
+    stage.pass(seconds(10)).await;
+    assert!(stage.plane.api.all("pods", "shop").is_empty());
+    stage.change(|spec| spec["hibernate"] = false.into());
+    says(&stage, "Ready", "Healthy", 300).await;
+    let woken = uids(&stage);
+    says(&stage, "Updated", "Healthy", 5).await;
+    stage.pass(seconds(30)).await;
+    assert_eq!(uids(&stage), woken);
+}
+
+#[tokio::test(start_paused = true)]
 async fn no_pod_is_deleted_while_its_successor_would_be_refused_or_nobody_can_tell() {
     let stage = Stage::ready(Setup::new(9_142)).await;
     let before = uids(&stage);
