@@ -5,6 +5,7 @@ use crate::{
     model::{
         DatabaseName,
         backup::{BackupFault, JobOutcome, JobResult, SqlAddress, size_in_words},
+        claim,
     },
     sql::{
         backup::{
@@ -62,9 +63,15 @@ impl RestoreSession for Destination<'_> {
     ) -> Result<(), BackupError> {
         let ended =
             self.pod.long(self.at, "restore", &backup.apply(files), STALL, self.progress).await;
-        ended
-            .map(drop)
-            .map_err(|error| BackupError { needed_bytes: needed(&error, self.site), ..error })
+        ended.map(drop).map_err(|mut error| {
+            if error.cause == Some(BackupFault::VolumeTooSmall) {
+                let data =
+                    needed_for_data(&error, self.site).map(|bytes| (claim::DATA.into(), bytes));
+                let log = needed_for_logs(backup.database, files, self.site);
+                error.needed_bytes = data.into_iter().chain([(claim::LOG.into(), log)]).collect();
+            }
+            error
+        })
     }
 
     async fn allow_contained(&self) -> Result<(), BackupError> {
@@ -74,11 +81,18 @@ impl RestoreSession for Destination<'_> {
 
 /// What the data volume has to hold, by error 3257. It names the bytes that are required and those
 /// that are available. If the second are not those of that volume, the log's is meant.
-fn needed(error: &BackupError, site: &Site) -> Option<u64> {
+fn needed_for_data(error: &BackupError, site: &Site) -> Option<u64> {
     let after =
         |word: &str| error.message.split_once(word)?.1.split(' ').next()?.parse::<u64>().ok();
     let is_of_data = after(" only ")?.abs_diff(site.free) <= site.free / 10;
-    Some(site.used.saturating_add(after(" requires ")?)).filter(|_| is_of_data && error.is(&[3257]))
+    Some(site.used.saturating_add(after(" requires ")?)).filter(|_| is_of_data)
+}
+
+/// What a volume for logs has to hold. SQL Server cannot tell its free space before it has a file
+/// there, so this is not checked in advance.
+fn needed_for_logs(name: &DatabaseName, files: &[DatabaseFile], site: &Site) -> u64 {
+    let others = site.databases.iter().filter(|(other, _)| *other != name);
+    others.map(|(_, it)| it.log_bytes).chain(files.iter().map(|it| it.log_bytes)).sum()
 }
 
 pub(super) fn check_version(
@@ -107,7 +121,7 @@ pub(super) fn check_room(at: &SqlAddress, site: &Site, needed: u64) -> Result<()
         at.host,
         size_in_words(site.free)
     );
-    let needed_bytes = Some(needed.saturating_add(site.used));
+    let needed_bytes = [(claim::DATA.into(), needed.saturating_add(site.used))].into();
     Err(BackupError { needed_bytes, ..BackupError::new(BackupFault::VolumeTooSmall, message) })
 }
 

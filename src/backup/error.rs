@@ -5,6 +5,7 @@ use crate::{
     sql::{self, error::guard},
     store,
 };
+use std::collections::BTreeMap;
 
 /// Another backup of the database runs.
 pub(super) const BUSY: i32 = 3023;
@@ -45,7 +46,7 @@ pub(super) struct BackupError {
     pub number: Option<i32>,
     pub message: String,
     /// See [`Problem::needed_bytes`].
-    pub needed_bytes: Option<u64>,
+    pub needed_bytes: BTreeMap<String, u64>,
 }
 
 impl BackupError {
@@ -54,7 +55,7 @@ impl BackupError {
             cause: Some(cause),
             is_transient: cause == BackupFault::StoreUnreachable,
             number: None,
-            needed_bytes: None,
+            needed_bytes: BTreeMap::new(),
             message: message.into(),
         }
     }
@@ -64,7 +65,7 @@ impl BackupError {
             cause: None,
             is_transient: true,
             number: None,
-            needed_bytes: None,
+            needed_bytes: BTreeMap::new(),
             message: message.into(),
         }
     }
@@ -114,7 +115,13 @@ impl BackupError {
             "{}{remedy}",
             store::without_signatures(&refusal.to_string()).trim_end_matches('.')
         );
-        Self { cause, is_transient, number: Some(refusal.number), message, needed_bytes: None }
+        Self {
+            cause,
+            is_transient,
+            number: Some(refusal.number),
+            message,
+            needed_bytes: BTreeMap::new(),
+        }
     }
 
     pub fn is(&self, numbers: &[i32]) -> bool {

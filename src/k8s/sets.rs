@@ -1,4 +1,4 @@
-//! StatefulSets and their volume claims: whose they are, and growing volumes.
+//! StatefulSets and their volume claims: their owners, classes and sizes.
 
 use super::{Error, Kube, manager};
 use crate::model::{
@@ -123,12 +123,15 @@ impl Kube {
         Ok(live.and_then(|live| live.annotations().get(key).cloned()))
     }
 
-    /// Makes a claim request its wanted size, and its storage class if it has none. Returns a
-    /// sentence while the volume does not have that size yet.
+    /// Gives a claim its storage class if it has none. Returns a sentence while it does not exist.
     ///
-    /// `Refused`: its storage class cannot expand it, its driver has failed, or it has another class.
-    pub async fn grow(&self, namespace: &str, wanted: &Claim<'_>) -> Result<Option<String>, Error> {
-        let Claim { name, size, class, max_size, .. } = wanted;
+    /// `Refused`: it has another class.
+    pub async fn set_class(
+        &self,
+        namespace: &str,
+        wanted: &Claim<'_>,
+    ) -> Result<Option<String>, Error> {
+        let Claim { name, class, .. } = wanted;
         let claim = self.named::<PersistentVolumeClaim>(namespace, name);
         let what = &claim.what;
         let Some(live) = claim.get().await? else {
@@ -144,60 +147,42 @@ impl Kube {
             claim.merge(&json!({ "spec": { "storageClassName": class } })).await?;
         }
         let has = has.or(named).filter(|class| !class.is_empty());
-        let wrong = wrong_class(has, bound, *class).map(|why| format!("{what} {why}"));
-        let there =
-            live.status.as_ref().and_then(|it| it.capacity.as_ref()?.get("storage").cloned());
-        let [asked, capacity] = sizes(&live);
-        let status = live.status.unwrap_or_default();
-        let has_grown_itself = max_size.is_some() && asked > quantity::parse(size);
-        match resized(asked, capacity, quantity::parse(size)) {
-            Resize::Yes if !has_grown_itself => self.request(namespace, name, size).await?,
-            Resize::Waits => {}
-            _ => return wrong.map_or(Ok(None), |why| Err(Error::Refused(why))),
-        }
-        let Some(there) = there else { return Ok(None) };
-        let grows = format!("{what} has {}, pending expansion to {size}", there.0);
-        let conditions = status.conditions.unwrap_or_default();
-        let needs_node =
-            conditions.iter().any(|condition| condition.type_ == "FileSystemResizePending");
-        let failed =
-            conditions.into_iter().find(|condition| condition.type_.ends_with("ResizeError"));
-        match failed.and_then(|condition| condition.message) {
-            Some(why) => Err(Error::Refused(format!("{grows}: {why}"))),
-            None if let Some(why) = wrong => Err(Error::Refused(why)),
-            None if needs_node => Ok(Some(format!(
-                "{grows}: the node has yet to resize the file system; if this persists, restart \
-                 its pod"
-            ))),
-            None => Ok(Some(format!("{grows}: see kubectl describe pvc"))),
+        match wrong_class(has, bound, *class) {
+            Some(why) => Err(Error::Refused(format!("{what} {why}"))),
+            None => Ok(None),
         }
     }
 
-    /// Makes a claim request this size, unless it requests as much already. Returns whether it did.
-    pub async fn expand(&self, namespace: &str, name: &str, size: &str) -> Result<bool, Error> {
+    /// Makes a claim that still requests `from` bytes request this size. Returns whether it did.
+    pub async fn resize(
+        &self,
+        namespace: &str,
+        name: &str,
+        from: u64,
+        size: &str,
+    ) -> Result<bool, Error> {
         let Some(live) = self.get(namespace, name).await? else { return Ok(false) };
-        let [asked, _] = sizes(&live);
-        if asked >= quantity::parse(size) {
+        let [requested, _] = sizes(&live);
+        if requested != Some(from) {
             return Ok(false);
         }
-        self.request(namespace, name, size).await.map(|()| true)
-    }
-
-    async fn request(&self, namespace: &str, name: &str, size: &str) -> Result<(), Error> {
         let patch = json!({
             "apiVersion": "v1", "kind": "PersistentVolumeClaim",
             "metadata": { "name": name, "namespace": namespace },
             "spec": { "resources": { "requests": { "storage": size } } },
         });
-        self.named::<PersistentVolumeClaim>(namespace, name).apply(manager::OBJECTS, &patch).await
+        self.named::<PersistentVolumeClaim>(namespace, name)
+            .apply(manager::OBJECTS, &patch)
+            .await?;
+        Ok(true)
     }
 }
 
 /// The bytes that a claim requests, and those that its volume has.
-pub fn sizes(claim: &PersistentVolumeClaim) -> [Option<f64>; 2] {
+pub fn sizes(claim: &PersistentVolumeClaim) -> [Option<u64>; 2] {
     let asked = claim.spec.as_ref().and_then(|it| it.resources.as_ref()?.requests.as_ref());
     let there = claim.status.as_ref().and_then(|it| it.capacity.as_ref());
-    [asked, there].map(|all| quantity::parse(&all?.get("storage")?.0))
+    [asked, there].map(|all| Some(quantity::parse(&all?.get("storage")?.0)?.ceil() as u64))
 }
 
 /// Says what is wrong with the storage class of a claim, and what the user can do.
@@ -225,31 +210,6 @@ fn wrong_class(has: Option<&str>, bound: bool, wanted: Option<&str>) -> Option<S
     }
 }
 
-/// Whether a claim has to request another size.
-#[derive(Debug, PartialEq)]
-enum Resize {
-    No,
-    Yes,
-    /// It requests that size already, but its volume has not grown yet.
-    Waits,
-}
-
-/// `asked` is the size that the claim requests, `there` that of its volume. The spec may go back to
-/// a smaller size while the volume has not grown. The claim then still requests the larger one,
-/// because Kubernetes refuses to set it back to the size of the volume (v1.34,
-/// `ValidatePersistentVolumeClaimUpdate`).
-fn resized(asked: Option<f64>, there: Option<f64>, wanted: Option<f64>) -> Resize {
-    match asked.zip(wanted) {
-        Some((asked, wanted)) if asked < wanted => Resize::Yes,
-        Some((asked, wanted)) if asked > wanted => match there {
-            Some(there) if there < wanted => Resize::Yes,
-            _ => Resize::No,
-        },
-        Some((asked, _)) if there.is_some_and(|there| there < asked) => Resize::Waits,
-        _ => Resize::No,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -263,24 +223,6 @@ mod tests {
                 { "metadata": { "name": "data" }, "spec": { "resources": { "requests": { "storage": size } } } },
             ],
         } })
-    }
-
-    #[test]
-    fn a_claim_grows_with_the_spec_and_never_shrinks() {
-        for (asked, there, wanted, answer) in [
-            (None, None, 20.0, Resize::No),
-            (Some(20.0), None, 20.0, Resize::No),
-            (Some(20.0), Some(20.0), 30.0, Resize::Yes),
-            (Some(30.0), Some(20.0), 30.0, Resize::Waits),
-            (Some(30.0), Some(20.0), 20.0, Resize::No),
-            (Some(30.0), Some(20.0), 25.0, Resize::Yes),
-            (Some(30.0), Some(30.0), 20.0, Resize::No),
-            // Some providers round sizes up.
-            (Some(20.0), Some(21.0), 20.0, Resize::No),
-            (Some(30.0), Some(21.0), 20.0, Resize::No),
-        ] {
-            assert_eq!(resized(asked, there, Some(wanted)), answer, "{asked:?} {there:?} {wanted}");
-        }
     }
 
     #[test]

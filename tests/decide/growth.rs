@@ -37,7 +37,7 @@ fn observed(sizes: [u64; 3], used: Option<u64>) -> Observation {
 
 fn due(observation: &Observation) -> String {
     let all =
-        growth::due(observation).into_iter().map(|(name, size)| format!("{}:{size}", &name[12..]));
+        growth::due(observation).into_iter().map(|it| format!("{}:{}", &it.claim[12..], it.size));
     all.collect::<Vec<_>>().join(" ")
 }
 
@@ -64,6 +64,35 @@ fn all_replicas_grow_when_one_is_full_and_stay_within_the_maximum() {
         let observation = observed(sizes, used);
         assert_eq!(due(&observation), expected, "{sizes:?} {used:?}");
         assert_eq!(reasons(&observation), Vec::from_iter(warning), "{sizes:?} {used:?}");
+    }
+}
+
+#[test]
+fn without_a_maximum_a_claim_follows_the_spec_and_never_shrinks() {
+    for (requested, capacity, size, expected, is_pending) in [
+        (20, None, "30Gi", "", false),
+        (20, Some(20), "20480Mi", "", false),
+        (20, Some(20), "30Gi", "0:30Gi", false),
+        (30, Some(20), "30Gi", "", true),
+        // The spec goes back before the volume has grown, and afterwards.
+        (30, Some(20), "20Gi", "", false),
+        (30, Some(20), "25Gi", "0:25Gi", true),
+        (30, Some(30), "20Gi", "", false),
+        // Some providers round sizes up.
+        (20, Some(21), "20Gi", "", false),
+        (30, Some(21), "20Gi", "", false),
+    ] {
+        let mut observation = observed([20; 3], None);
+        let settings = PodSettings { storage_size: size.into(), ..PodSettings::default() };
+        observation.group.pods.by_mode.insert(Mode::Synchronous, settings);
+        let resize_error = Some("the quota is used up".into());
+        let facts = ClaimFacts { resize_error, ..claim(requested, capacity) };
+        observation.claims = Some([("data-orders-0".into(), facts)].into());
+        let case = format!("{requested} {capacity:?} {size}");
+        assert_eq!(due(&observation), expected, "{case}");
+        assert_eq!(reasons(&observation).contains(&Reason::VolumePending), is_pending, "{case}");
+        let failure = growth::failure(&observation);
+        assert_eq!(failure.is_some_and(|it| it.ends_with("is used up")), is_pending, "{case}");
     }
 }
 

@@ -61,10 +61,14 @@ async fn data_and_log_grow_on_every_replica_before_writes_stop_and_the_spec_stay
         &json!([{ "type": "ControllerResizeError", "status": "True", "message": refusal }]),
     );
     fill(&stage, 26);
-    assert!(warning(&stage, "VolumePending").await.contains("data-orders-2 (to 44Gi)"));
+    let pending = warning(&stage, "VolumePending").await;
+    assert!(
+        pending.contains(&format!("has 29Gi, pending expansion to 44Gi: {refusal}")),
+        "{pending}"
+    );
     stage.crash("operator").await;
     stage.start("operator");
-    stage.pass(seconds(90)).await;
+    stage.pass(seconds(40)).await;
     stage.writes_rows(1).await;
     stage.check(stage.is_ready() && stage.health() == "Healthy", "the pause is expected");
     set_conditions(&stage, &Value::Null);
@@ -81,6 +85,23 @@ async fn data_and_log_grow_on_every_replica_before_writes_stop_and_the_spec_stay
     let group = stage.group();
     assert_eq!(group["spec"], applied["spec"]);
     assert!(group["status"]["lastFailover"].is_null() && group["status"]["warnings"].is_null());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_larger_size_that_the_provider_refuses_is_a_failure_only_without_a_maximum() {
+    let stage = Stage::ready(growing(Setup::new(9_106))).await;
+    let refused =
+        json!({ "type": "ControllerResizeError", "status": "True", "message": "not now" });
+    set_conditions(&stage, &json!([refused]));
+    stage.change(|spec| spec["storage"]["size"] = "50Gi".into());
+    assert!(warning(&stage, "VolumePending").await.contains("to 50Gi: not now"));
+    stage.pass(seconds(40)).await;
+    stage.check(stage.is_ready(), "the pause is expected");
+    stage.change(|spec| spec["storage"] = json!({ "size": "50Gi" }));
+    assert!(says(&stage, "Ready", "StepFails", 60).await.contains("not now"));
+    set_conditions(&stage, &Value::Null);
+    have(&stage, "data-orders", "50Gi").await;
+    stage.becomes_ready().await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -122,13 +143,18 @@ async fn a_log_that_grows_is_reported_as_the_backups_or_the_replica_that_it_wait
 
 #[tokio::test(start_paused = true)]
 async fn an_import_that_is_larger_than_the_size_in_git_gets_volumes_that_fit() {
-    let setup = growing(imports::setup(9_104)).switch(|it| it.container_bytes = 20 << 30);
+    let log = json!({ "size": "20Gi", "maxSize": "40Gi" });
+    let setup = growing(imports::setup(9_104)).spec(|it| it["storage"]["log"] = log).switch(|it| {
+        it.container_bytes = 20 << 30;
+        it.grown_log_bytes = 20 << 30;
+    });
     let (stage, source) = imports::prepare(setup).await;
     source.backup("FULL").await;
     source.backup("TAIL").await;
     stage.apply();
     says(&stage, "Imported", "Imported", 400).await;
     have(&stage, "data-orders", "41Gi").await;
+    have(&stage, "log-orders", "34Gi").await;
 }
 
 #[tokio::test(start_paused = true)]

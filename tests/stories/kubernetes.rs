@@ -4,10 +4,6 @@ use crate::world::{ControlPlane, apiserver::link::Act};
 use quorate::{
     k8s::{Error, Kube, manager},
     leader::Candidate,
-    model::{
-        Mode,
-        claim::{self, Claim},
-    },
 };
 use serde_json::json;
 use std::{
@@ -200,50 +196,6 @@ async fn a_new_image_of_the_operator_is_a_new_template_and_a_larger_volume_is_no
     assert!(!writes(&plane, kube.apply(&set("30Gi", "q:2", "s:1"))).await);
     assert!(writes(&plane, kube.apply(&set("30Gi", "q:2", "s:2"))).await);
     assert!(!writes(&plane, kube.apply(&set("30Gi", "q:2", "s:2"))).await);
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_claim_grows_never_shrinks_and_is_told_until_its_volume_has_grown() {
-    let plane = ControlPlane::start(8);
-    let kube = door(&plane).await;
-    let grow = async |size: &str| {
-        let claim = Claim {
-            name: "data-orders-0".into(),
-            volume: claim::DATA,
-            mode: Mode::Synchronous,
-            size,
-            max_size: None,
-            class: None,
-        };
-        kube.grow("shop", &claim).await
-    };
-    let change = |change: fn(&mut serde_json::Value)| {
-        plane.api.change("kubernetes", "persistentvolumeclaims", "shop", "data-orders-0", change);
-    };
-    assert!(grow("20Gi").await.unwrap().unwrap().contains("does not exist yet"));
-    plane.api.make("kubernetes", json!({
-        "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": { "name": "data-orders-0", "namespace": "shop" },
-        "spec": {
-            "accessModes": ["ReadWriteOnce"], "storageClassName": "standard",
-            "resources": { "requests": { "storage": "20Gi" } },
-        },
-    }));
-    change(|claim| claim["status"]["capacity"] = json!({ "storage": "20Gi" }));
-    assert_eq!(grow("20480Mi").await, Ok(None));
-    assert!(!writes(&plane, async { grow("10Gi").await.map(drop) }).await);
-    for _ in 0..2 {
-        assert!(
-            grow("30Gi").await.unwrap().unwrap().contains("has 20Gi, pending expansion to 30Gi")
-        );
-    }
-    change(|claim| {
-        let failed = json!({ "type": "ControllerResizeError", "status": "True", "message": "the quota is used up" });
-        claim["status"]["conditions"] = json!([failed]);
-    });
-    assert!(grow("30Gi").await.unwrap_err().to_string().contains("the quota is used up"));
-    // Some storage providers round the size up.
-    change(|claim| claim["status"] = json!({ "capacity": { "storage": "31Gi" } }));
-    assert_eq!(grow("30Gi").await, Ok(None));
 }
 
 #[tokio::test(start_paused = true)]

@@ -71,7 +71,7 @@ fn problem(import: &Import<'_>, state: &ImportObservation, name: &DatabaseName) 
         }
         _ => format!("on {replica}, {message}"),
     };
-    Some(Problem { cause: *cause, message, needed_bytes: *needed_bytes })
+    Some(Problem { cause: *cause, message, needed_bytes: needed_bytes.clone() })
 }
 
 fn progress(

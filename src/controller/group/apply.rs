@@ -11,11 +11,11 @@ use crate::{
 use kube::core::DeserializeGuard;
 use std::{sync::Arc, time::Duration};
 
-/// A volume that has not grown after this time will hardly grow any more.
-const GROWS: Duration = Duration::from_secs(600);
+/// A claim that does not exist after this time will hardly be created any more.
+const CLAIM_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// After this time the status says that it has not.
-const GROWS_AT_ONCE: Duration = Duration::from_secs(15);
+/// After this time the status says that it is missing.
+const CLAIM_IS_LATE: Duration = Duration::from_secs(15);
 
 /// A part of an election that takes longer may be waiting for an object.
 const ELECTION: Duration = Duration::from_secs(15);
@@ -30,8 +30,8 @@ pub struct Applied {
     /// Attempts in a row after which an object was still not as the spec asks.
     tries: Option<Tries>,
     refusal: Option<Plan>,
-    /// A sentence about a claim that does not have its size yet.
-    growing: Option<String>,
+    /// A sentence about a claim that does not exist yet.
+    missing: Option<String>,
     /// [`objects::checksum`] before the last attempt, if that has left nothing to do.
     pub checksum: Option<String>,
 }
@@ -66,9 +66,9 @@ impl Applied {
     }
 
     pub fn pending_volume(&self) -> Option<String> {
-        self.growing
+        self.missing
             .clone()
-            .filter(|_| self.tries.is_some_and(|tries| tries.lasting() > GROWS_AT_ONCE))
+            .filter(|_| self.tries.is_some_and(|tries| tries.lasting() > CLAIM_IS_LATE))
     }
 
     pub fn is_retry_due(&self) -> bool {
@@ -114,20 +114,22 @@ impl Applied {
             outcome = objects::update_metadata(&shared.kube, &observation.group).await.and(outcome);
         }
         announce_undone(shared, &observation.group, undone);
-        let (refused, growing) = match &outcome {
+        let (refused, missing) = match &outcome {
             Ok(volumes) if volumes.refused.is_some() => (volumes.refused.clone(), None),
-            Ok(volumes) => (None, volumes.growing.clone()),
+            Ok(volumes) => (None, volumes.missing.clone()),
             Err(error) => (Some(error.to_string()), None),
         };
         // The time for which a claim was refused does not count as time for which it has been
-        // growing.
-        let tried = tried.filter(|_| self.growing.is_some() == growing.is_some());
-        self.tries = (refused.is_some() || growing.is_some())
+        // missing.
+        let tried = tried.filter(|_| self.missing.is_some() == missing.is_some());
+        self.tries = (refused.is_some() || missing.is_some())
             .then(|| tried.map_or_else(Tries::first, Tries::again));
-        self.growing.clone_from(&growing);
+        self.missing.clone_from(&missing);
         self.checksum = checksum.filter(|_| self.tries.is_none());
         let error =
-            refused.or(growing.filter(|_| self.tries.is_some_and(|tries| tries.lasting() > GROWS)));
+            refused
+                .or(missing
+                    .filter(|_| self.tries.is_some_and(|tries| tries.lasting() > CLAIM_TIMEOUT)));
         if error.is_none() {
             self.group = spec.cloned();
         }

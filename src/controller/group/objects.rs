@@ -14,19 +14,19 @@ use crate::{
 use serde_json::{Value, json};
 use std::{collections::BTreeSet, time::Duration};
 
-/// Volumes that do not have their size yet, in sentences: what prevents one from growing,
-/// and which one is still growing.
+/// What is not as the spec asks, in sentences: the claims or the backup pod that are refused, and a
+/// claim that does not exist yet.
 #[derive(Debug, Default)]
 pub struct Volumes {
     pub refused: Option<String>,
-    pub growing: Option<String>,
+    pub missing: Option<String>,
 }
 
 /// Applies all objects of a group. Once the group has served, one that is refused holds up only
 /// those that need it.
 ///
 /// Replicas keep their pods until they have left the group. `operator` is the namespace in which
-/// Quorate runs. The result names volumes that cannot grow and a backup pod that is refused,
+/// Quorate runs. The result names claims of another class and a backup pod that is refused,
 /// because they must hold up nothing else. `undone` gets the objects whose edits were set back.
 pub async fn apply(
     kube: &Kube,
@@ -75,11 +75,11 @@ pub async fn apply(
     let mut volumes = Volumes::default();
     let mut refused = Vec::new();
     for claim in claim::all(group) {
-        match kube.grow(&group.namespace, &claim).await {
+        match kube.set_class(&group.namespace, &claim).await {
             // The others are usually refused for the same reason.
             Err(Error::Refused(why)) if refused.is_empty() => refused.push(why),
             Err(Error::Refused(_)) => refused.push(format!("{} as well", claim.name)),
-            other => volumes.growing = other?.or(volumes.growing),
+            other => volumes.missing = other?.or(volumes.missing),
         }
     }
     refused.extend(

@@ -209,6 +209,7 @@ fn first_facts(
         ..Observation::new((**group).clone())
     };
     observation.update.unusable_secrets = state.credentials.unusable_for_pods(group);
+    observation.space.was_just_expanded = state.expansion.is_recent();
     observation.backups.wrong_secrets.clone_from(&state.store_secrets.wrong);
     observation.managed.had_routing =
         condition_of(status, ConditionType::ReadOnlyRouting).is_some();

@@ -6,20 +6,32 @@ use crate::{
     decide::{
         Observation,
         diagnose::list,
-        growth,
+        growth::{self, Resize},
         volumes::{is_expendable, names, with_wrong_owner},
     },
     k8s::{Error, Kube},
     model::{Group, Mode, ReplicaName, claim},
     resources,
 };
+use std::time::Duration;
+use tokio::time::Instant;
+
+const USUAL_EXPANSION: Duration = Duration::from_secs(15);
 
 /// Expands claims beside the plan. A full volume may be why its steps fail, and a refused expansion
 /// must hold up none of them.
 #[derive(Default)]
-pub struct Expansion(Option<Tries>);
+pub struct Expansion {
+    tries: Option<Tries>,
+    requested_at: Option<Instant>,
+}
 
 impl Expansion {
+    /// Whether it is too early to warn that a volume has not grown.
+    pub fn is_recent(&self) -> bool {
+        self.requested_at.is_some_and(|at| at.elapsed() < USUAL_EXPANSION)
+    }
+
     /// Returns what it has asked for, in words.
     pub async fn run(
         &mut self,
@@ -28,21 +40,23 @@ impl Expansion {
         failures: &mut Failures,
     ) -> Option<String> {
         let due = growth::due(observation);
-        if !due.is_empty() && self.0.is_some_and(|tries| !tries.is_due()) {
+        if !due.is_empty() && self.tries.is_some_and(|tries| !tries.is_due()) {
             return None;
         }
         let mut error = None;
         let mut expanded = Vec::new();
-        for (name, size) in due {
-            match kube.expand(&observation.group.namespace, &name, &size).await {
+        for Resize { claim: name, from, size } in due {
+            match kube.resize(&observation.group.namespace, &name, from, &size).await {
                 Ok(is_new) => expanded.extend(is_new.then(|| format!("{name} to {size}"))),
                 Err(why) => error = error.or(Some(why.to_string())),
             }
         }
 
-        self.0 = error.is_some().then(|| self.0.map_or_else(Tries::first, Tries::again));
-        failures.work("expanding its volumes", error);
-        Some(format!("expanding PVC {}", list(expanded)?))
+        self.tries = error.is_some().then(|| self.tries.map_or_else(Tries::first, Tries::again));
+        failures.work("expanding its volumes", error.or_else(|| growth::failure(observation)));
+        let expanded = list(expanded)?;
+        self.requested_at = Some(Instant::now());
+        Some(format!("expanding PVC {expanded}"))
     }
 }
 

@@ -21,11 +21,16 @@ impl WatchedClaim {
         let name = claim.name_any();
         let owners = claim.owner_references();
         let other = owners.iter().find(|owner| !is_workload(&name, owner));
-        let [requested, capacity] = sizes(&claim).map(|bytes| bytes.map(|it| it.ceil() as u64));
+        let [requested, capacity] = sizes(&claim);
+        let conditions = claim.status.iter().flat_map(|it| it.conditions.iter().flatten());
+        let resize_error = conditions.clone().find(|it| it.type_.ends_with("ResizeError"));
         let facts = ClaimFacts {
             requested,
             capacity,
             is_terminating: claim.metadata.deletion_timestamp.is_some(),
+            resize_error: resize_error
+                .and_then(|it| Some(format!("{:.300}", it.message.as_ref()?))),
+            waits_for_node: conditions.clone().any(|it| it.type_ == "FileSystemResizePending"),
             is_owned: owners.iter().any(|owner| is_workload(&name, owner)),
             other_owner: other.map(|owner| format!("{:.63} {:.253}", owner.kind, owner.name)),
         };

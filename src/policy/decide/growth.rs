@@ -27,9 +27,18 @@ const NEAR_MAXIMUM: u64 = 75;
 /// How often logs are taken to be backed up without `spec.backup`.
 const USUAL_LOG_INTERVAL: Duration = Duration::from_mins(30);
 
-/// The claims that have to request more, each with its new size. Kubernetes expands only a claim
-/// that has a volume.
-pub fn due(observation: &Observation) -> Vec<(String, String)> {
+/// A new request of a claim.
+pub struct Resize {
+    pub claim: String,
+    /// The bytes that it was seen to request.
+    pub from: u64,
+    pub size: String,
+}
+
+/// The claims that have to request another size. Kubernetes expands only a claim that has a volume.
+/// It lets a request be lowered, but only to more than the volume has (v1.34,
+/// `ValidatePersistentVolumeClaimUpdate`).
+pub fn due(observation: &Observation) -> Vec<Resize> {
     let group = &observation.group;
     if group.paused || group.failover_only {
         return Vec::new();
@@ -37,12 +46,22 @@ pub fn due(observation: &Observation) -> Vec<(String, String)> {
     let all = claim::all(group);
     let due = |claim: &Claim<'_>| {
         let facts = facts(observation, claim).filter(|it| !it.is_terminating)?;
-        // A new size in the spec is the matter of applying its objects, which reports a refusal.
-        let may_grow = claim.max_size.is_some() || observation.is_applied();
-        let needed = needed(observation, claim, &all, facts.capacity?);
-        (may_grow && facts.requested? < needed).then(|| (claim.name.clone(), in_units(needed)))
+        let from = facts.requested?;
+        let capacity = facts.capacity?;
+        let needed = needed(observation, claim, &all, capacity);
+        let is_due = from != needed && from.min(capacity) < needed;
+        is_due.then(|| Resize { claim: claim.name.clone(), from, size: in_units(needed) })
     };
     all.iter().filter_map(due).collect()
+}
+
+/// Why the provider does not give a volume the size of the spec. With a maximum, that is taken for
+/// a cloud's pause between two expansions.
+pub fn failure(observation: &Observation) -> Option<String> {
+    claim::all(&observation.group).iter().filter(|it| it.max_size.is_none()).find_map(|claim| {
+        let facts = facts(observation, claim).filter(|it| it.resize_error.is_some())?;
+        unfinished(claim, facts)
+    })
 }
 
 fn needed(observation: &Observation, claim: &Claim<'_>, all: &[Claim<'_>], capacity: u64) -> u64 {
@@ -65,12 +84,12 @@ fn used(observation: &Observation, claim: &Claim<'_>, all: &[Claim<'_>]) -> u64 
     let copies =
         all.iter().filter(|it| it.volume == claim.volume && it.mode.holds_data() == holds_data);
     let measured = copies.filter_map(|it| observation.space.used.get(&it.name).copied());
-    let restored = for_restores(observation).filter(|_| holds_data && claim.volume == claim::DATA);
+    let restored = for_restores(observation, claim.volume).filter(|_| holds_data);
     measured.chain(restored).max().unwrap_or_default()
 }
 
 /// What restores and imports that have found too little room need.
-fn for_restores(observation: &Observation) -> impl Iterator<Item = u64> {
+fn for_restores(observation: &Observation, volume: &str) -> impl Iterator<Item = u64> {
     let backups = &observation.backups;
     let jobs = backups.jobs.iter().filter(|(kind, _)| **kind != JobKind::Drill);
     let of_jobs = jobs.filter_map(|(_, job)| match &job.as_ref()?.state {
@@ -81,7 +100,7 @@ fn for_restores(observation: &Observation) -> impl Iterator<Item = u64> {
         BackupReport::Restoring { import, .. } => import.as_ref()?.problem.as_ref(),
         _ => None,
     });
-    of_jobs.chain(of_imports).filter_map(|problem| problem.needed_bytes)
+    of_jobs.chain(of_imports).filter_map(move |problem| problem.needed_bytes.get(volume).copied())
 }
 
 /// Whether the volume with the primary's logs is below its maximum.
@@ -141,16 +160,31 @@ fn near_maximum(observation: &Observation, all: &[Claim<'_>]) -> Option<String> 
 }
 
 fn pending(observation: &Observation, all: &[Claim<'_>]) -> Option<String> {
-    let waits = |claim: &Claim<'_>| {
-        let facts = facts(observation, claim)?;
-        let requested = facts.requested.filter(|it| *it > bytes(claim.size))?;
-        (claim.max_size.is_some() && facts.capacity? < requested)
-            .then(|| format!("{} (to {})", claim.name, in_units(requested)))
+    let mut waiting = all
+        .iter()
+        .filter_map(|claim| Some((claim, unfinished(claim, facts(observation, claim)?)?)));
+    let (_, first) = waiting.next().filter(|_| !observation.space.was_just_expanded)?;
+    let others = list(waiting.map(|(claim, _)| &claim.name));
+    Some(others.map_or_else(|| first.clone(), |others| format!("{first}; {others} as well")))
+}
+
+/// A sentence about an expansion that has not ended, unless the spec has taken it back.
+fn unfinished(claim: &Claim<'_>, facts: &ClaimFacts) -> Option<String> {
+    let requested = facts.requested?;
+    let wanted = requested.min(bytes(claim.max_size.unwrap_or(claim.size)));
+    let capacity = facts.capacity.filter(|it| *it < wanted)?;
+    let why = match &facts.resize_error {
+        Some(error) => error,
+        None if facts.waits_for_node => {
+            "the node has yet to resize the file system; if this persists, restart its pod"
+        }
+        None => "a cloud may allow only one in several hours; see kubectl describe pvc",
     };
     Some(format!(
-        "the storage provider has yet to expand PVC {}; clouds allow that only once in several \
-         hours. If it lasts longer, see kubectl describe pvc",
-        list(all.iter().filter_map(waits))?
+        "PVC {} has {}, pending expansion to {}: {why}",
+        claim.name,
+        in_units(capacity),
+        in_units(requested)
     ))
 }
 

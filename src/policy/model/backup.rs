@@ -340,14 +340,14 @@ pub enum BackupKind {
 pub struct Problem {
     pub cause: BackupFault,
     pub message: String,
-    /// For `VolumeTooSmall`, what the data volume has to hold in all.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub needed_bytes: Option<u64>,
+    /// For `VolumeTooSmall`, what the volumes `data` and `log` have to hold in all.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub needed_bytes: BTreeMap<String, u64>,
 }
 
 impl Problem {
     pub fn new(cause: BackupFault, message: String) -> Self {
-        Self { cause, message, needed_bytes: None }
+        Self { cause, message, needed_bytes: BTreeMap::new() }
     }
 }
 

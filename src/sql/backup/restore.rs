@@ -39,6 +39,8 @@ pub struct Present {
     pub fork: String,
     /// The full backup that it was made from.
     pub base: String,
+    /// The size of its log files.
+    pub log_bytes: u64,
 }
 
 pub const SITE: &str = "\
@@ -46,7 +48,8 @@ SELECT CAST(SERVERPROPERTY('ProductVersion') AS nvarchar(128)) AS product_versio
        CAST(SERVERPROPERTY('InstanceDefaultDataPath') AS nvarchar(260)) AS data_folder,
        CAST(SERVERPROPERTY('InstanceDefaultLogPath') AS nvarchar(260)) AS log_folder
 FROM sys.dm_os_volume_stats(1, 1) AS v;
-SELECT d.name, d.state_desc, d.group_database_id, f.redo_start_lsn, f.redo_start_fork_guid, f.differential_base_guid
+SELECT d.name, d.state_desc, d.group_database_id, f.redo_start_lsn, f.redo_start_fork_guid, f.differential_base_guid,
+       ISNULL((SELECT SUM(CAST(l.size AS bigint)) * 8192 FROM sys.master_files AS l WHERE l.database_id = d.database_id AND l.type = 1), 0) AS log_bytes
 FROM sys.databases AS d
 LEFT JOIN sys.master_files AS f ON f.database_id = d.database_id AND f.file_id = 1;";
 
@@ -61,6 +64,7 @@ pub fn read_site(answer: &Answer) -> Result<Site, String> {
             fork: row.word("redo_start_fork_guid")?,
             in_group: !row.word("group_database_id")?.is_empty(),
             base: short(&row.word("differential_base_guid")?),
+            log_bytes: row.amount("log_bytes")?,
         };
         databases.extend(row.database_name().ok().map(|name| (name, present)));
     }
@@ -82,6 +86,8 @@ pub struct DatabaseFile {
     pub path: String,
     /// What it takes on the volume of the data. 0 for a log that has a volume of its own.
     pub bytes: u64,
+    /// What it takes on the volume of the logs, if there is one.
+    pub log_bytes: u64,
     /// The thumbprint of the certificate that encrypts it.
     pub certificate: Option<String>,
 }
@@ -98,9 +104,16 @@ pub fn read_files(answer: &Answer, site: &Site, stem: &str) -> Result<Vec<Databa
             _ => (&site.data_folder, ""),
         };
         let path = format!("{}/{stem}-{id}{ending}", folder.trim_end_matches('/'));
-        let bytes = if *folder == site.data_folder { row.amount("Size")? } else { 0 };
+        let size = row.amount("Size")?;
+        let (bytes, log_bytes) = if *folder == site.data_folder { (size, 0) } else { (0, size) };
         let certificate = row.bytes("TDEThumbprint")?.map(|it| upper_hex(&it));
-        files.push(DatabaseFile { logical: row.word("LogicalName")?, path, bytes, certificate });
+        files.push(DatabaseFile {
+            logical: row.word("LogicalName")?,
+            path,
+            bytes,
+            log_bytes,
+            certificate,
+        });
     }
     Ok(files)
 }

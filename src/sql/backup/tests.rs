@@ -96,6 +96,7 @@ fn a_restore_changes_only_what_it_has_marked() {
     let files = [DatabaseFile {
         logical: "o'rders".into(),
         path: "/data/o-1.mdf".into(),
+        log_bytes: 0,
         bytes: 0,
         certificate: None,
     }];

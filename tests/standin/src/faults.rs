@@ -248,6 +248,9 @@ pub struct Switches {
     /// Each user database has memory-optimized data of this size. `sys.master_files` shows 0 for
     /// its container (SQL Server docs, that view, column `size`). A restore needs room for it.
     pub container_bytes: i64,
+    /// The log file of each user database has grown by so much. A restore gives it the size that
+    /// it had (SQL Server docs, "RESTORE FILELISTONLY", column `Size`), and needs room for that.
+    pub grown_log_bytes: u64,
     /// The catalog shows what a server on Windows can have: an Agent alert, and in each user
     /// database a FILESTREAM filegroup, an UNSAFE assembly, a queue and full-text indexes (SQL
     /// Server docs, the pages of those views). Windows logins can be created. None of them works.
@@ -485,6 +488,7 @@ const DEFAULTS: Switches = Switches {
     free_log_bytes: 16 << 30,
     log_weight: 1,
     container_bytes: 0,
+    grown_log_bytes: 0,
     shows_windows_features: false,
     collation_change_takes: Duration::from_secs(10),
     older_builds_suspend: true,

@@ -108,6 +108,7 @@ async fn by_hand(shop: &Shop, backups: &[&Receipt], moment: Timestamp) -> (Vec<i
         certificate: None,
         logical: it.into(),
         path: format!("/var/opt/mssql/data/{it}.2"),
+        log_bytes: 0,
         bytes: 0,
     });
     shop.sql(&reports::write(

@@ -19,6 +19,12 @@ pub struct ClaimFacts {
     pub requested: Option<u64>,
     /// The bytes of its volume. `None`: it has none yet.
     pub capacity: Option<u64>,
+    /// Why the storage provider has not expanded its volume.
+    #[serde(default)]
+    pub resize_error: Option<String>,
+    /// Its volume is expanded, but not the file system.
+    #[serde(default)]
+    pub waits_for_node: bool,
 }
 
 /// What fills the volumes of a group.
@@ -30,6 +36,9 @@ pub struct SpaceFacts {
     pub of_production: Claims,
     /// The primary's logs that take more than a tenth of their volume.
     pub large_logs: Vec<LargeLog>,
+    /// An expansion was requested seconds ago.
+    #[serde(default)]
+    pub was_just_expanded: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -138,7 +138,7 @@ pub struct Observation {
     pub fullest_volume: Option<(ReplicaName, Volume)>,
     #[serde(default)]
     pub space: SpaceFacts,
-    /// A sentence about a claim that does not have the size of the spec yet.
+    /// A sentence about a claim that does not exist yet.
     pub pending_volume: Option<String>,
     /// Steps on instances or in Kubernetes that have failed every time since they were first tried.
     #[serde(default)]

@@ -1,6 +1,7 @@
 //! Which backup fits which database, and what RESTORE does with it (SQL Server docs, "RESTORE
 //! statements", "Restore a SQL Server database to a point in time", and the texts of the errors).
 
+use super::volume::Volume;
 use super::{
     DatabaseEntry, Instance, Shared,
     backup::{Claim, Work},
@@ -152,14 +153,18 @@ impl Restore {
         let container = self.shared.faults.get().container_bytes.unsigned_abs();
         let others = (header.chain.more_files.len() as u64 + 1) * FIRST_SIZE;
         let needs = (header.data_size + container + others).saturating_sub(has);
-        let free = self.shared.free_bytes(super::volume::Volume::Data);
-        if i128::from(needs) > i128::from(free) {
-            let text = format!(
-                "There is insufficient free space on disk volume '/var/opt/mssql' to create the \
-                 database. The database requires {needs} additional free bytes, while only {free} \
-                 bytes are available."
-            );
-            return Err(Message::new(3257, 16, text));
+        let log = if has == 0 { self.shared.faults.get().grown_log_bytes } else { 0 };
+        let files = header.chain.files(&paths);
+        match files.iter().find(|it| it.is_log && self.shared.volume_of(&it.path) == Volume::Log) {
+            Some(file) => {
+                self.check_room(Volume::Data, "/var/opt/mssql", needs)?;
+                self.check_room(
+                    Volume::Log,
+                    file.path.rsplit_once('/').unwrap_or_default().0,
+                    log,
+                )?;
+            }
+            None => self.check_room(Volume::Data, "/var/opt/mssql", needs + log)?,
         }
         let chain =
             Chain { guid: Uuid::new_v4(), base: None, backed_up: None, ..header.chain.clone() };
@@ -179,6 +184,19 @@ impl Restore {
             return self.shared.create_as(&self.name, entry).map(drop).map_err(disk_error);
         }
         self.shared.change_entry(&self.name, |old| *old = entry(old.id))
+    }
+
+    fn check_room(&self, volume: Volume, folder: &str, needs: u64) -> SqlResult<()> {
+        let free = self.shared.free_bytes(volume);
+        if i128::from(needs) <= i128::from(free) {
+            return Ok(());
+        }
+        let text = format!(
+            "There is insufficient free space on disk volume '{folder}' to create the database. \
+             The database requires {needs} additional free bytes, while only {free} bytes are \
+             available."
+        );
+        Err(Message::new(3257, 16, text))
     }
 
     /// Checks that a differential backup or a log backup continues what is restored.

@@ -224,6 +224,8 @@ pub(super) fn files(state: &State, _: &str) -> Rows {
             let data = !file.is_log;
             let (base, redo) =
                 (entry.chain.base.filter(|_| data), entry.redo(&database).filter(|_| data));
+            let switches = state.server.instance.faults().get();
+            let grown = if data || entry.id <= 4 { 0 } else { switches.grown_log_bytes };
             rows.push(vec![
                 int(entry.id),
                 int(id),
@@ -233,7 +235,7 @@ pub(super) fn files(state: &State, _: &str) -> Rows {
                 text(file.path),
                 int(entry.restoring && data),
                 text(if entry.restoring && data { "RESTORING" } else { "ONLINE" }),
-                int(if id == 1 { database.size() } else { FIRST_SIZE } as i64 / 8_192),
+                int(if id == 1 { database.size() } else { FIRST_SIZE + grown } as i64 / 8_192),
                 maybe(base, |base| lsn(base.lsn)),
                 maybe(base, |base| Value::Guid(base.set)),
                 maybe(base, |base| Value::DateTime(base.at)),

@@ -189,17 +189,18 @@ pub(super) fn value(header: &Header, column: &str, kind: SqlType) -> Value {
 }
 
 /// The answer to RESTORE FILELISTONLY.
-pub fn files(header: &Header, major: u32) -> Output {
+pub fn files(header: &Header, major: u32, grown_log_bytes: u64) -> Output {
     let (chain, none) = (&header.chain, || Value::Decimal(0));
     let rows = chain.files(&header.paths).into_iter().zip(1_u8..).map(|(file, id)| {
         let data = !file.is_log;
         let base = chain.base.filter(|_| data);
+        let grown = if data { 0 } else { grown_log_bytes };
         vec![
             text(file.name),
             text(file.path),
             text(if data { "D" } else { "L" }),
             maybe(data.then_some("PRIMARY"), text),
-            int(if id == 1 { header.data_size } else { FIRST_SIZE } as i64),
+            int(if id == 1 { header.data_size } else { FIRST_SIZE + grown } as i64),
             int(if data { 35_184_372_080_640_i64 } else { 2 << 40 }),
             int(id),
             file.added.map_or_else(none, lsn),

@@ -78,7 +78,9 @@ impl Job<'_> {
         let (reader, _) = self.readers().await?;
         let header = &reader.stripe(self.number("FILE")?.unwrap_or(1))?.0.header;
         self.understands(header)?;
-        self.progress.send(headers::files(header, self.session.server.major()));
+        let server = &self.session.server;
+        let grown_log_bytes = server.instance.faults().get().grown_log_bytes;
+        self.progress.send(headers::files(header, server.major(), grown_log_bytes));
         Ok(())
     }
 

@@ -164,6 +164,12 @@ async fn nothing_is_overwritten_unless_the_statement_says_so() {
     assert_eq!(refusal(s, &copy("MOVE 'copy' TO 'a'")).await, 3234);
     s.server.instance.faults().set(|switches| switches.free_bytes = 1 << 20);
     assert_eq!(run(s, &copy(MOVE)).await.numbers(), [3257, 3119, 3013]);
+    s.server.instance.faults().set(|switches| {
+        switches.free_bytes = 1 << 30;
+        switches.grown_log_bytes = 1 << 30;
+    });
+    assert_eq!(run(s, &copy(MOVE)).await.numbers(), [3257, 3119, 3013]);
+    s.server.instance.faults().set(|switches| switches.grown_log_bytes = 0);
     assert_eq!(run(s, "SELECT DB_ID(N'copy')").await.row(), ["NULL"]);
     let (mut user, replace) = (
         login(&s.server, "sa", "shop").await.unwrap(),
