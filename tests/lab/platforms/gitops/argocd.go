@@ -70,6 +70,11 @@ func (a argo) sync(ctx context.Context, wanted objects) error {
 			return false, err
 		}
 		if phase.Successful() {
+			// Like "argocd app wait". The cache may still have the healthy object from before the sync.
+			differing, err := outOfSync(ctx, pairs)
+			if err != nil || len(differing) > 0 {
+				return false, err
+			}
 			return a.areHealthy(pairs)
 		}
 		operation, cleanup, err := sync.NewSyncContext("main", pairs, a.config, a.config, kubectl, "default",
@@ -121,15 +126,24 @@ func (a argo) diff(ctx context.Context, wanted objects) error {
 	if err != nil {
 		return err
 	}
+	differing, err := outOfSync(ctx, pairs)
+	for _, one := range differing {
+		fmt.Printf("%s/%s\n", one.GetKind(), one.GetName())
+	}
+	return err
+}
+
+func outOfSync(ctx context.Context, pairs sync.ReconciliationResult) (objects, error) {
 	differences, err := diff.DiffArray(ctx, pairs.Target, pairs.Live)
 	if err != nil {
-		return err
+		return nil, err
 	}
+	var differing objects
 	for index, difference := range differences.Diffs {
 		one := cmp.Or(pairs.Target[index], pairs.Live[index])
 		if (difference.Modified || pairs.Target[index] == nil) && !hook.IsHook(one) {
-			fmt.Printf("%s/%s\n", one.GetKind(), one.GetName())
+			differing = append(differing, one)
 		}
 	}
-	return nil
+	return differing, nil
 }
