@@ -27,7 +27,7 @@ const BUSY: [i32; 2] = [1222, 1205];
 const MOST_INTERRUPTED: u32 = 10;
 
 /// How the last batch on a replica ended.
-enum Outcome {
+enum TrimOutcome {
     Done,
     /// Entries may be left. It has the number of batches in a row that were interrupted.
     More(u32),
@@ -37,7 +37,7 @@ enum Outcome {
 #[derive(Default)]
 pub struct HistoryTrimmer {
     since: Option<Instant>,
-    replicas: BTreeMap<ReplicaName, Background<Outcome>>,
+    replicas: BTreeMap<ReplicaName, Background<TrimOutcome>>,
 }
 
 impl Reader for HistoryTrimmer {
@@ -62,14 +62,14 @@ impl Reader for HistoryTrimmer {
         for name in answering {
             let last = self.replicas.entry(name.clone()).or_default();
             let (every, interrupted) = match last.get() {
-                Some(Outcome::More(interrupted)) => (SOON, *interrupted),
-                Some(Outcome::Failed(_)) => (HOURLY, MOST_INTERRUPTED),
-                Some(Outcome::Done) | None => (HOURLY, 0),
+                Some(TrimOutcome::More(interrupted)) => (SOON, *interrupted),
+                Some(TrimOutcome::Failed(_)) => (HOURLY, MOST_INTERRUPTED),
+                Some(TrimOutcome::Done) | None => (HOURLY, 0),
             };
             last.ask(every, || run(instances.clone(), name.clone(), days, interrupted)).await;
         }
-        let refusal = |(name, last): (_, &Background<Outcome>)| match last.get()? {
-            Outcome::Failed(why) => Some(format!("{name}: {why:.300}")),
+        let refusal = |(name, last): (_, &Background<TrimOutcome>)| match last.get()? {
+            TrimOutcome::Failed(why) => Some(format!("{name}: {why:.300}")),
             _ => None,
         };
         observation.backups.untrimmed = self.replicas.iter().find_map(refusal);
@@ -81,16 +81,16 @@ async fn run(
     replica: ReplicaName,
     days: u32,
     interrupted: u32,
-) -> Option<Outcome> {
+) -> Option<TrimOutcome> {
     instances.servers = instances.servers.separate().into();
     let may_pass = |error: &sql::Error| error.number().is_none_or(|it| BUSY.contains(&it));
     Some(match instances.run(&replica, &trim(days)).await.map(|answer| read_deleted(&answer)) {
-        Ok(Ok(deleted)) if deleted < AT_ONCE => Outcome::Done,
-        Ok(Ok(_)) => Outcome::More(0),
-        Ok(Err(why)) => Outcome::Failed(why),
+        Ok(Ok(deleted)) if deleted < AT_ONCE => TrimOutcome::Done,
+        Ok(Ok(_)) => TrimOutcome::More(0),
+        Ok(Err(why)) => TrimOutcome::Failed(why),
         Err(error) if may_pass(&error) && interrupted < MOST_INTERRUPTED => {
-            Outcome::More(interrupted + 1)
+            TrimOutcome::More(interrupted + 1)
         }
-        Err(error) => Outcome::Failed(error.to_string()),
+        Err(error) => TrimOutcome::Failed(error.to_string()),
     })
 }
