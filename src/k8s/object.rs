@@ -93,9 +93,15 @@ impl<K: Resource + Clone + Debug + DeserializeOwned> Object<'_, K> {
             .map(drop)
     }
 
-    /// The same for the status. Returns the new object.
+    /// The same for the status. Returns the new object. That it was deleted meanwhile is no refusal.
     pub async fn apply_status(&self, manager: &str, fields: &Value) -> Result<K, Error> {
-        self.write(self.api.patch_status(&self.name, &strict(manager), &Patch::Apply(fields))).await
+        let call = async {
+            match self.api.patch_status(&self.name, &strict(manager), &Patch::Apply(fields)).await {
+                Err(kube::Error::Api(status)) if status.code == 404 => Ok(None),
+                answer => answer.map(Some),
+            }
+        };
+        self.write(call).await?.ok_or_else(|| Error::Retry(format!("{} is gone", self.what)))
     }
 
     pub async fn merge(&self, patch: &Value) -> Result<(), Error> {

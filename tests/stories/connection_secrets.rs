@@ -111,3 +111,25 @@ async fn the_secret_goes_on_working_after_an_upgrade_whose_old_group_is_deleted_
     assert_eq!(connect(&stage, "orders-v2").await.unwrap(), stage.primary_of("orders-v2"));
     assert!(stage.is_whole("orders-v2") && stage.events("StepFails").is_empty());
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_secret_leads_to_the_old_group_again_after_a_rollback() {
+    budget(100_000);
+    let setup = with_secret(9_115).spec(|spec| spec["storage"]["deletionPolicy"] = "Delete".into());
+    let stage = Stage::ready(setup).await;
+    stage.writes_rows(1).await;
+    let before = key(&stage, "uri");
+    let [_, mut upgrade] = printed::begin(&stage, printed::of("orders"), SCRIPT).await;
+    printed::comes_to(&stage, &upgrade, "Succeeded").await;
+    upgrade["spec"]["abort"] = true.into();
+    upgrade["spec"]["discardStageWrites"] = true.into();
+    stage.plane.api.kubectl_apply(&upgrade).unwrap();
+    printed::comes_to(&stage, &upgrade, "RolledBack").await;
+    stage.plane.api.remove("git", "rollingupgrades", "shop", "orders-v2", None);
+    stage.plane.api.remove("git", "availabilitygroups", "shop", "orders-v2", None);
+    stage.pass(seconds(60)).await;
+    assert_eq!(key(&stage, "uri"), before);
+    assert_eq!(connect(&stage, "orders").await.unwrap(), stage.primary());
+    stage.becomes_ready_within(seconds(300)).await;
+    assert_eq!(stage.events("StepFails"), [""; 0]);
+}

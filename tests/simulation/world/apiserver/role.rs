@@ -24,13 +24,14 @@ pub fn rights(kind: &str) -> Vec<String> {
 }
 
 /// The right that a request needs. An apply that creates an object needs the right to create it.
+/// That of a subresource creates none (Kubernetes, `StatusREST.Update`).
 pub fn right(request: &Request, exists: bool) -> String {
     let verb = match request.verb {
         Verb::Get => "get",
         Verb::List => "list",
         Verb::Watch => "watch",
         Verb::Create => "create",
-        Verb::Apply if !exists => "create",
+        Verb::Apply if !exists && request.subresource.is_empty() => "create",
         Verb::Apply | Verb::MergePatch | Verb::JsonPatch => "patch",
         Verb::Replace => "update",
         Verb::Delete => "delete",
