@@ -195,6 +195,28 @@ async fn a_cut_costs_no_new_copy_until_the_log_fills_its_volume() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_volume_that_can_grow_does_so_before_the_link_is_dropped() {
+    let storage = json!({ "size": "20Gi", "maxSize": "29Gi" });
+    let setup = Setup::new(9_107).spec(|spec| spec["storage"] = storage);
+    let regions = Regions::linked(setup, "Asynchronous").await;
+    let east = &regions.east;
+    regions.cut();
+    east.writes_rows(1).await;
+    let person = east.connection("person-orders-east", &direct(&east.primary())).in_master();
+    person.run("BACKUP LOG orders TO DISK = N'NUL';").await.unwrap();
+    east.host.faults().set(|switches| switches.free_bytes = 3 << 30);
+    regions.until("it grows", 130, || !east.events("VolumeExpanding").is_empty()).await;
+    east.pass(seconds(90)).await;
+    assert!(has(east, "TwinFollows", "False", "TwinSilent"));
+    assert_eq!(east.events("LogHeldBack"), [""; 0]);
+
+    // 23 of the 29 GiB, which is the maximum.
+    east.host.faults().set(|switches| switches.free_bytes = -3 << 30);
+    let is_dropped = || has(east, "TwinFollows", "False", "LogHeldBack");
+    regions.until("the link is dropped", 120, is_dropped).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_pruned_twin_makes_no_second_writer_and_a_leader_parts_and_meets_again() {
     let regions = Regions::linked(Setup::new(1_304), "Asynchronous").await;
     let (Regions { east, west, .. }, writers) = (&regions, regions.writers());
