@@ -70,9 +70,9 @@ func (a argo) sync(ctx context.Context, wanted objects) error {
 			return false, err
 		}
 		if phase.Successful() {
-			// Like "argocd app wait". The cache may still have the healthy object from before the sync.
-			differing, err := outOfSync(ctx, pairs)
-			if err != nil || len(differing) > 0 {
+			// The cache may still have the healthy object from before the sync.
+			differences, err := diff.DiffArray(ctx, pairs.Target, pairs.Live)
+			if err != nil || !isApplied(pairs, differences) {
 				return false, err
 			}
 			return a.areHealthy(pairs)
@@ -97,6 +97,16 @@ func (a argo) sync(ctx context.Context, wanted objects) error {
 		return fmt.Errorf("%s, %s: %w", phase, message, err)
 	}
 	return nil
+}
+
+// isApplied leaves out what has no target, because some objects are never pruned.
+func isApplied(pairs sync.ReconciliationResult, differences *diff.DiffResultList) bool {
+	for index, difference := range differences.Diffs {
+		if difference.Modified && pairs.Target[index] != nil {
+			return false
+		}
+	}
+	return true
 }
 
 func (a argo) areHealthy(pairs sync.ReconciliationResult) (bool, error) {
@@ -126,24 +136,15 @@ func (a argo) diff(ctx context.Context, wanted objects) error {
 	if err != nil {
 		return err
 	}
-	differing, err := outOfSync(ctx, pairs)
-	for _, one := range differing {
-		fmt.Printf("%s/%s\n", one.GetKind(), one.GetName())
-	}
-	return err
-}
-
-func outOfSync(ctx context.Context, pairs sync.ReconciliationResult) (objects, error) {
 	differences, err := diff.DiffArray(ctx, pairs.Target, pairs.Live)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	var differing objects
 	for index, difference := range differences.Diffs {
 		one := cmp.Or(pairs.Target[index], pairs.Live[index])
 		if (difference.Modified || pairs.Target[index] == nil) && !hook.IsHook(one) {
-			differing = append(differing, one)
+			fmt.Printf("%s/%s\n", one.GetKind(), one.GetName())
 		}
 	}
-	return differing, nil
+	return nil
 }
