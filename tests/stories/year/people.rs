@@ -19,7 +19,9 @@ pub async fn run(stage: &Stage, text: &str) -> Vec<Vec<tiberius::Row>> {
 /// Drops a database on every replica, as soon as nothing uses it.
 pub async fn drop_database(stage: &Stage, name: &str) {
     let text = format!("IF DB_ID(N'{name}') IS NOT NULL DROP DATABASE [{name}];");
-    for pod in stage.replicas() {
+    let count = stage.spec()["asynchronous"]["replicas"].as_u64().unwrap_or_default();
+    let asynchronous = (0..count).map(|ordinal| format!("{}-a-{ordinal}", stage.name()));
+    for pod in stage.replicas().into_iter().chain(asynchronous) {
         let from = stage.plane.clock.elapsed();
         while let Err(error) = stage.connection("dba", &direct(&pod)).in_master().run(&text).await {
             stage.check(
