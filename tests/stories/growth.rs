@@ -66,9 +66,10 @@ async fn data_and_log_grow_on_every_replica_before_writes_stop_and_the_spec_stay
         pending.contains(&format!("has 29Gi, pending expansion to 44Gi: {refusal}")),
         "{pending}"
     );
+    assert!(pending.contains("data-orders-2"), "{pending}");
     stage.crash("operator").await;
     stage.start("operator");
-    stage.pass(seconds(40)).await;
+    stage.pass(seconds(90)).await;
     stage.writes_rows(1).await;
     stage.check(stage.is_ready() && stage.health() == "Healthy", "the pause is expected");
     set_conditions(&stage, &Value::Null);

@@ -4,6 +4,10 @@ use crate::world::{ControlPlane, apiserver::link::Act};
 use quorate::{
     k8s::{Error, Kube, manager},
     leader::Candidate,
+    model::{
+        Mode,
+        claim::{self, Claim},
+    },
 };
 use serde_json::json;
 use std::{
@@ -196,6 +200,33 @@ async fn a_new_image_of_the_operator_is_a_new_template_and_a_larger_volume_is_no
     assert!(!writes(&plane, kube.apply(&set("30Gi", "q:2", "s:1"))).await);
     assert!(writes(&plane, kube.apply(&set("30Gi", "q:2", "s:2"))).await);
     assert!(!writes(&plane, kube.apply(&set("30Gi", "q:2", "s:2"))).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_missing_claim_is_told_and_an_old_reading_resizes_none() {
+    let plane = ControlPlane::start(8);
+    let kube = door(&plane).await;
+    let claim = Claim {
+        name: "data-orders-0".into(),
+        volume: claim::DATA,
+        mode: Mode::Synchronous,
+        size: "20Gi",
+        max_size: None,
+        class: None,
+    };
+    let missing = kube.set_class("shop", &claim).await.unwrap();
+    assert!(missing.unwrap().contains("does not exist yet"));
+    plane.api.make("kubernetes", json!({
+        "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": { "name": "data-orders-0", "namespace": "shop" },
+        "spec": {
+            "accessModes": ["ReadWriteOnce"], "storageClassName": "standard",
+            "resources": { "requests": { "storage": "20Gi" } },
+        },
+    }));
+    assert_eq!(kube.set_class("shop", &claim).await, Ok(None));
+    let resize = |size| kube.resize("shop", &claim.name, 20 << 30, size);
+    assert_eq!(resize("30Gi").await, Ok(true));
+    assert!(!writes(&plane, async { resize("25Gi").await.map(drop) }).await);
 }
 
 #[tokio::test(start_paused = true)]
