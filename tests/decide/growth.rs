@@ -91,8 +91,12 @@ fn without_a_maximum_a_claim_follows_the_spec_and_never_shrinks() {
         let case = format!("{requested} {capacity:?} {size}");
         assert_eq!(due(&observation), expected, "{case}");
         assert_eq!(reasons(&observation).contains(&Reason::VolumePending), is_pending, "{case}");
-        let failure = growth::failure(&observation);
-        assert_eq!(failure.is_some_and(|it| it.ends_with("is used up")), is_pending, "{case}");
+        let failure = growth::shortfall(&observation).filter(|it| it.timeout.is_zero());
+        assert_eq!(
+            failure.is_some_and(|it| it.message.ends_with("is used up")),
+            is_pending,
+            "{case}"
+        );
     }
 }
 

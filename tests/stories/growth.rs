@@ -106,6 +106,21 @@ async fn a_larger_size_that_the_provider_refuses_is_a_failure_only_without_a_max
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_larger_size_that_stays_pending_is_a_failure_after_ten_minutes_unless_paused() {
+    budget(120_000);
+    let stage = Stage::ready(Setup::new(9_107)).await;
+    set_conditions(&stage, &json!([{ "type": "FileSystemResizePending", "status": "True" }]));
+    stage.change(|spec| spec["storage"]["size"] = "50Gi".into());
+    stage.pass(seconds(580)).await;
+    stage.check(stage.is_ready(), "it may still grow");
+    assert!(says(&stage, "Ready", "StepFails", 90).await.contains("restart its pod"));
+    stage.change(|spec| spec["paused"] = true.into());
+    stage.pass(seconds(20)).await;
+    let status = stage.group()["status"].to_string();
+    assert!(status.contains("VolumePending") && !status.contains("StepFails"), "{status}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_refused_expansion_and_a_near_maximum_are_reported_and_delay_no_failover() {
     let stage = Stage::ready(growing(Setup::new(9_102))).await;
     stage

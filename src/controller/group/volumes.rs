@@ -24,6 +24,8 @@ const USUAL_EXPANSION: Duration = Duration::from_secs(15);
 pub struct Expansion {
     tries: Option<Tries>,
     requested_at: Option<Instant>,
+    /// Since when a volume has been smaller than the spec asks.
+    short_since: Option<Instant>,
 }
 
 impl Expansion {
@@ -53,10 +55,19 @@ impl Expansion {
         }
 
         self.tries = error.is_some().then(|| self.tries.map_or_else(Tries::first, Tries::again));
-        failures.work("expanding its volumes", error.or_else(|| growth::failure(observation)));
+        failures.work("expanding its volumes", error.or(self.overdue(observation)));
         let expanded = list(expanded)?;
         self.requested_at = Some(Instant::now());
         Some(format!("expanding PVC {expanded}"))
+    }
+
+    fn overdue(&mut self, observation: &Observation) -> Option<String> {
+        let Some(shortfall) = growth::shortfall(observation) else {
+            self.short_since = None;
+            return None;
+        };
+        let since = self.short_since.get_or_insert_with(Instant::now);
+        (since.elapsed() >= shortfall.timeout).then_some(shortfall.message)
     }
 }
 

@@ -24,6 +24,8 @@ const FULL: u64 = 80;
 const AFTERWARDS: u64 = 60;
 /// A warning comes when this percentage of the maximum is used.
 const NEAR_MAXIMUM: u64 = 75;
+/// A volume that has not grown after this time will hardly grow any more.
+const EXPANSION_TIMEOUT: Duration = Duration::from_mins(10);
 /// How often logs are taken to be backed up without `spec.backup`.
 const USUAL_LOG_INTERVAL: Duration = Duration::from_mins(30);
 
@@ -39,11 +41,7 @@ pub struct Resize {
 /// It lets a request be lowered, but only to more than the volume has (v1.34,
 /// `ValidatePersistentVolumeClaimUpdate`).
 pub fn due(observation: &Observation) -> Vec<Resize> {
-    let group = &observation.group;
-    if group.paused || group.failover_only {
-        return Vec::new();
-    }
-    let all = claim::all(group);
+    let all = resizable(observation);
     let due = |claim: &Claim<'_>| {
         let facts = facts(observation, claim).filter(|it| !it.is_terminating)?;
         let from = facts.requested?;
@@ -55,13 +53,27 @@ pub fn due(observation: &Observation) -> Vec<Resize> {
     all.iter().filter_map(due).collect()
 }
 
-/// Why the provider does not give a volume the size of the spec. With a maximum, that is taken for
-/// a cloud's pause between two expansions.
-pub fn failure(observation: &Observation) -> Option<String> {
-    claim::all(&observation.group).iter().filter(|it| it.max_size.is_none()).find_map(|claim| {
-        let facts = facts(observation, claim).filter(|it| it.resize_error.is_some())?;
-        unfinished(claim, facts)
-    })
+/// A volume that does not have the size of the spec yet.
+pub struct Shortfall {
+    pub message: String,
+    /// After this time the expansion has failed.
+    pub timeout: Duration,
+}
+
+/// The most urgent one. With a maximum there is none, because a cloud's pause between two expansions
+/// is expected.
+pub fn shortfall(observation: &Observation) -> Option<Shortfall> {
+    let of_claim = |claim: &Claim<'_>| {
+        let facts = facts(observation, claim).filter(|_| claim.max_size.is_none())?;
+        let timeout = if facts.resize_error.is_some() { Duration::ZERO } else { EXPANSION_TIMEOUT };
+        Some(Shortfall { message: unfinished(claim, facts)?, timeout })
+    };
+    resizable(observation).iter().filter_map(of_claim).min_by_key(|it| it.timeout)
+}
+
+fn resizable(observation: &Observation) -> Vec<Claim<'_>> {
+    let group = &observation.group;
+    if group.paused || group.failover_only { Vec::new() } else { claim::all(group) }
 }
 
 fn needed(observation: &Observation, claim: &Claim<'_>, all: &[Claim<'_>], capacity: u64) -> u64 {
