@@ -150,7 +150,8 @@ impl Restore {
     pub fn make_room(&self, header: &Header, paths: Vec<String>) -> SqlResult<()> {
         let has =
             self.shared.database(&self.name).map_or(0, |database| database.size() + FIRST_SIZE);
-        let container = self.shared.faults.get().container_bytes.unsigned_abs();
+        let container =
+            if has == 0 { self.shared.faults.get().container_bytes.unsigned_abs() } else { 0 };
         let others = (header.chain.more_files.len() as u64 + 1) * FIRST_SIZE;
         let needs = (header.data_size + container + others).saturating_sub(has);
         let log = if has == 0 { self.shared.faults.get().grown_log_bytes } else { 0 };

@@ -46,21 +46,31 @@ impl Shared {
     }
 
     /// The free bytes of the switch, less what data files have grown by, and less the log that no
-    /// longer fits into a new log file while it waits for a backup.
+    /// longer fits into a new log file while it waits for a backup. What other switches add to
+    /// each user database takes room, too.
     pub fn free_bytes(&self, volume: Volume) -> i64 {
         let chains: Vec<_> = self
             .entries()
             .iter()
-            .map(|(name, entry)| (name.clone(), entry.chain.backed_up))
+            .map(|(name, entry)| (name.clone(), entry.id > 4, entry.chain.backed_up))
             .collect();
-        let weight = self.faults.get().log_weight;
+        let switches = self.faults.get();
         let has_logs = (volume == Volume::Log) == self.config.log_folder.is_some();
-        let grown = chains.into_iter().filter_map(|(name, backed_up)| {
+        let grown = chains.into_iter().filter_map(|(name, is_of_user, backed_up)| {
             let database = self.database(&name)?;
-            let data = if volume == Volume::Data { database.size() - FIRST_SIZE } else { 0 };
-            let unsaved = backed_up.filter(|_| has_logs);
-            let log = unsaved.map_or(0, |lsn| database.log_bytes_after(lsn.position) * weight);
-            Some(data + log.saturating_sub(FIRST_SIZE))
+            let added = |bytes: u64| if is_of_user { bytes } else { 0 };
+            let data = match volume {
+                Volume::Data => {
+                    database.size() - FIRST_SIZE + added(switches.container_bytes.unsigned_abs())
+                }
+                Volume::Log => 0,
+            };
+            if !has_logs {
+                return Some(data);
+            }
+            let unsaved = backed_up
+                .map_or(0, |lsn| database.log_bytes_after(lsn.position) * switches.log_weight);
+            Some(data + unsaved.saturating_sub(FIRST_SIZE).max(added(switches.grown_log_bytes)))
         });
         self.room(volume).saturating_sub_unsigned(grown.sum()).max(0)
     }

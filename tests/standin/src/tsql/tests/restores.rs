@@ -165,7 +165,8 @@ async fn nothing_is_overwritten_unless_the_statement_says_so() {
     s.server.instance.faults().set(|switches| switches.free_bytes = 1 << 20);
     assert_eq!(run(s, &copy(MOVE)).await.numbers(), [3257, 3119, 3013]);
     s.server.instance.faults().set(|switches| {
-        switches.free_bytes = 1 << 30;
+        // The log of `shop` takes half of it.
+        switches.free_bytes = 2 << 30;
         switches.grown_log_bytes = 1 << 30;
     });
     assert_eq!(run(s, &copy(MOVE)).await.numbers(), [3257, 3119, 3013]);
