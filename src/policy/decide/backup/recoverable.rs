@@ -173,7 +173,7 @@ fn without_reports(observation: &Observation) -> Option<(Reason, String)> {
     let why = if facts.silence.is_empty() { String::new() } else { format!(": {}", facts.silence) };
     let message = format!(
         "backup status is unknown because the backup pod is not reporting{why}. To fix: check \
-         kubectl describe and kubectl logs of deployment/{group}-backup -n {namespace}"
+         its events, and run kubectl logs deployment/{group}-backup -n {namespace}"
     );
     Some((Reason::BackupSilent, message))
 }

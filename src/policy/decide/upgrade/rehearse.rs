@@ -242,7 +242,7 @@ impl RehearsalRun<'_> {
                 self.wait("starting the script").waves(script::starts(view, lent, order))
             }
             ScriptJobState::Running => self.wait(format!(
-                "the script is running on {lent}; kubectl logs of its Job shows progress"
+                "the script is running on {lent}; the log of its Job shows progress"
             )),
             ScriptJobState::Waiting(why) | ScriptJobState::LacksOwnImage(why) => {
                 self.wait(format!("the script pod is not running: {why}. To fix: correct that"))

@@ -183,7 +183,7 @@ pub fn run(view: &UpgradeView<'_>) -> Plan {
         }
         _ => view.wait(
             Reason::RunningScript,
-            "the script is running; kubectl logs of its Job shows progress",
+            "the script is running; the log of its Job shows progress",
         ),
     }
 }
