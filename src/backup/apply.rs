@@ -89,7 +89,7 @@ fn needed_for_data(error: &BackupError, site: &Site) -> Option<u64> {
 }
 
 /// What a volume for logs has to hold. SQL Server cannot tell its free space before it has a file
-/// there, so this is not checked in advance.
+/// there, so this is not checked in advance. A log that a person has put elsewhere counts, too.
 fn needed_for_logs(name: &DatabaseName, files: &[DatabaseFile], site: &Site) -> u64 {
     let others = site.databases.iter().filter(|(other, _)| *other != name);
     others.map(|(_, it)| it.log_bytes).chain(files.iter().map(|it| it.log_bytes)).sum()
