@@ -144,7 +144,7 @@ impl ReplicaTimers {
 }
 
 /// How long `holds` has been true without a break.
-fn since(timer: &mut Option<Instant>, holds: bool, now: Instant) -> Duration {
+pub(super) fn since(timer: &mut Option<Instant>, holds: bool, now: Instant) -> Duration {
     *timer = holds.then(|| timer.unwrap_or(now));
     timer.map_or(Duration::ZERO, |from| now - from)
 }

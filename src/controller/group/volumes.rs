@@ -1,6 +1,7 @@
 //! Checks the volume claims of a group before it acts, gives them their owners, and expands
 //! them.
 
+use super::timers::since;
 use crate::{
     controller::runtime::{backoff::Tries, failures::Failures},
     decide::{
@@ -62,12 +63,9 @@ impl Expansion {
     }
 
     fn overdue(&mut self, observation: &Observation) -> Option<String> {
-        let Some(shortfall) = growth::shortfall(observation) else {
-            self.short_since = None;
-            return None;
-        };
-        let since = self.short_since.get_or_insert_with(Instant::now);
-        (since.elapsed() >= shortfall.timeout).then_some(shortfall.message)
+        let shortfall = growth::shortfall(observation);
+        let lasting = since(&mut self.short_since, shortfall.is_some(), Instant::now());
+        shortfall.filter(|it| lasting >= it.timeout).map(|it| it.message)
     }
 }
 
