@@ -52,13 +52,13 @@ impl Shared {
         let chains: Vec<_> = self
             .entries()
             .iter()
-            .map(|(name, entry)| (name.clone(), entry.id > 4, entry.chain.backed_up))
+            .map(|(name, entry)| (name.clone(), entry.chain.backed_up))
             .collect();
         let switches = self.faults.get();
         let has_logs = (volume == Volume::Log) == self.config.log_folder.is_some();
-        let grown = chains.into_iter().filter_map(|(name, is_of_user, backed_up)| {
+        let grown = chains.into_iter().filter_map(|(name, backed_up)| {
             let database = self.database(&name)?;
-            let added = |bytes: u64| if is_of_user { bytes } else { 0 };
+            let added = |bytes: u64| if SYSTEM.contains(&name.as_str()) { 0 } else { bytes };
             let data = match volume {
                 Volume::Data => {
                     database.size() - FIRST_SIZE + added(switches.container_bytes.unsigned_abs())
