@@ -121,6 +121,25 @@ async fn a_larger_size_that_stays_pending_is_a_failure_after_ten_minutes_unless_
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_file_systems_of_a_hibernated_group_grow_when_it_wakes_and_that_is_no_failure() {
+    let stage = Stage::ready(Setup::new(9_108)).await;
+    stage.change(|spec| spec["hibernate"] = true.into());
+    says(&stage, "Ready", "Hibernated", 120).await;
+    stage.change(|spec| spec["storage"]["size"] = "50Gi".into());
+    stage.pass(seconds(900)).await;
+    assert_eq!(stage.events("VolumeExpanding").len(), 1);
+    have(&stage, "data-orders", "1Gi").await;
+    let message = says(&stage, "Ready", "Hibernated", 1).await;
+    assert!(!message.contains("fails"), "{message}");
+    stage.change(|spec| spec["hibernate"] = false.into());
+    have(&stage, "data-orders", "50Gi").await;
+    stage.becomes_ready().await;
+    for reason in ["VolumePending", "StepFails"] {
+        assert!(stage.events(reason).is_empty(), "{reason}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_refused_expansion_and_a_near_maximum_are_reported_and_delay_no_failover() {
     let stage = Stage::ready(growing(Setup::new(9_102))).await;
     stage

@@ -66,7 +66,7 @@ pub fn shortfall(observation: &Observation) -> Option<Shortfall> {
     let of_claim = |claim: &Claim<'_>| {
         let facts = facts(observation, claim).filter(|_| claim.max_size.is_none())?;
         let timeout = if facts.resize_error.is_some() { Duration::ZERO } else { EXPANSION_TIMEOUT };
-        Some(Shortfall { message: unfinished(claim, facts)?, timeout })
+        Some(Shortfall { message: unfinished(observation, claim)?, timeout })
     };
     resizable(observation).iter().filter_map(of_claim).min_by_key(|it| it.timeout)
 }
@@ -172,21 +172,22 @@ fn near_maximum(observation: &Observation, all: &[Claim<'_>]) -> Option<String> 
 }
 
 fn pending(observation: &Observation, all: &[Claim<'_>]) -> Option<String> {
-    let mut waiting = all
-        .iter()
-        .filter_map(|claim| Some((claim, unfinished(claim, facts(observation, claim)?)?)));
+    let mut waiting = all.iter().filter_map(|claim| Some((claim, unfinished(observation, claim)?)));
     let (_, first) = waiting.next().filter(|_| !observation.space.was_just_expanded)?;
     let others = list(waiting.map(|(claim, _)| &claim.name));
     Some(others.map_or_else(|| first.clone(), |others| format!("{first}; {others} as well")))
 }
 
 /// A sentence about an expansion that has not ended, unless the spec has taken it back.
-fn unfinished(claim: &Claim<'_>, facts: &ClaimFacts) -> Option<String> {
+fn unfinished(observation: &Observation, claim: &Claim<'_>) -> Option<String> {
+    let facts = facts(observation, claim)?;
     let requested = facts.requested?;
     let wanted = requested.min(bytes(claim.max_size.unwrap_or(claim.size)));
     let capacity = facts.capacity.filter(|it| *it < wanted)?;
     let why = match &facts.resize_error {
         Some(error) => error,
+        // A file system grows only while a pod mounts it.
+        None if facts.waits_for_node && observation.is_stopped() => return None,
         None if facts.waits_for_node => {
             "the node has yet to resize the file system; if this persists, restart its pod"
         }

@@ -3,7 +3,7 @@
 
 use super::{Cluster, pod_status::is_over, scheduler};
 use crate::world::names::qualified;
-use serde_json::json;
+use serde_json::{Value, json};
 
 pub const PROTECTION: &str = "kubernetes.io/pvc-protection";
 const WHO: &str = "pvc-protection";
@@ -22,27 +22,42 @@ pub fn control(cluster: &Cluster, namespace: &str) {
             if metadata["finalizers"].is_null() {
                 set(json!([PROTECTION]));
             }
-            // Volumes grow as soon as their claims ask for it, unless a condition holds them back.
-            let asked = &claim["spec"]["resources"]["requests"];
-            let status = &claim["status"];
-            if status["phase"] == "Bound"
-                && status["capacity"] != *asked
-                && status["conditions"].is_null()
-            {
-                api.change("resizer", "persistentvolumeclaims", namespace, name, |claim| {
-                    claim["status"]["capacity"] = asked.clone();
-                });
-                cluster.0.host.volume_has_grown();
-            }
-            continue;
-        }
-        let is_used = api.all("pods", namespace).iter().any(|pod| {
-            let runs = pod["spec"]["nodeName"].is_string() && !is_over(pod);
-            runs && scheduler::claims(pod).iter().any(|it| it == name)
-        });
-        if !is_used {
+            resize(cluster, &claim, namespace, name);
+        } else if !is_used(cluster, namespace, name) {
             set(json!([]));
             cluster.0.host.delete_volume(&qualified(namespace, name));
         }
+    }
+}
+
+fn is_used(cluster: &Cluster, namespace: &str, name: &str) -> bool {
+    cluster.api().all("pods", namespace).iter().any(|pod| {
+        let runs = pod["spec"]["nodeName"].is_string() && !is_over(pod);
+        runs && scheduler::claims(pod).iter().any(|it| it == name)
+    })
+}
+
+/// A file system grows only while a pod uses it (Kubernetes docs, "Persistent Volumes", "Resizing a
+/// volume containing a file system"). A condition that a story has set holds it back, too.
+fn resize(cluster: &Cluster, claim: &Value, namespace: &str, name: &str) {
+    let asked = &claim["spec"]["resources"]["requests"];
+    let status = &claim["status"];
+    if status["phase"] != "Bound" || status["capacity"] == *asked {
+        return;
+    }
+    let unmounted =
+        json!([{ "type": "FileSystemResizePending", "status": "True", "message": "no pod" }]);
+    let set = |capacity: &Value, conditions: &Value| {
+        cluster.api().change("resizer", "persistentvolumeclaims", namespace, name, |claim| {
+            claim["status"]["capacity"] = capacity.clone();
+            claim["status"]["conditions"] = conditions.clone();
+        });
+    };
+    let is_new = status["conditions"].is_null();
+    if is_used(cluster, namespace, name) && (is_new || status["conditions"] == unmounted) {
+        set(asked, &Value::Null);
+        cluster.0.host.volume_has_grown();
+    } else if is_new {
+        set(&status["capacity"], &unmounted);
     }
 }
