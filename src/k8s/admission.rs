@@ -46,6 +46,9 @@ fn fits_without(refusal: &str, old: &Pod) -> bool {
         entries.filter_map(|(resource, it)| Some((resource, quantity::parse(it)?))).collect()
     };
     let [requested, used, limited] = ["requested: ", "used: ", "limited: "].map(list);
+    if requested.is_empty() || used.len() != requested.len() || limited.len() != requested.len() {
+        return false;
+    }
     requested.iter().zip(used).zip(limited).all(|(((resource, new), (_, used)), (_, limit))| {
         // Sums of thousandths are not exact.
         used - share(old, resource) + new <= limit + 1e-6
@@ -80,6 +83,9 @@ mod tests {
         for (figures, fits) in [
             ("requested: pods=1, used: pods=3, limited: pods=3", true),
             ("requested: pods=1, used: pods=4, limited: pods=3", false),
+            // A webhook may use the same words with other figures, or with none.
+            ("ask the owner of the tenant", false),
+            ("requested: pods=1, available: pods=0", false),
             ("requested: cpu=100m, used: cpu=300m, limited: cpu=300m", true),
             (
                 "requested: limits.memory=3Gi, used: limits.memory=6Gi, limited: limits.memory=7Gi",
