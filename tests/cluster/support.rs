@@ -147,13 +147,13 @@ pub(crate) fn wait_for<T>(
 }
 
 /// A running `kubectl get --watch`. It ends when this value is dropped.
-struct Watch(Child);
+pub(crate) struct Watch(Child);
 
 /// Watches one object, whose name is the last part of `object`.
 ///
 /// The command asks for a list with one item. If it asked for a single object, kubectl would leave
 /// out the changes from before the watch began.
-fn watch(object: &[&str], seconds: u64) -> Watch {
+pub(crate) fn watch(object: &[&str], seconds: u64) -> Watch {
     let (name, kind) = object.split_last().unwrap();
     let mut command = Command::new("kubectl");
     command.args(["get", "--watch", "--output=json", &format!("--request-timeout={seconds}s")]);
@@ -168,6 +168,12 @@ impl Watch {
     fn states(&mut self) -> impl Iterator<Item = Value> {
         let output = BufReader::new(self.0.stdout.take().unwrap());
         serde_json::Deserializer::from_reader(output).into_iter().map_while(Result::ok)
+    }
+
+    /// Ends the watch, and returns every state that it has seen.
+    pub(crate) fn finish(mut self) -> Vec<Value> {
+        self.0.kill().unwrap();
+        self.states().collect()
     }
 }
 

@@ -11,6 +11,10 @@ const PAGE_LIMIT: f64 = 5.0;
 /// The longest allowed time in seconds without an acknowledged write while a copy is prepared. The
 /// goal is that users notice nothing.
 const PREPARED_LIMIT: f64 = 2.0;
+/// The longest allowed time in seconds in which both versions of the application take orders. A
+/// user comes through any node, each node follows the switch by itself, and the old application
+/// reaches the new database by `orders-rw`. Quorate allows nodes the same time (`ROUTES_FOLLOW`).
+const OVERLAP_LIMIT: f64 = 5.0;
 pub(crate) const UPGRADE: [&str; 4] = ["rollingupgrade", "-n", NAMESPACE, "shop-v2"];
 
 /// A version of the application, which writes to the given group, and its Service.
@@ -100,18 +104,20 @@ fn behind_the_front() -> Vec<String> {
 }
 
 /// Checks that these versions served a user, one after the other, and that the user never waited
-/// long for a page.
-fn served_by(user: &Writer, versions: &[&str]) {
+/// long for a page. Returns for how many seconds two of them took orders.
+fn served_by(user: &Writer, versions: &[&str]) -> f64 {
     user.wait_for_more("orders");
-    let Served { versions: by, gap, instead } = user.served();
-    println!("users: orders taken by {by:?}; no page for {gap:.2} s");
+    let Served { versions: by, overlap, gap, instead } = user.served();
+    println!("users: orders taken by {by:?}, by both for {overlap:.2} s; no page for {gap:.2} s");
     assert_eq!(by, versions);
     assert!(gap < PAGE_LIMIT, "no page for {gap} s, but {instead:#?}");
+    overlap
 }
 
 /// The same. It also checks that a group has everything that the user ordered.
 pub(crate) fn serves(mut user: Writer, versions: &[&str], group: &str) {
-    served_by(&user, versions);
+    let overlap = served_by(&user, versions);
+    assert!(overlap < OVERLAP_LIMIT, "two versions took orders for {overlap} s");
     let report = user.check("users", group);
     println!("{} orders taken, every one is in {group}", report["acknowledged"]);
 }
@@ -122,6 +128,7 @@ fn a_new_version_is_switched_in_with_everything_that_was_acknowledged() {
     let (_namespace, _healed) = in_service();
     let mut writer = Writer::start();
     let user = Writer::user();
+    let service = watch(&["service", "-n", NAMESPACE, "shop"], 900);
     begun_by_hand(&rehearsed(), &user);
     let status = ends_in("Succeeded");
     tell(&status);
@@ -158,6 +165,10 @@ fn a_new_version_is_switched_in_with_everything_that_was_acknowledged() {
     let refused = try_sql_at(&old, ("sa", &password()), "orders", "CREATE TABLE dbo.late (id int)");
     assert!(refused.is_err(), "the old version still takes writes: {refused:?}");
     go_back();
+    let states = service.finish();
+    let mut selected: Vec<_> = states.iter().map(|it| text(it, "/spec/selector/version")).collect();
+    selected.dedup();
+    assert_eq!(selected, ["v1", "v2", "v1"], "the traffic Service moves once in each direction");
 }
 
 /// Goes back to the old version after the upgrade has succeeded.
@@ -175,7 +186,9 @@ fn go_back() {
         (&status["online"], &status["record"]["failure"]["reason"]),
         (&"shop-v1".into(), &"Discarded".into())
     );
-    served_by(&user, &["v2", "v1"]);
+    // The new application has the stage's own name, so it takes no order once that is closed.
+    let overlap = served_by(&user, &["v2", "v1"]);
+    assert!(overlap == 0.0, "two databases took orders for {overlap} s");
     let late = "CREATE TABLE dbo.late (id int)";
     try_sql_as(("sa", &password()), "orders", late).unwrap();
     let stage = (NAMESPACE, "orders-v2");
