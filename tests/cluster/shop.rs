@@ -267,18 +267,12 @@ impl Writer {
     pub(crate) fn served(&self) -> Served {
         let answers = self.answers();
         let by = |said: &str| said.split(' ').next().unwrap_or_default().to_owned();
-        let mut versions = Vec::new();
-        let mut newest_since = 0.0;
-        let mut overlap = 0.0;
-        for (_, at, said) in answers.iter().filter(|(outcome, ..)| outcome == "acknowledged") {
-            let version = by(said);
-            if !versions.contains(&version) {
-                versions.push(version);
-                newest_since = *at;
-            } else if versions.last() != Some(&version) {
-                overlap = at - newest_since;
-            }
-        }
+        let mut versions: Vec<_> = answers
+            .iter()
+            .filter(|(outcome, ..)| outcome == "acknowledged")
+            .map(|(_, _, said)| by(said))
+            .collect();
+        versions.dedup();
         let pages: Vec<_> = answers
             .iter()
             .filter(|(outcome, ..)| outcome != "unknown")
@@ -288,7 +282,7 @@ impl Writer {
         let (gap, from) = gaps.max_by(|a, b| a.0.total_cmp(&b.0)).unwrap_or_default();
         let missed = answers.iter().filter(|(_, at, _)| (from..from + gap).contains(at)).skip(1);
         let instead = missed.map(|(_, at, said)| format!("{:.2} s: {said}", at - from)).collect();
-        Served { versions, overlap, gap, instead }
+        Served { versions, gap, instead }
     }
 
     pub(crate) fn wait_for_more(&self, what: &str) {
@@ -371,10 +365,8 @@ impl Writer {
 
 /// How the application served a user.
 pub(crate) struct Served {
-    /// The versions of the application that took orders, by the time of their first one.
+    /// The versions of the application that took orders, in their order.
     pub(crate) versions: Vec<String>,
-    /// For how many seconds a version still took orders after the first order of the next one.
-    pub(crate) overlap: f64,
     /// The longest time in seconds without a readable page.
     pub(crate) gap: f64,
     /// What the user got instead of a page in that time.
