@@ -2,13 +2,20 @@
 
 use std::{env, error::Error, fs, path::Path, process::Command};
 
-const COMMIT: &str = "621f7de8";
+const COMMIT: &str = "20112db7";
 
 /// Changes to the source. None touches what the release writes.
-const CHANGES: [(&str, &str); 3] = [
+const CHANGES: [(&str, &str); 5] = [
     // Its two crates become one module.
-    ("pub use quorate_policy::{decide, model};", "pub mod decide;\npub mod model;"),
+    (
+        "pub use quorate_policy::{decide, model};",
+        "#[path = \"policy/decide/mod.rs\"]\npub mod decide;\n\
+         #[path = \"policy/model/mod.rs\"]\npub mod model;",
+    ),
     ("crate::", "crate::last::"),
+    // Stories run none of its commands.
+    ("pub mod cli;\n", ""),
+    ("pub mod selftest;\n", ""),
     // Stories ask the health port without a socket.
     ("\nfn router(", "\npub fn router("),
 ];

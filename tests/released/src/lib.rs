@@ -23,18 +23,20 @@ pub enum Release {
     Format1,
     Format2,
     Format3,
+    Format4,
 }
 
 impl Release {
-    pub const ALL: [Self; 3] = [Self::Format1, Self::Format2, Self::Format3];
+    pub const ALL: [Self; 4] = [Self::Format1, Self::Format2, Self::Format3, Self::Format4];
     /// The only one that can run, and the one to which an update can be rolled back.
-    pub const LAST: Self = Self::Format3;
+    pub const LAST: Self = Self::Format4;
 
     pub fn commit(self) -> &'static str {
         match self {
             Self::Format1 => "c68f967",
             Self::Format2 => "4204bb0",
             Self::Format3 => "621f7de8",
+            Self::Format4 => "20112db7",
         }
     }
 

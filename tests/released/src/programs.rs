@@ -26,7 +26,9 @@ impl Release {
     pub fn operator(self, options: Options, stop: BoxFuture<'static, ()>) -> Process {
         let options = controller::Options {
             watch_client: options.client.clone(),
+            lease_client: options.client.clone(),
             client: options.client,
+            workers: tokio::runtime::Handle::current(),
             dialer: Arc::new(Dialer(options.dial)),
             identity: options.identity,
             namespace: None,
