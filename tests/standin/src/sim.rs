@@ -37,7 +37,10 @@ struct Host {
 }
 
 struct State {
+    /// The hosts, each under the name with which it began, or under one with a number.
     hosts: BTreeMap<String, Host>,
+    /// Names that stand for a host with another key.
+    aliases: BTreeMap<String, String>,
     cuts: BTreeSet<(String, String)>,
     resolver: Option<Resolver>,
     latency: (Duration, Duration),
@@ -46,6 +49,16 @@ struct State {
 }
 
 impl State {
+    /// The key of the host that has this name now.
+    fn key(&self, name: &str) -> String {
+        self.aliases.get(name).map_or(name, String::as_str).to_owned()
+    }
+
+    fn host(&mut self, name: &str) -> &mut Host {
+        let key = self.key(name);
+        self.hosts.entry(key).or_default()
+    }
+
     /// Whether packets from one host arrive at the other. A host can always reach itself.
     fn open(&self, from: &str, to: &str) -> bool {
         let powered = |name: &str| self.hosts.get(name).is_some_and(|host| host.up);
@@ -91,6 +104,7 @@ impl SimNet {
     pub fn new(seed: u64) -> Self {
         let state = State {
             hosts: BTreeMap::new(),
+            aliases: BTreeMap::new(),
             cuts: BTreeSet::new(),
             resolver: None,
             latency: (Duration::from_micros(100), Duration::from_micros(600)),
@@ -120,19 +134,36 @@ impl SimNet {
 
     /// The network as seen from this host. From now on the host exists and has power.
     pub fn host(&self, name: &str) -> SharedNetwork {
-        let was_up = self
-            .lock()
-            .hosts
-            .entry(name.to_owned())
-            .or_insert(Host { up: true, ..Host::default() })
-            .up;
+        let key = self.lock().key(name);
+        let was_up =
+            self.lock().hosts.entry(key.clone()).or_insert(Host { up: true, ..Host::default() }).up;
         if was_up {
             // No connection waits for it, but a caller may.
             self.changes.send_modify(|count| *count += 1);
         } else {
             self.power_on(name);
         }
-        Arc::new(HostNetwork { net: self.clone(), name: name.to_owned() })
+        Arc::new(HostNetwork { net: self.clone(), name: key })
+    }
+
+    /// Gives a host another name. It keeps its connections and its cuts. The old name stands for a
+    /// new host from now on.
+    pub fn rename(&self, name: &str, to: &str) {
+        self.change(|state| {
+            let new = format!("{}.{name}", state.hosts.len());
+            state.hosts.insert(new.clone(), Host { up: true, ..Host::default() });
+            state.aliases.insert(to.to_owned(), state.key(name));
+            state.aliases.insert(name.to_owned(), new);
+        });
+    }
+
+    /// Lets a DNS name or an address lead to a host, whatever the resolver says. `None` ends that.
+    pub fn lead(&self, name: &str, to: Option<&str>) {
+        let mut state = self.lock();
+        match to.map(|host| state.key(host)) {
+            Some(key) => state.aliases.insert(name.to_owned(), key),
+            None => state.aliases.remove(name),
+        };
     }
 
     /// Sets how names that are not host names are resolved. Without a resolver, the first label of
@@ -155,23 +186,24 @@ impl SimNet {
     /// Cuts the connection of two hosts in both directions.
     pub fn cut(&self, a: &str, b: &str) {
         self.change(|state| {
-            state.cuts.insert((a.to_owned(), b.to_owned()));
-            state.cuts.insert((b.to_owned(), a.to_owned()));
+            state.cuts.insert((state.key(a), state.key(b)));
+            state.cuts.insert((state.key(b), state.key(a)));
         });
     }
 
     /// Drops packets from one host to the other. Packets in the other direction still arrive.
     pub fn cut_one_way(&self, from: &str, to: &str) {
         self.change(|state| {
-            state.cuts.insert((from.to_owned(), to.to_owned()));
+            state.cuts.insert((state.key(from), state.key(to)));
         });
     }
 
     /// Cuts a host off from every host that exists now.
     pub fn isolate(&self, name: &str) {
         self.change(|state| {
+            let name = state.key(name);
             let others: Vec<String> =
-                state.hosts.keys().filter(|other| *other != name).cloned().collect();
+                state.hosts.keys().filter(|other| **other != name).cloned().collect();
             for other in others {
                 state.cuts.insert((name.to_owned(), other.clone()));
                 state.cuts.insert((other, name.to_owned()));
@@ -182,7 +214,8 @@ impl SimNet {
     /// Removes the cuts between two hosts, in both directions.
     pub fn heal(&self, a: &str, b: &str) {
         self.change(|state| {
-            state.cuts.retain(|(x, y)| !((x == a && y == b) || (x == b && y == a)))
+            state.cuts.remove(&(state.key(a), state.key(b)));
+            state.cuts.remove(&(state.key(b), state.key(a)));
         });
     }
 
@@ -193,12 +226,12 @@ impl SimNet {
     /// Freezes the processes of a host without ending them. Its ports stay open, but nothing
     /// answers.
     pub fn freeze(&self, name: &str) {
-        self.change(|state| state.hosts.entry(name.to_owned()).or_default().frozen = true);
+        self.change(|state| state.host(name).frozen = true);
     }
 
     /// Lets the frozen processes of a host continue.
     pub fn thaw(&self, name: &str) {
-        self.change(|state| state.hosts.entry(name.to_owned()).or_default().frozen = false);
+        self.change(|state| state.host(name).frozen = false);
     }
 
     /// Kills the processes of a host. Its ports close, and its connections are reset.
@@ -213,17 +246,18 @@ impl SimNet {
 
     /// Switches a host on again. It has no open ports.
     pub fn power_on(&self, name: &str) {
-        self.change(|state| state.hosts.entry(name.to_owned()).or_default().up = true);
+        self.change(|state| state.host(name).up = true);
     }
 
     /// Whether the host exists and has power.
     pub fn is_up(&self, name: &str) -> bool {
-        self.lock().hosts.get(name).is_some_and(|host| host.up)
+        let state = self.lock();
+        state.hosts.get(&state.key(name)).is_some_and(|host| host.up)
     }
 
     fn end_life(&self, name: &str, powered: bool) {
         self.change(|state| {
-            let host = state.hosts.entry(name.to_owned()).or_default();
+            let host = state.host(name);
             let life = host.life;
             host.life += 1;
             host.up = powered;
@@ -231,7 +265,7 @@ impl SimNet {
             host.ports.clear();
             if powered {
                 for connection in state.connections.iter().filter_map(Weak::upgrade) {
-                    connection.reset_by(name, life);
+                    connection.reset_by(&state.key(name), life);
                 }
             }
         });
@@ -239,17 +273,19 @@ impl SimNet {
 
     fn resolve(&self, from: &str, name: &str) -> Option<String> {
         let state = self.lock();
-        if state.hosts.contains_key(name) {
-            return Some(name.to_owned());
+        let key = state.key(name);
+        if state.hosts.contains_key(&key) {
+            return Some(key);
         }
-        match &state.resolver {
+        let found = match &state.resolver {
             Some(resolver) => resolver(from, name),
             None => name
                 .split('.')
                 .next()
                 .filter(|label| state.hosts.contains_key(*label))
                 .map(str::to_owned),
-        }
+        };
+        found.map(|host| state.key(&host))
     }
 
     /// Waits until packets can pass in both directions.

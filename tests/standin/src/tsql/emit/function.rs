@@ -105,6 +105,8 @@ const SCALAR: &[(&str, Option<SqlType>)] = &[
     ("day", Some(SqlType::Int)),
     ("hashbytes", Some(SqlType::VarBinary(8000))),
     ("parsename", Some(SqlType::NVarChar(128))),
+    ("isjson", Some(SqlType::Int)),
+    ("json_value", Some(SqlType::NVarChar(4000))),
 ];
 
 impl Emitter<'_> {

@@ -5,6 +5,7 @@
 mod arithmetic;
 mod dates;
 mod format;
+mod json;
 mod like;
 mod text;
 
@@ -130,6 +131,8 @@ const FUNCTIONS: &[(&str, Implementation)] = &[
     ("tsql_dateadd", |a| dates::add(&arg(a, 0), &arg(a, 1), &arg(a, 2))),
     ("tsql_hashbytes", hash),
     ("tsql_guid", row_guid),
+    ("tsql_isjson", json::is_json),
+    ("tsql_json_value", json::value),
     ("tsql_parsename", |a| {
         text2(a, |t, n| t.rsplit('.').nth(count(n).saturating_sub(1)).unwrap_or_default().into())
     }),
