@@ -7,7 +7,6 @@ use super::{
     upgrade::{self, Front},
 };
 use crate::world::{
-    apiserver::ApiServer,
     cluster::resolve::{NOBODY, resolve},
     sql_door::group_of,
     sql_host::SqlHost,
@@ -34,17 +33,20 @@ const ROWS: &str = "SELECT l.id FROM dbo.ledger AS l;";
 /// Connects a client. The address is resolved whenever a connection is opened.
 struct Way {
     net: SharedNetwork,
-    api: ApiServer,
+    host: SqlHost,
     led_to: Arc<Mutex<String>>,
+    /// The UID of the pod whose process it has reached last.
+    process: Mutex<Option<String>>,
 }
 
 impl Dial for Way {
     fn dial<'a>(&'a self, host: &'a str, port: u16) -> BoxFuture<'a, io::Result<Stream>> {
         async move {
-            let pod = resolve(&self.api, host)
+            let pod = resolve(self.host.api(), host)
                 .filter(|pod| pod != NOBODY)
                 .ok_or(io::ErrorKind::ConnectionRefused)?;
             self.led_to.lock().unwrap().clone_from(&pod);
+            *self.process.lock().unwrap() = self.host.process(&pod);
             Ok(Box::new(self.net.dial(&pod, port).await?) as Stream)
         }
         .boxed()
@@ -59,6 +61,7 @@ pub struct Connection {
     host: SqlHost,
     /// Whether every error ends the connection, so that the next one may lead to another replica.
     fickle: bool,
+    patience: Duration,
 }
 
 impl Connection {
@@ -76,6 +79,13 @@ impl Connection {
     /// Keeps the connection to the same replica as long as the replica allows that.
     pub fn kept(mut self) -> Self {
         self.fickle = false;
+        self
+    }
+
+    /// Waits for an answer as long as a driver does by default, and so keeps its connection
+    /// through a failover.
+    pub fn patient(mut self) -> Self {
+        self.patience = Duration::from_secs(30);
         self
     }
 
@@ -107,7 +117,7 @@ impl Connection {
     }
 
     pub async fn run(&self, text: &str) -> Result<Vec<Vec<tiberius::Row>>, Error> {
-        self.run_within(PATIENCE, text).await
+        self.run_within(self.patience, text).await
     }
 
     /// The same for a statement that may take longer.
@@ -134,7 +144,8 @@ impl Connection {
     /// The leadership of the replica that answers here now. `None`: it is no primary.
     fn leadership(&self) -> Option<Leadership> {
         let pod = self.led_to.lock().unwrap().clone();
-        let group = self.host.server(&pod)?.instance.shared().group(group_of(&pod))?;
+        let process = self.way.process.lock().unwrap().clone()?;
+        let group = self.host.server_of(&process)?.instance.shared().group(group_of(&pod))?;
         let state = group.state();
         (state.role == standin::group::roles::Role::Primary).then_some((pod, state.fork))
     }
@@ -277,8 +288,9 @@ impl Stage {
         let led_to: Arc<Mutex<String>> = Arc::default();
         let way = Arc::new(Way {
             net: self.net.host(from),
-            api: self.plane.api.clone(),
+            host: self.host.clone(),
             led_to: led_to.clone(),
+            process: Mutex::default(),
         });
         let group = group_at(name);
         let authority =
@@ -301,7 +313,7 @@ impl Stage {
             target,
             led_to,
             host: self.host.clone(),
-
+            patience: PATIENCE,
             fickle: ["rw", "ro"]
                 .iter()
                 .any(|service| name.ends_with(&format!("-{service}.{}.svc", self.namespace))),

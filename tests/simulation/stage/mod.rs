@@ -11,7 +11,8 @@
 //! | [`ledger`] | records who acknowledged what, and checks the rules for it |
 //! | [`oracle`] | checks where jobs run, which logins exist, and that no status hides a risk |
 //! | [`ends`] | checks the end of a story: Ready, at rest, tables that match the ledger |
-//! | [`snapshots`] | takes snapshots, and brings volumes and namespaces back |
+//! | [`pods`] | replaces pods, also while their processes go on |
+//! | [`snapshots`] | takes snapshots, and brings volumes, statuses, namespaces and etcd back |
 //! | [`upgrade`] | adds a staged upgrade: a second group, two versions of an application, a script |
 //! | [`shared`] | keeps keys and CRDs for the next story |
 //! | [`log`] | adds the log of operators and instances to the history |
@@ -25,6 +26,7 @@ pub mod ledger;
 pub mod log;
 pub mod operator;
 pub mod oracle;
+pub mod pods;
 mod shared;
 pub mod snapshots;
 pub mod upgrade;

@@ -20,6 +20,11 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
+    /// The files of a claim. One that it lacks has none.
+    pub(super) fn files_of(&self, claim: &str) -> impl Iterator<Item = (&String, &Vec<u8>)> {
+        self.volumes.get(claim).into_iter().flatten()
+    }
+
     /// Leaves the volumes of one group out.
     pub fn without(mut self, group: &str) -> Self {
         self.volumes.retain(|claim, _| !claim.starts_with(&format!("data-{group}-")));
@@ -47,6 +52,7 @@ impl Stage {
         saved
     }
 
+    /// Takes a snapshot of the objects and the volumes.
     pub fn snapshot(&self) -> Snapshot {
         self.plane.history.note("story", format!("a snapshot of {}", self.namespace));
         let claims = self.plane.api.all("persistentvolumeclaims", &self.namespace);
@@ -76,6 +82,32 @@ impl Stage {
             files.iter().for_each(|(file, bytes)| disk.write(file, bytes).unwrap());
         }
         self.ledger.rewind(&snapshot.ledger);
+    }
+
+    /// Restores etcd and no volume. The operator restarts, as all controllers have to.
+    pub async fn restore_etcd(&self, snapshot: &Snapshot, operator: &str) {
+        self.plane.history.note("fault", "etcd comes from a snapshot");
+        self.crash(operator).await;
+        self.plane.api.roll_back(&snapshot.objects);
+        self.start(operator);
+    }
+
+    /// Gives the group the status of a snapshot, or takes its status away.
+    pub async fn restore_status(&self, snapshot: Option<&Snapshot>) {
+        self.plane.history.note("fault", format!("the status goes back: {}", snapshot.is_some()));
+        self.crash("operator").await;
+        let name = self.name();
+        let mut objects = snapshot.into_iter().flat_map(|it| &it.objects.objects);
+        let saved =
+            objects.find(|(key, it, _)| it["kind"] == "AvailabilityGroup" && key.name == name);
+        let status = saved.map_or_else(|| json!({}), |(_, object, _)| object["status"].clone());
+        self.plane.api.change(VELERO, "availabilitygroups", &self.namespace, &name, |group| {
+            group["status"] = status;
+        });
+        if let Some((key, _, owners)) = saved {
+            self.plane.api.set_owners(key, owners.clone());
+        }
+        self.start("operator");
     }
 
     /// Deletes the group, and waits until its pods are gone. Volumes and Secrets stay.

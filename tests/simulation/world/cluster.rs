@@ -170,13 +170,18 @@ impl Cluster {
     /// `false` if nothing runs there.
     pub fn kill_container(&self, namespace: &str, pod: &str) -> bool {
         self.0.history.note("fault", format!("the container of {pod} is killed"));
+        self.order(namespace, pod, Order::Kill)
+    }
+
+    /// The kubelet of a pod falls silent, and its process goes on. The object has to be deleted by
+    /// force right afterwards.
+    pub fn abandon_container(&self, namespace: &str, pod: &str) -> bool {
+        self.order(namespace, pod, Order::Abandon)
+    }
+
+    fn order(&self, namespace: &str, pod: &str, order: Order) -> bool {
         let Some(object) = self.0.api.find("pods", namespace, pod) else { return false };
         let uid = object["metadata"]["uid"].as_str().unwrap_or_default();
-        self.0
-            .workers
-            .lock()
-            .unwrap()
-            .get(uid)
-            .is_some_and(|worker| worker.send(Order::Kill).is_ok())
+        self.0.workers.lock().unwrap().get(uid).is_some_and(|worker| worker.send(order).is_ok())
     }
 }

@@ -124,6 +124,38 @@ impl SqlHost {
             .find_map(|process| process.server.clone())
     }
 
+    /// The UID of the pod whose process has this host.
+    pub fn process(&self, host: &str) -> Option<String> {
+        let processes = self.0.processes.lock().unwrap();
+        processes.iter().find(|(_, process)| process.host == host).map(|(uid, _)| uid.clone())
+    }
+
+    /// The running server of the pod with this UID, even if that pod is gone.
+    pub fn server_of(&self, uid: &str) -> Option<Server> {
+        self.0.processes.lock().unwrap().get(uid)?.server.clone()
+    }
+
+    /// Gives the host of a process another name, so that a new pod can have the old one.
+    pub fn rename(&self, uid: &str, to: &str) {
+        let mut processes = self.0.processes.lock().unwrap();
+        let process = processes.get_mut(uid).unwrap();
+        self.0.net.rename(&process.host, to);
+        process.host = to.into();
+    }
+
+    /// Ends the process on a host whose kubelet has lost track of it.
+    pub fn kill_orphan(&self, host: &str) {
+        let Some(uid) = self.process(host) else { return };
+        let container = self.0.processes.lock().unwrap()[&uid].container.clone();
+        self.kill(&container);
+    }
+
+    /// The host of a container, which may have been renamed.
+    fn host_of(&self, container: &Container) -> String {
+        let processes = self.0.processes.lock().unwrap();
+        processes.get(&container.uid).map_or_else(|| container.host(), |it| it.host.clone())
+    }
+
     fn disk(&self, container: &Container) -> Disk {
         self.disk_of(&qualified(
             &container.namespace,
@@ -323,7 +355,10 @@ impl ContainerHost for SqlHost {
         let (host, container, net) = (self.clone(), container.clone(), self.0.net.clone());
         async move {
             let ended = host.clone().run(container.clone(), stop).await;
-            net.kill(&container.host());
+            // The name of a killed orphan belongs to another process.
+            if host.0.processes.lock().unwrap().contains_key(&container.uid) {
+                net.kill(&host.host_of(&container));
+            }
             if let Err(why) = &ended {
                 host.0.history.note(container.host(), format!("does not start: {why}"));
                 host.0.words.lock().unwrap().insert(container.uid.clone(), why.clone());
@@ -340,13 +375,14 @@ impl ContainerHost for SqlHost {
     }
 
     fn kill(&self, container: &Container) {
+        let host = self.host_of(container);
         let process = self.0.processes.lock().unwrap().remove(&container.uid);
         if let Some(Process { server: Some(server), .. }) = process {
             server.instance.crash();
         }
         // A host without power cannot reset its connections.
-        if self.0.net.is_up(&container.host()) {
-            self.0.net.kill(&container.host());
+        if self.0.net.is_up(&host) {
+            self.0.net.kill(&host);
         }
     }
 

@@ -157,6 +157,16 @@ impl ApiServer {
     /// watching.
     pub fn restore(&self, saved: &store::Saved) {
         self.store().restore(saved);
+        self.wake_controllers();
+    }
+
+    /// Goes back to saved objects, and loses all others.
+    pub fn roll_back(&self, saved: &store::Saved) {
+        self.store().roll_back(saved);
+        self.wake_controllers();
+    }
+
+    fn wake_controllers(&self) {
         self.0.changed.lock().unwrap().insert(String::new());
         for sender in self.0.workload.lock().unwrap().values() {
             sender.send_replace(self.revision());

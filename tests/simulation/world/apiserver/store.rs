@@ -232,6 +232,14 @@ impl Store {
         self.compact();
     }
 
+    /// Replaces everything inside namespaces, as a restore of etcd does. The revision does not go
+    /// back: etcd's guide to disaster recovery advises `--bump-revision` and `--mark-compacted`.
+    pub fn roll_back(&mut self, saved: &Saved) {
+        self.objects.retain(|key, _| key.namespace.is_empty());
+        self.revision += 1;
+        self.restore(saved);
+    }
+
     /// Forgets the log, as a compaction of etcd does. Watches that are behind get error 410.
     pub fn compact(&mut self) {
         self.compacted = self.revision;

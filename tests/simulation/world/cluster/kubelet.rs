@@ -2,7 +2,7 @@
 
 use super::{
     Cluster, Container, node,
-    pod_status::{Phase, is_over, report, report_readiness},
+    pod_status::{Phase, is_over, is_reported, report, report_readiness},
 };
 use crate::world::random::Random;
 use futures::future::BoxFuture;
@@ -28,6 +28,8 @@ const LOST: i32 = 255;
 pub enum Order {
     /// SIGKILL to the container.
     Kill,
+    /// The kubelet loses track of the container, which goes on running.
+    Abandon,
 }
 
 /// Starts a worker for each pod that is on a node with power and has none.
@@ -70,6 +72,7 @@ struct Worker {
     container: Container,
     random: Random,
     back_off: Duration,
+    has_abandoned: bool,
 }
 
 /// Why a container ended.
@@ -101,7 +104,7 @@ impl Worker {
             object: pod.clone().into(),
         };
         let random = cluster.0.random.fork(&container.uid);
-        Self { cluster, container, random, back_off: Duration::ZERO }
+        Self { cluster, container, random, back_off: Duration::ZERO, has_abandoned: false }
     }
 
     /// Runs the pod on this node, until the pod is gone or the node loses power.
@@ -117,7 +120,9 @@ impl Worker {
             () = off => {}
             () = self.run(&mut inbox) => {}
         }
-        cluster.0.host.kill(&self.container);
+        if !self.has_abandoned {
+            cluster.0.host.kill(&self.container);
+        }
         cluster.0.workers.lock().unwrap().remove(&uid);
     }
 
@@ -249,6 +254,11 @@ impl Worker {
             revisions.borrow_and_update();
             match self.pod() {
                 None => return End::PodGone,
+                // A restored etcd has an older status.
+                Some(pod) if !is_reported(&pod, &self.container) => {
+                    report(self.cluster.api(), &self.container, &Phase::Running { started });
+                    continue;
+                }
                 Some(pod) if pod["metadata"]["deletionTimestamp"].is_string() => {
                     self.terminate(&pod, &mut process).await;
                     return End::PodGone;
@@ -258,10 +268,17 @@ impl Worker {
             }
             tokio::select! {
                 biased;
-                Some(Order::Kill) = inbox.recv() => {
-                    self.cluster.0.host.kill(&self.container);
-                    return End::Exited(KILLED);
-                }
+                Some(order) = inbox.recv() => match order {
+                    Order::Kill => {
+                        self.cluster.0.host.kill(&self.container);
+                        return End::Exited(KILLED);
+                    }
+                    Order::Abandon => {
+                        self.has_abandoned = true;
+                        tokio::spawn(process);
+                        return End::PodGone;
+                    }
+                },
                 code = &mut process => return End::Exited(code),
                 () = tokio::time::sleep_until(started_at), if !started => {
                     started = true;

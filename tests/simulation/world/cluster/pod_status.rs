@@ -24,6 +24,15 @@ pub fn is_over(pod: &Value) -> bool {
     matches!(pod["status"]["phase"].as_str(), Some("Failed" | "Succeeded"))
 }
 
+/// Whether the status of a pod names this container.
+pub fn is_reported(pod: &Value, container: &Container) -> bool {
+    pod["status"]["containerStatuses"][0]["containerID"] == container_id(container)
+}
+
+fn container_id(container: &Container) -> String {
+    format!("containerd://{}-{}", container.uid, container.restart)
+}
+
 pub fn condition(pod: &Value, name: &str) -> Option<bool> {
     let conditions = pod["status"]["conditions"].as_array()?;
     conditions
@@ -141,7 +150,7 @@ fn container_status(
     stamp: &str,
 ) -> Value {
     let spec = &pod["spec"]["containers"][0];
-    let id = format!("containerd://{}-{}", container.uid, container.restart);
+    let id = container_id(container);
     let began = if old["containerID"] == id.as_str() {
         old["state"]["running"]["startedAt"].clone()
     } else {
@@ -176,7 +185,7 @@ fn exited_before(old: &Value) -> Value {
     }
 }
 
-/// The address of a pod. No other pod ever gets it.
+/// The address of a pod. Another pod gets it only by `Stage::reuse_address`.
 pub fn address(uid: &str) -> String {
     let serial =
         u64::from_str_radix(uid.rsplit('-').next().unwrap_or_default(), 16).unwrap_or_default();
