@@ -118,8 +118,13 @@ fn any_record(
     all: &BTreeSet<ReplicaName>,
 ) -> Election {
     let (primary, last) = (tape.pick(names), tape.pick(names));
-    let process =
-        tape.maybe(&[0, 90_000]).map(|started| Process { pod: format!("pod-{last}"), started });
+    let process = tape.maybe(&[0, 90_000]).map(|started| Process {
+        pod: format!("pod-{last}-0"),
+        started,
+        container: Some("0".into()),
+        ticks: Some(started),
+        certificate: None,
+    });
     let last = Leadership { primary: last, process, followers: tape.some(all) };
     let state = tape.pick(&["Settled", "Open", "Elected"]);
     let number = tape.pick(&[true, true, false]).then(|| tape.number());
@@ -180,6 +185,7 @@ fn any_answer(
     replica.wanted = tape.pick(&[true, true, true, false]);
     replica.pod.terminated = tape.pick(&[false, true]);
     replica.pod.ended = tape.maybe(&[50_000, 99_000]);
+    replica.pod.ended_container = Some("0".into());
     replica.pod.deleting = tape.pick(&[false, false, true]);
     let facts = match (tape.pick(&[0, 0, 0, 1, 2]), &mut replica.probe) {
         (1, probe) => return *probe = Probe::silent("no answer"),
@@ -421,7 +427,7 @@ fn record_follows(view: &View<'_>, before: &Election, next: &Election) -> Result
     match &next.phase {
         Phase::Open { last, unsettled, old_primary } if higher && !forced => {
             let witness = !view.connected_to_primary().is_empty();
-            if view.primary().is_none()
+            if view.primary_facts().is_none()
                 && witness
                 && !(unsettled.is_none() && view.is_at_rest(last))
             {

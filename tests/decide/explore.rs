@@ -4,7 +4,10 @@
 //! batches that take effect late or never, and a few faults and writes.
 
 use super::world::{Copy, Fate, World, group};
-use quorate_policy::decide::{Election, Plan, Step, observation::Diagnosis};
+use quorate_policy::{
+    decide::{Election, Plan, Step, observation::Diagnosis},
+    model::election::Process,
+};
 use standin::faults::FailoverEngine;
 use std::{
     collections::{HashSet, VecDeque},
@@ -76,15 +79,18 @@ impl State {
         (self.left, &world.acknowledged, &world.cuts, &world.open, &world.clients).hash(&mut key);
         world.routed.read_write.hash(&mut key);
         for instance in world.instances.values() {
-            let settled = instance.settled.as_ref().map(|record| record.epoch);
+            let settled = instance.settled.as_ref().map(|record| (record.epoch, record.serial));
             let again = [15, 30, 50].map(|seconds| instance.rejoining_for.as_secs() >= seconds);
             let late = instance.silent_for.as_secs() < 3;
-            let ended = instance.ended.is_some_and(|ended| ended > instance.started);
+            let ended =
+                instance.place.ended.map(|(container, _)| container == instance.place.container);
             let diagnosis = instance.diagnosis.map(|diagnosis| diagnosis as u8);
             let copy = instance.copy.clone().map(|copy| Copy { proposed: Duration::ZERO, ..copy });
             (settled, again, late, ended, diagnosis, copy).hash(&mut key);
             (instance.up, instance.unreachable, instance.stopped).hash(&mut key);
-            (&instance.partners, &instance.session).hash(&mut key);
+            (&instance.partners, &instance.imported, &instance.session).hash(&mut key);
+            (instance.place.pod, instance.place.claim, instance.certificate).hash(&mut key);
+            instance.clock_back.hash(&mut key);
             (instance.epoch, instance.follows, instance.promised).hash(&mut key);
             (instance.pending.is_some(), instance.promoted.is_some()).hash(&mut key);
             (instance.taken_offline, &instance.databases, &instance.log).hash(&mut key);
@@ -179,6 +185,12 @@ impl State {
                 let show = |next: &mut Self| next.world.instance(who.as_str()).unreachable = false;
                 found.push(self.next(format!("{who} is seen again"), show));
             }
+            if !instance.unreachable && self.left.hides > 0 {
+                found.push(self.next(format!("only the operator loses {who}"), |next| {
+                    next.left.hides -= 1;
+                    next.world.instance(who.as_str()).unreachable = true;
+                }));
+            }
             if self.left.cuts > 0 {
                 found.push(self.next(format!("{who} is cut off from everyone"), |next| {
                     next.left.cuts -= 1;
@@ -223,7 +235,11 @@ fn matters(step: &Step) -> bool {
 
 fn timeless(record: &Election) -> Election {
     let mut record = record.clone().untimed();
-    record.last_mut().process = None;
+    let last = record.last().process.clone();
+    let timeless = |process| Process { started: 0, ticks: None, ..process };
+    record.last_mut().process = last.map(timeless);
+    record.former_primaries.values_mut().for_each(|it| *it = timeless(it.clone()));
+    record.progress.iter_mut().for_each(|progress| progress.at = 0);
     record
 }
 
@@ -295,6 +311,14 @@ fn two_replicas_and_a_configuration_only_one_keep_the_rules_within_the_bounds() 
 fn two_replicas_keep_the_rules_within_the_bounds() {
     holds(2, false, 0, &[FailoverEngine::Local]);
     holds(2, false, 1, &FailoverEngine::ALL);
+}
+
+#[test]
+fn a_replica_that_only_the_operator_loses_keeps_the_rules_within_the_bounds() {
+    let world = World { failover_takes: None, ..World::new(group(3, false)) };
+    let budget = Budget { cuts: 0, hides: 1, ..BUDGET };
+    let found = search(world, 0, budget, crate::effort::cases(100, STATES, 120 * STATES));
+    assert!(found.is_ok(), "{}", found.unwrap_err());
 }
 
 /// Proves that the search finds a broken rule. In this model, a stopped endpoint does not stop the

@@ -156,6 +156,7 @@ fn a_request_that_is_not_legal_is_refused_with_its_reason_and_nothing_is_opened(
             other.copy.as_mut().unwrap().number = SequenceNumber::new(5, 0);
             other.copy.as_mut().unwrap().members.insert(name("orders-3"), Mode::Asynchronous);
             world.instances.insert(name("orders-3"), other);
+            world.group.replicas.insert(name("orders-3"), Mode::Asynchronous);
         }),
     ];
     for (wanted, change) in table {

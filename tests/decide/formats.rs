@@ -72,6 +72,7 @@ fn what_a_forced_failover_left_behind_comes_back_from_the_primary_if_a_crd_has_p
     let whole =
         Election { left_behind: [(name("orders-2"), record.epoch)].into(), ..record.clone() };
     facts(&mut observation, 0).stored.settled = Some(whole.clone());
+    let whole = Election { serial: whole.serial + 1, ..whole };
     assert_eq!(steps(&observation, |_| true), [Step::Record(Box::new(whole.clone()))]);
     observation.record = Some(whole);
     assert_ne!(decide::decide(&observation).reason, Reason::RecordRestored);

@@ -6,9 +6,12 @@ use quorate_policy::{
     decide::{
         Election, Reason,
         election::OldPrimary,
-        failover::gate::{Evidence, Preferences, Verdict, Vote, judge},
+        failover::gate::{Evidence, Preferences, Start, Verdict, Vote, judge},
     },
-    model::{DatabaseName, Mode, ReplicaName, SequenceNumber, quorum},
+    model::{
+        DatabaseName, Mode, ReplicaName, SequenceNumber,
+        quorum::{self, Quorum},
+    },
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,13 +39,18 @@ fn answer(number: i64) -> Vote {
         version: [16, 0, 4225],
         cordoned: false,
         taken_offline: false,
+        start: Start::Running,
         log: BTreeMap::from([(DatabaseName::new("orders").unwrap(), 100)]),
         redo_queue: 0,
     }
 }
 
-fn evidence(need: u32, answers: &[(u32, Vote)]) -> Evidence {
-    Evidence { need, answers: answers.iter().map(|(i, a)| (replica(*i), a.clone())).collect() }
+fn evidence(voters: u32, commit_quorum: u32, answers: &[(u32, Vote)]) -> Evidence {
+    let voters = (0..voters).map(replica).collect();
+    Evidence {
+        quorum: Quorum { voters, changing: BTreeSet::new(), commit_quorum },
+        answers: answers.iter().map(|(i, a)| (replica(*i), a.clone())).collect(),
+    }
 }
 
 fn elected(verdict: &Verdict) -> Option<&str> {
@@ -77,7 +85,7 @@ fn only_a_holder_of_the_highest_number_among_enough_answers_is_ever_elected() {
                 let highest = usable.clone().map(|(_, a)| a.number).max();
                 let verdict = judge(
                     &record(voters, commit_quorum),
-                    &evidence(need, &answers),
+                    &evidence(voters, commit_quorum, &answers),
                     Preferences::default(),
                 );
                 if (usable.count() as u32) < need {
@@ -108,12 +116,15 @@ fn a_configuration_only_replica_counts_and_is_never_elected() {
     let witness = Vote { mode: Mode::ConfigurationOnly, ..answer(9) };
     let verdict = judge(
         &record(3, 0),
-        &evidence(2, &[(1, answer(9)), (2, witness.clone())]),
+        &evidence(3, 1, &[(1, answer(9)), (2, witness.clone())]),
         Preferences::default(),
     );
     assert_eq!(elected(&verdict), Some("orders-1"));
-    let verdict =
-        judge(&record(3, 0), &evidence(2, &[(1, answer(8)), (2, witness)]), Preferences::default());
+    let verdict = judge(
+        &record(3, 0),
+        &evidence(3, 1, &[(1, answer(8)), (2, witness)]),
+        Preferences::default(),
+    );
     assert_eq!(reason(&verdict), Some(Reason::NotSynchronized));
 }
 
@@ -121,7 +132,7 @@ fn a_configuration_only_replica_counts_and_is_never_elected() {
 fn an_asynchronous_replica_is_never_elected() {
     let far = Vote { mode: Mode::Asynchronous, ..answer(9) };
     let verdict =
-        judge(&record(3, 1), &evidence(2, &[(1, answer(8)), (2, far)]), Preferences::default());
+        judge(&record(3, 1), &evidence(3, 1, &[(1, answer(8)), (2, far)]), Preferences::default());
     assert_eq!(reason(&verdict), Some(Reason::NotSynchronized));
 }
 
@@ -130,10 +141,10 @@ fn a_replica_that_was_never_seen_following_is_an_answer_but_no_candidate() {
     let mut lineage = record(3, 1);
     lineage.last_mut().followers.remove(&replica(2));
     let verdict =
-        judge(&lineage, &evidence(2, &[(1, answer(8)), (2, answer(9))]), Preferences::default());
+        judge(&lineage, &evidence(3, 1, &[(1, answer(8)), (2, answer(9))]), Preferences::default());
     assert_eq!(reason(&verdict), Some(Reason::FollowerNotRecorded));
     let verdict =
-        judge(&lineage, &evidence(2, &[(1, answer(9)), (2, answer(9))]), Preferences::default());
+        judge(&lineage, &evidence(3, 1, &[(1, answer(9)), (2, answer(9))]), Preferences::default());
     assert_eq!(elected(&verdict), Some("orders-1"));
 }
 
@@ -153,7 +164,7 @@ fn a_replica_that_missed_the_last_election_is_left_out_if_the_other_answers_suff
     ] {
         let mut answers: Vec<_> = others.iter().map(|i| (*i, answer(8))).collect();
         answers.push((2, Vote { settled_epoch, ..answer(9) }));
-        let verdict = judge(&lineage, &evidence(2, &answers), Preferences::default());
+        let verdict = judge(&lineage, &evidence(3, 1, &answers), Preferences::default());
         assert_eq!(elected(&verdict), expected, "{settled_epoch:?} beside {others:?}");
     }
 }
@@ -166,7 +177,7 @@ fn of_two_replicas_with_a_commit_quorum_either_is_a_candidate_seen_following_or_
         let mut lineage = record(2, quorum);
         lineage.last_mut().followers.clear();
         let behind = Vote { settled_epoch: Some(1), ..answer(9) };
-        let answers = evidence(quorum::need(2, quorum), &[(0, answer(8)), (1, behind)]);
+        let answers = evidence(2, quorum, &[(0, answer(8)), (1, behind)]);
         let verdict = judge(&lineage, &answers, Preferences::default());
         assert_eq!(elected(&verdict), expected, "commit quorum {quorum}");
     }
@@ -181,7 +192,7 @@ fn after_an_election_that_was_never_settled_the_one_before_it_may_come_back() {
         let other = (candidate + 1) % 3;
         let verdict = judge(
             &unsettled,
-            &evidence(2, &[(candidate, answer(9)), (other, answer(8))]),
+            &evidence(3, 1, &[(candidate, answer(9)), (other, answer(8))]),
             Preferences::default(),
         );
         assert_eq!(elected(&verdict), Some(replica(candidate).as_str()));
@@ -228,7 +239,7 @@ fn among_equals_the_preferred_then_the_fit_then_the_oldest_then_redo_then_ordina
         ),
     ];
     for (answers, preferences, expected) in table {
-        let verdict = judge(&record(3, 1), &evidence(2, answers), preferences);
+        let verdict = judge(&record(3, 1), &evidence(3, 1, answers), preferences);
         assert_eq!(elected(&verdict), Some(expected), "{answers:?} {preferences:?}");
     }
 }
@@ -238,13 +249,16 @@ fn what_the_engine_refused_is_tried_again_only_at_another_number_and_never_a_low
     let mut refused = record(3, 1);
     refused.refused = BTreeMap::from([(replica(1), SequenceNumber(9))]);
     let verdict =
-        judge(&refused, &evidence(2, &[(1, answer(9)), (2, answer(9))]), Preferences::default());
+        judge(&refused, &evidence(3, 1, &[(1, answer(9)), (2, answer(9))]), Preferences::default());
     assert_eq!(elected(&verdict), Some("orders-2"));
     let verdict =
-        judge(&refused, &evidence(2, &[(1, answer(9)), (2, answer(8))]), Preferences::default());
+        judge(&refused, &evidence(3, 1, &[(1, answer(9)), (2, answer(8))]), Preferences::default());
     assert_eq!(reason(&verdict), Some(Reason::EngineRefused));
-    let verdict =
-        judge(&refused, &evidence(2, &[(1, answer(10)), (2, answer(8))]), Preferences::default());
+    let verdict = judge(
+        &refused,
+        &evidence(3, 1, &[(1, answer(10)), (2, answer(8))]),
+        Preferences::default(),
+    );
     assert_eq!(elected(&verdict), Some("orders-1"));
 }
 
@@ -253,9 +267,44 @@ fn manual_mode_brings_back_the_recorded_primary_or_nobody() {
     let only = replica(0);
     let preferences = Preferences { only: Some(&only), ..Preferences::default() };
     let verdict =
-        judge(&record(3, 1), &evidence(2, &[(0, answer(9)), (1, answer(9))]), preferences);
+        judge(&record(3, 1), &evidence(3, 1, &[(0, answer(9)), (1, answer(9))]), preferences);
     assert_eq!(elected(&verdict), Some("orders-0"));
     let verdict =
-        judge(&record(3, 1), &evidence(2, &[(0, answer(8)), (1, answer(9))]), preferences);
+        judge(&record(3, 1), &evidence(3, 1, &[(0, answer(8)), (1, answer(9))]), preferences);
     assert_eq!(reason(&verdict), Some(Reason::ManualFailoverOnly));
+}
+
+/// Both hold the highest number, and `orders-0` is asked for.
+#[test]
+fn a_replica_that_has_restarted_is_not_promoted_beside_one_that_may_have_more_log() {
+    let vote = |start, ends: [Option<u128>; 2]| {
+        let names = ["orders", "stock"].map(|name| DatabaseName::new(name).unwrap());
+        let log = names.into_iter().zip(ends).filter_map(|(name, end)| Some((name, end?)));
+        Vote { start, log: log.collect(), ..answer(9) }
+    };
+    for (start, ends, is_elected) in [
+        (Start::Restarted, [Some(100), Some(100)], true),
+        (Start::Restarted, [Some(99), Some(100)], false),
+        (Start::Restarted, [Some(99), Some(101)], true),
+        (Start::Restarted, [Some(100), None], false),
+        (Start::InPrimaryPod, [None, None], true),
+        (Start::InPrimaryPod, [Some(99), Some(100)], false),
+        (Start::Running, [Some(99), Some(100)], true),
+    ] {
+        let answers = [(0, vote(start, ends)), (1, vote(Start::Running, [Some(100); 2]))];
+        let first = Some(&replica(0));
+        let judged = |preferences| judge(&record(3, 1), &evidence(3, 1, &answers), preferences);
+        let preferred = judged(Preferences { prefer: first, ..Preferences::default() });
+        let expected = if is_elected { "orders-0" } else { "orders-1" };
+        assert_eq!(elected(&preferred), Some(expected), "{start:?} {ends:?}");
+        let manual = judged(Preferences { only: first, ..Preferences::default() });
+        assert_eq!(elected(&manual), is_elected.then_some("orders-0"), "{start:?} {ends:?}");
+    }
+}
+
+#[test]
+fn an_unknown_end_of_the_log_never_beats_a_known_one() {
+    let answers = [(1, Vote { log: BTreeMap::new(), ..answer(9) }), (2, answer(9))];
+    let verdict = judge(&record(3, 1), &evidence(3, 1, &answers), Preferences::default());
+    assert_eq!(elected(&verdict), Some("orders-2"));
 }

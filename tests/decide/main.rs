@@ -8,17 +8,20 @@ mod bring_up;
 mod clones;
 mod counterexamples;
 mod effort;
+mod events;
 mod explore;
 mod fewer_facts;
 mod forced;
 mod formats;
 mod gate;
+mod going_back;
 mod growth;
 mod health;
 mod histories;
 mod parts;
 mod passwords;
 mod promotions;
+mod sequences;
 mod three;
 mod unfollowed;
 mod updates;
@@ -240,7 +243,7 @@ fn an_object_without_its_status_gets_its_record_back_from_the_instances() {
     let mut world = three();
     let before = world.record.take().unwrap();
     world.pass();
-    assert_eq!(world.record, Some(before));
+    assert!(world.record.as_ref().unwrap().is_same_as(&before), "{:?}", world.record);
     world.healthy();
 }
 

@@ -32,6 +32,7 @@ mod growth;
 mod health;
 mod hibernation;
 mod histories;
+mod identities;
 mod imports;
 mod kubernetes;
 mod leader;

@@ -11,6 +11,7 @@ mod placement;
 pub mod printed;
 mod refused;
 mod rehearsal;
+mod restored;
 mod traffic;
 
 use crate::{

@@ -13,13 +13,16 @@ fn is_older(step: &Step, stored: u64) -> bool {
         | Step::FollowEarly { epoch, .. }
         | Step::Leave { epoch, .. }
         | Step::RestartEndpoint { epoch, .. } => stored > *epoch,
+        Step::StoreSettled { record, .. } => stored > record.epoch,
         _ => false,
     }
 }
 
 /// Starts the endpoint of an instance, which then accepts all partners except those in `deny`.
+/// It drops the certificates of these.
 fn admit(instance: &mut Instance, deny: &BTreeSet<ReplicaName>) {
     instance.stopped = false;
+    instance.imported.retain(|partner, _| !deny.contains(partner));
     instance
         .partners
         .iter_mut()
@@ -42,10 +45,12 @@ impl World {
         let who = step.instance().unwrap().clone();
         let members = self.group.replicas.clone();
         let connected = self.connected(&who).is_some();
-        let seed = self
-            .instances
-            .values()
-            .find_map(|i| i.copy.clone().filter(|c| c.role == Role::Primary));
+        let invites = |primary: &&ReplicaName| {
+            self.serves(primary) && self.linked(&who, primary) && self.admits(&who, primary)
+        };
+        let seed =
+            self.instances.keys().find(invites).and_then(|it| self.instances[it].copy.clone());
+        let id = self.next_id();
         let is_held = connected && self.instances.values().any(|instance| instance.holds_partners);
         let Some(instance) =
             self.reachable(&who).filter(|instance| !is_older(step, instance.epoch))
@@ -56,6 +61,11 @@ impl World {
             Step::StopEndpoint { although_connected: false, .. } if connected => return false,
             Step::StopEndpoint { .. } if is_held => {
                 instance.failing = Some(step.title());
+                return false;
+            }
+            Step::Offline { .. } | Step::Follow { .. } | Step::RestartEndpoint { .. }
+                if instance.copy.is_none() =>
+            {
                 return false;
             }
             Step::Offline { .. } if instance.keeps_its_role => return false,
@@ -89,15 +99,28 @@ impl World {
                 self.hang_up(&who);
             }
             Step::Provision(_) => instance.provisioned = true,
-            Step::ImportPartner { partner, .. } => {
-                instance.partners.insert(partner.clone(), true);
+            Step::ImportPartner { partner, certificate, .. } => {
+                if *instance.partners.entry(partner.clone()).or_insert(true) {
+                    instance.imported.insert(partner.clone(), certificate.clone());
+                }
             }
-            Step::CreateGroup { .. } => instance.copy = Some(first_copy(&who, members)),
+            Step::RotateCertificate(_) => instance.certificate = id,
+            Step::CreateGroup { .. } => {
+                instance.copy = Some(first_copy(&who, members));
+                instance.place.has_joined = true;
+            }
+            Step::Join { .. } if instance.copy.is_some() => {}
             Step::Join { .. } => {
-                let Some(primary) = seed else { return false };
+                let Some(mut primary) = seed else { return false };
+                primary.synchronized.remove(&who);
+                instance.place.has_joined = true;
                 let role = Role::Secondary;
                 instance.copy =
                     Some(Copy { role, follows: None, accepted: None, last: None, ..primary });
+            }
+            // The other steps need the group.
+            _ if instance.copy.is_none() && !matches!(step, Step::CreateDatabase { .. }) => {
+                return false;
             }
             Step::Failover { epoch, number, force, start_endpoint_without, .. } => {
                 if let Some(deny) = start_endpoint_without {
@@ -111,7 +134,12 @@ impl World {
                 (instance.copy, instance.promised, instance.session) = (None, 0, None)
             }
             Step::StoreSettled { record, .. } => {
-                (instance.epoch, instance.settled) = (record.epoch, Some((**record).clone()));
+                instance.epoch = record.epoch;
+                let is_newer =
+                    |it: &Election| (it.epoch, it.serial) > (record.epoch, record.serial);
+                if !instance.settled.as_ref().is_some_and(is_newer) {
+                    instance.settled = Some((**record).clone());
+                }
             }
             Step::CreateDatabase { database, .. } => {
                 instance.databases.insert(database.clone());
@@ -126,6 +154,16 @@ impl World {
     /// Changes the configuration of the group on its primary.
     fn configure(&mut self, primary: &ReplicaName, step: &Step) -> bool {
         match step {
+            _ if !self.serves(primary) => false,
+            Step::AddReplica { replica, mode, .. } => self.propose(primary, |copy| {
+                copy.members.insert(replica.clone(), *mode);
+                copy.seeded_by_hand.insert(replica.clone());
+            }),
+            // The replica is not told.
+            Step::RemoveReplica { replica, .. } => self.propose(primary, |copy| {
+                copy.members.remove(replica);
+                copy.synchronized.remove(replica);
+            }),
             Step::SetCommitQuorum { value, .. } => {
                 self.propose(primary, |copy| copy.commit_quorum = *value)
             }
@@ -188,16 +226,14 @@ impl World {
             return true;
         }
         let copy = self.instances[who].copy.clone().unwrap();
-        let joined = |n: &ReplicaName| self.instances[n].copy.is_some();
+        let joined = |n: &ReplicaName| self.instances[n].place.has_joined;
         let voters: Vec<_> = copy
             .members
             .iter()
             .filter(|(n, mode)| mode.votes() && joined(n))
             .map(|(n, _)| n.clone())
             .collect();
-        let may_call = |n: &ReplicaName| {
-            self.calls_the_denied || self.instances[who].partners.get(n) != Some(&false)
-        };
+        let may_call = |n: &ReplicaName| self.may_call(who, n) && self.instances[n].copy.is_some();
         let asked: Vec<_> = voters
             .iter()
             .filter(|n| *n == who || self.linked(who, n) && may_call(n))
@@ -226,6 +262,7 @@ impl World {
     pub(super) fn promote(&mut self, who: &ReplicaName, force: bool) {
         let local = self.variant == FailoverEngine::Local;
         let (alone, now) = (self.marks_itself_alone, self.clock);
+        let name = self.replica_of(who).clone();
         let instance = self.instances.get_mut(who).unwrap();
         instance.pending = None;
         let promised = instance.promised;
@@ -235,11 +272,10 @@ impl World {
         copy.number = SequenceNumber::new(promised.max(engine::promotions(copy.number) + 1), 0);
         copy.follows = None;
         if alone || force {
-            copy.synchronized = BTreeSet::from([who.clone()]);
+            copy.synchronized = BTreeSet::from([name.clone()]);
         }
         copy.committed = (copy.synchronized.clone(), copy.commit_quorum);
-        (copy.accepted, copy.proposed) =
-            ((!local && !force).then(|| BTreeSet::from([who.clone()])), now);
+        (copy.accepted, copy.proposed) = ((!local && !force).then(|| BTreeSet::from([name])), now);
     }
 }
 

@@ -24,8 +24,23 @@ impl World {
         !cut && open(a) && open(b)
     }
 
-    fn admits(&self, who: &ReplicaName, partner: &ReplicaName) -> bool {
-        self.instances[who].partners.get(partner).copied().unwrap_or(false)
+    /// Whether a process has the certificate of another one, and lets it connect.
+    pub(super) fn admits(&self, who: &ReplicaName, partner: &ReplicaName) -> bool {
+        let (instance, name) = (&self.instances[who], self.replica_of(partner));
+        instance.partners.get(name) == Some(&true)
+            && instance.imported.get(name) == Some(&self.certificate(partner))
+    }
+
+    /// Whether a process can open a connection to another one.
+    pub(super) fn may_call(&self, who: &ReplicaName, partner: &ReplicaName) -> bool {
+        let denies = self.instances[who].partners.get(self.replica_of(partner)) == Some(&false);
+        self.admits(who, partner) || self.calls_the_denied && denies
+    }
+
+    /// Whether a primary has this process's replica in its configuration.
+    fn lists(&self, primary: &ReplicaName, who: &ReplicaName) -> bool {
+        let copy = self.instances[primary].copy.as_ref();
+        copy.is_some_and(|copy| copy.members.contains_key(self.replica_of(who)))
     }
 
     /// Whether an instance runs and reports PRIMARY.
@@ -51,7 +66,7 @@ impl World {
         let primary = self.instances[who].session.clone()?;
         let lives =
             copy.role == Role::Secondary && self.serves(&primary) && self.linked(who, &primary);
-        (lives && self.accepts(who, &primary)).then_some(primary)
+        (lives && self.accepts(who, &primary) && self.lists(&primary, who)).then_some(primary)
     }
 
     /// Whether a secondary and a primary can open a session. Permissions are checked at this moment
@@ -61,16 +76,24 @@ impl World {
     /// and then accepts no other one.
     fn meets(&self, who: &ReplicaName, primary: &ReplicaName) -> bool {
         let remembers = self.instances[who].copy.as_ref().and_then(|copy| copy.follows.clone());
-        let called =
-            remembers.as_ref().is_none_or(|known| known == primary) && self.admits(who, primary);
-        let calls = remembers.as_ref() == Some(primary)
-            && self.admits(primary, who)
-            && (self.calls_the_denied || self.admits(who, primary));
-        who != primary
+        let name = self.replica_of(primary);
+        let called = || {
+            remembers.as_ref().is_none_or(|known| known == name)
+                && self.admits(who, primary)
+                && self.may_call(primary, who)
+        };
+        // A name leads to the present pod.
+        let calls = || {
+            remembers.as_ref() == Some(primary)
+                && self.admits(primary, who)
+                && self.may_call(who, primary)
+        };
+        self.replica_of(who) != name
             && self.serves(primary)
+            && self.lists(primary, who)
             && self.linked(who, primary)
             && self.accepts(who, primary)
-            && (called || calls)
+            && (called() || calls())
     }
 
     fn followers(&self, primary: &ReplicaName) -> BTreeSet<ReplicaName> {
@@ -100,7 +123,9 @@ impl World {
             let found = match copy.role {
                 Role::Secondary => names.iter().find(|primary| self.meets(who, primary)).cloned(),
                 Role::Resolving if returns => {
-                    copy.last.clone().filter(|primary| self.meets(who, primary))
+                    let is_last =
+                        |it: &&ReplicaName| copy.last.as_ref() == Some(self.replica_of(it));
+                    names.iter().filter(is_last).find(|primary| self.meets(who, primary)).cloned()
                 }
                 _ => None,
             };
@@ -108,9 +133,9 @@ impl World {
                 let log = self.instances[&primary].log.clone();
                 let instance = self.instances.get_mut(who).unwrap();
                 (instance.log, instance.session) = (log, Some(primary.clone()));
+                let name = Some(self.replica_of(&primary).clone());
                 let copy = self.copy(who);
-                (copy.role, copy.follows, copy.last) =
-                    (Role::Secondary, Some(primary.clone()), Some(primary));
+                (copy.role, copy.follows, copy.last) = (Role::Secondary, name.clone(), name);
             }
         }
     }
@@ -164,7 +189,7 @@ impl World {
             if !behind && (all || followers.contains(name)) {
                 instance.log.clone_from(&log);
                 for write in self.open.values_mut().filter(|write| write.at == *primary) {
-                    write.hardened.insert(name.clone());
+                    write.hardened.insert(instance.orphan_of.as_ref().unwrap_or(name).clone());
                 }
             }
         }
@@ -174,8 +199,9 @@ impl World {
     fn offer(&mut self, primary: &ReplicaName) {
         let copy = self.copy(primary).clone();
         for follower in self.followers(primary) {
+            let last = Some(self.replica_of(primary).clone());
+            let name = self.replica_of(&follower).clone();
             let instance = self.instances.get_mut(&follower).unwrap();
-            let last = Some(primary.clone());
             instance.copy = Some(Copy {
                 role: Role::Secondary,
                 follows: last.clone(),
@@ -186,11 +212,11 @@ impl World {
             if self.variant == FailoverEngine::MajorityBeforePromotion {
                 instance.promised = instance.promised.max(promotions(copy.number));
             }
-            if copy.members.get(&follower).is_some_and(|m| m.holds_data()) {
+            if copy.members.get(&name).is_some_and(|m| m.holds_data()) {
                 instance.databases.extend(copy.databases.clone());
             }
             if let Some(accepted) = &mut self.copy(primary).accepted {
-                accepted.insert(follower);
+                accepted.insert(name);
             }
         }
         self.commit(primary);
@@ -199,7 +225,7 @@ impl World {
     /// Commits the configuration as soon as a majority has accepted it. In a group of two voters
     /// the primary alone is enough.
     fn commit(&mut self, primary: &ReplicaName) {
-        let joined = |name: &ReplicaName| self.instances[name].copy.is_some();
+        let joined = |name: &ReplicaName| self.instances[name].place.has_joined;
         let copy = self.instances[primary].copy.as_ref().unwrap();
         let voters: Vec<_> =
             copy.members.iter().filter(|(_, mode)| mode.votes()).map(|(name, _)| name).collect();
@@ -222,9 +248,10 @@ impl World {
         let here = |name: &ReplicaName| {
             copy.members.get(name) == Some(&Mode::Synchronous) && !self.lagging.contains(name)
         };
-        let mut synchronized: BTreeSet<_> =
-            self.followers(primary).into_iter().filter(here).collect();
-        synchronized.insert(primary.clone());
+        let followers = self.followers(primary);
+        let names = followers.iter().map(|follower| self.replica_of(follower).clone());
+        let mut synchronized: BTreeSet<_> = names.filter(here).collect();
+        synchronized.insert(self.replica_of(primary).clone());
         if copy.synchronized != synchronized {
             self.propose(primary, |copy| copy.synchronized = synchronized);
         }
@@ -239,13 +266,14 @@ impl World {
         change: impl FnOnce(&mut Copy),
     ) -> bool {
         let (promised, now) = (self.instances[primary].promised, self.clock);
+        let name = self.replica_of(primary).clone();
         let copy = self.copy(primary);
         if copy.accepted.is_some() || promised > promotions(copy.number) {
             return false;
         }
         change(copy);
         copy.number = SequenceNumber(copy.number.0 + 1);
-        (copy.accepted, copy.proposed) = (Some(BTreeSet::from([primary.clone()])), now);
+        (copy.accepted, copy.proposed) = (Some(BTreeSet::from([name])), now);
         self.commit(primary);
         true
     }
@@ -293,7 +321,7 @@ impl World {
         }
         let (committed, quorum) = &copy.committed;
         let others = |set: &BTreeSet<ReplicaName>| {
-            set.iter().filter(|name| **name != write.at).cloned().collect()
+            set.iter().filter(|name| *name != self.replica_of(&write.at)).cloned().collect()
         };
         let (committed, proposed): (BTreeSet<_>, BTreeSet<_>) =
             (others(committed), others(&copy.synchronized));

@@ -9,7 +9,7 @@ impl World {
             (
                 p.clone(),
                 Partner {
-                    certificate: Some(quorate_policy::model::name::hash(&format!("cert-{p}"))),
+                    certificate: instance.imported.get(p).map(|it| model::name::hash(it)),
                     admitted: *admitted,
                 },
             )
@@ -27,9 +27,15 @@ impl World {
                 .into(),
             )
         });
+        let replica = self.replica_of(who);
+        let origin = Origin {
+            pod: instance.place.pod_uid(replica),
+            container: Some(instance.place.container.to_string()),
+        };
         Facts {
+            origin: Some(origin),
             server: Server {
-                name: who.to_string(),
+                name: self.replica_of(who).to_string(),
                 version: "16.0.4225.2".into(),
                 edition: "Developer".into(),
                 collation: String::new(),
@@ -37,13 +43,14 @@ impl World {
                 allows_contained: false,
                 is_sa_enabled: true,
                 uptime: (self.clock - instance.started).as_millis() as i64,
-                started: instance.started.as_millis() as i64,
+                started: instance.clock(instance.started),
+                ticks: Some(instance.started.as_millis() as i64),
                 backup_for: None,
             },
             setup: Setup {
                 format: quorate_policy::model::format::Format::CURRENT,
                 lacks_logins: false,
-                certificate: instance.provisioned.then(|| format!("cert-{who}")),
+                certificate: instance.provisioned.then(|| self.certificate(who)),
                 partners: partners.collect(),
                 rotation: String::new(),
                 endpoint_started: instance.provisioned.then_some(!instance.stopped),
@@ -67,7 +74,15 @@ impl World {
     }
 
     pub(super) fn group_facts(&self, who: &ReplicaName, copy: &Copy) -> GroupFacts {
-        let follower = |n: &ReplicaName| self.connected(n).as_ref() == Some(who);
+        let follower = |n: &ReplicaName| {
+            let mut processes = self.instances.keys().filter(|it| self.replica_of(it) == n);
+            processes.any(|it| self.connected(it).as_ref() == Some(who))
+        };
+        let own = self.replica_of(who);
+        let instance = &self.instances[who];
+        let knows_end =
+            !self.hides_log_end || copy.role != Role::Resolving || instance.taken_offline;
+        let has_log = knows_end && copy.members.get(own).is_some_and(|mode| mode.holds_data());
         let members = copy.members.iter().map(|(n, m)| {
             let connected = copy.role == Role::Primary && follower(n);
             (
@@ -82,7 +97,7 @@ impl World {
             )
         });
         let remote = |n: &ReplicaName| {
-            copy.role == Role::Primary && n != who && copy.synchronized.contains(n) && follower(n)
+            copy.role == Role::Primary && n != own && copy.synchronized.contains(n) && follower(n)
         };
         let databases = copy.databases.iter().map(|d| {
             let remote = copy
@@ -99,7 +114,8 @@ impl World {
             (
                 d.clone(),
                 Box::new(GroupDatabase {
-                    failover_ready: copy.synchronized.contains(who),
+                    failover_ready: copy.synchronized.contains(own),
+                    end_of_log: has_log.then(|| instance.log.len().to_string()),
                     local: Some(local.into()),
                     remote,
                     ..GroupDatabase::default()
@@ -107,6 +123,7 @@ impl World {
             )
         });
         GroupFacts {
+            id: Some("the group".into()),
             role: copy.role,
             pending_failover: self.instances[who].pending.is_some(),
             basic: false,
@@ -114,7 +131,7 @@ impl World {
             commit_quorum: copy.commit_quorum,
             connected: self.connected(who).is_some(),
             primary: match copy.role {
-                Role::Primary => Some(who.clone()),
+                Role::Primary => Some(own.clone()),
                 _ => copy
                     .follows
                     .clone()

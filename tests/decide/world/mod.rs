@@ -8,9 +8,9 @@ use quorate_policy::{
     decide::{
         self, Election, Observation, Plan, Step,
         observation::{
-            DatabaseFacts, Diagnosis, Facts, FailoverAnswer, FailoverMemo, GroupDatabase,
-            GroupFacts, InstanceHealth, Member, Partner, Pod, Probe, Replica, Request, Routed,
-            Server, Setup, Stored, UpdateFacts,
+            ClaimFacts, DatabaseFacts, Diagnosis, Facts, FailoverAnswer, FailoverMemo,
+            GroupDatabase, GroupFacts, InstanceHealth, Member, Origin, Partner, Pod, Probe,
+            Replica, Request, Routed, Server, Setup, Stored, UpdateFacts,
         },
     },
     model::{
@@ -28,13 +28,26 @@ mod batches;
 mod engine;
 mod facts;
 mod operator;
+mod pods;
+
+pub use pods::{Place, Volume};
 
 pub fn name(text: &str) -> ReplicaName {
     ReplicaName::new(text).unwrap()
 }
 
+/// A process of SQL Server, with what it has on its volume.
 #[derive(Clone, Debug, Default)]
 pub struct Instance {
+    pub place: Place,
+    /// Set if its pod is gone: the replica that it was. Only those who know its address reach it.
+    pub orphan_of: Option<ReplicaName>,
+    /// By how much the clock of its node was set back.
+    pub clock_back: Duration,
+    /// The certificate of its endpoint.
+    pub certificate: u32,
+    /// The certificates of partners that it has imported.
+    pub imported: BTreeMap<ReplicaName, String>,
     pub up: bool,
     /// The operator cannot reach this instance.
     pub unreachable: bool,
@@ -57,7 +70,7 @@ pub struct Instance {
     pub taken_offline: bool,
     /// Whether the mirroring endpoint is stopped.
     pub stopped: bool,
-    /// The primary with which a session is open. The session stays open until something ends it.
+    /// The process with which a session is open. The session stays open until something ends it.
     pub session: Option<ReplicaName>,
     /// When the instance accepted FAILOVER, and whether that was a forced one. `None`: no failover
     /// is under way.
@@ -71,8 +84,6 @@ pub struct Instance {
     pub incomplete_for: Duration,
     /// When its process started.
     pub started: Duration,
-    /// When its last container ended, as the kubelet reports it.
-    pub ended: Option<Duration>,
     /// The highest promotion that it has promised to follow. Only one variant of SQL Server uses
     /// promises.
     pub promised: u32,
@@ -140,7 +151,12 @@ pub enum Fate {
 pub struct World {
     pub group: Group,
     pub record: Option<Election>,
+    /// The process in the pod of each replica, and under other names those whose pods are gone.
     pub instances: BTreeMap<ReplicaName, Instance>,
+    /// The last number that a pod, container, claim or certificate has got.
+    pub last_id: u32,
+    /// The next look gets the answer of this replica's orphan, and sees its new pod.
+    pub answers_late: Option<ReplicaName>,
     pub routed: Routed,
     pub certificates: BTreeMap<ReplicaName, String>,
     pub known: BTreeSet<DatabaseName>,
@@ -173,6 +189,8 @@ pub struct World {
     pub needs_endpoint: bool,
     /// A secondary that was taken OFFLINE can be promoted without a restart.
     pub promotes_taken_offline: bool,
+    /// A replica that has restarted does not know the end of its log until it has a role.
+    pub hides_log_end: bool,
     /// Kubelets do not report that containers have ended.
     pub kubelets_are_away: bool,
     /// The time from FAILOVER to PRIMARY. `None`: it lasts until a test calls [`World::complete`].
@@ -241,6 +259,9 @@ impl World {
             group,
             record: None,
             instances,
+            last_id: 0,
+            answers_late: None,
+            hides_log_end: false,
             routed: Routed::default(),
             certificates: BTreeMap::new(),
             known: BTreeSet::new(),
@@ -283,7 +304,7 @@ impl World {
         let (now, away) = (self.clock, self.kubelets_are_away);
         let instance = self.instance(who);
         if instance.up && !away {
-            instance.ended = Some(now);
+            instance.place.ended = Some((instance.place.container, instance.clock(now)));
         }
         instance.up = false;
         self.engine();
@@ -296,7 +317,9 @@ impl World {
             self.kill(who);
         }
         let now = self.clock;
+        let container = (!self.kubelets_are_away).then(|| self.next_id());
         let instance = self.instance(who);
+        instance.place.container = container.unwrap_or(instance.place.container);
         (instance.up, instance.started, instance.taken_offline) = (true, now, false);
         (instance.session, instance.pending) = (None, None);
         instance.unreachable &= instance.diagnosis.take().is_none();
@@ -304,6 +327,11 @@ impl World {
         instance.holds_partners = false;
         let Some(copy) = &mut instance.copy else { return };
         (copy.role, copy.accepted, copy.follows) = (Role::Resolving, None, None);
+    }
+
+    /// The replica that a process takes itself for.
+    pub fn replica_of<'a>(&'a self, process: &'a ReplicaName) -> &'a ReplicaName {
+        self.instances[process].orphan_of.as_ref().unwrap_or(process)
     }
 
     /// The name of the recorded election's phase.

@@ -18,9 +18,32 @@ impl World {
         });
     }
 
+    /// The operator asks the replicas of the spec, of the record, and of the configurations that it
+    /// has read.
+    fn is_probed(&self, name: &ReplicaName) -> bool {
+        let record = self.record.as_ref();
+        let is_named = |it: &ReplicaName| {
+            self.group.replicas.contains_key(it)
+                || record.is_some_and(|r| r.voters.contains(it) || r.left_behind.contains_key(it))
+        };
+        let answers = |it: &ReplicaName| self.instances[it].up && !self.instances[it].unreachable;
+        let primary = record.map(Election::primary).filter(|it| self.serves(it) && answers(it));
+        let lists = |(other, instance): (&ReplicaName, &Instance)| {
+            is_named(other)
+                && answers(other)
+                && primary.is_none_or(|primary| primary == other)
+                && instance.copy.as_ref().is_some_and(|copy| copy.members.contains_key(name))
+        };
+        self.instances[name].orphan_of.is_none()
+            && (is_named(name) || self.instances.iter().any(lists))
+    }
+
     pub fn observe(&self) -> Observation {
-        let replicas = self.instances.iter().map(|(n, instance)| {
+        let known = self.instances.iter().filter(|(name, _)| self.is_probed(name));
+        let replicas = known.map(|(n, instance)| {
+            let late = self.orphan(n).filter(|_| self.answers_late.as_ref() == Some(n));
             let probe = match (instance.up && !instance.unreachable, instance.provisioned) {
+                _ if let Some(orphan) = &late => Probe::Answered(Box::new(self.facts(orphan))),
                 (false, _) => Probe::silent("no answer within 1 s"),
                 (true, false) => Probe::LoginRefused,
                 (true, true) => Probe::Answered(Box::new(self.facts(n))),
@@ -28,8 +51,9 @@ impl World {
             let mode = self.group.replicas.get(n).copied().unwrap_or(Mode::Synchronous);
             let pod = Pod {
                 exists: true,
-                uid: Some(format!("pod-{n}")),
-                ended: instance.ended.map(|ended| ended.as_secs() as i64 * 1_000),
+                uid: Some(instance.place.pod_uid(n)),
+                ended_container: instance.place.ended.map(|(id, _)| id.to_string()),
+                ended: instance.place.ended.map(|(_, at)| at.div_euclid(1_000) * 1_000),
                 running: instance.up,
                 deleting: self.deleting.contains(n),
                 gate: self.gates.get(n).copied(),
@@ -56,8 +80,16 @@ impl World {
             };
             (n.clone(), replica)
         });
+        let claims =
+            self.instances.iter().filter(|(name, _)| self.is_probed(name)).map(|(n, it)| {
+                let uid = Some(it.place.claim.to_string());
+                (
+                    model::claim::name(model::claim::DATA, n),
+                    ClaimFacts { uid, ..Default::default() },
+                )
+            });
         let mut observation = Observation {
-            claims: None,
+            claims: Some(claims.collect()),
             created: None,
             hibernation: None,
             managed: Default::default(),
@@ -166,6 +198,7 @@ impl World {
             observation.suspected_for = Duration::ZERO;
         }
         let plan = decide::decide(&observation);
+        self.answers_late = None;
         self.operator.rejoined_for = self
             .instances
             .iter()

@@ -3,7 +3,7 @@
 use crate::{
     objects::OBJECTS,
     ordinary,
-    stage::{Stage, condition_of, seconds},
+    stage::{Stage, condition_of, pods::Volumes, seconds},
     twins::regions,
 };
 use quorate::model::metadata::RESTARTED_AT;
@@ -38,6 +38,10 @@ pub enum Act {
     /// Sets `storage.maxSize` for volumes that are nearly full.
     LetVolumesGrow,
     AddConnectionSecret,
+    /// Restores etcd from a snapshot that is a switchover and a minute old, and no volume.
+    RestoreEtcd,
+    /// Restores the volumes of the primary from a snapshot, and no others.
+    RestoreOneVolume,
     Remove(String),
 }
 
@@ -97,16 +101,17 @@ impl Act {
         };
         let object = stage.object_of(group);
         let edit = |change: &dyn Fn(&mut Value)| edit(stage, group, change);
+        let primary = object["status"]["election"]["primary"].as_str();
+        let primary = primary.map_or_else(|| format!("{group}-0"), String::from);
+        let has_twin = stage.spec()["twin"].is_object();
+        let operator = if has_twin { regions::operator(stage) } else { "operator".into() };
         match self {
             Self::Delete => remove("availabilitygroups", group),
             Self::DeleteAndApply => {
                 remove("availabilitygroups", group);
                 apply(stage, group, object["spec"].clone());
             }
-            Self::DeleteOneClaim => {
-                let primary = object["status"]["election"]["primary"].as_str();
-                remove(CLAIMS, &format!("data-{}", primary.unwrap_or(&format!("{group}-0"))));
-            }
+            Self::DeleteOneClaim => remove(CLAIMS, &format!("data-{primary}")),
             Self::DeleteAllClaims => {
                 stage.names_of(CLAIMS, group).iter().for_each(|claim| remove(CLAIMS, claim));
                 return stage.of_group("pods", group).is_empty();
@@ -126,10 +131,21 @@ impl Act {
             Self::ScaleDown => edit(&|spec| spec["synchronous"]["replicas"] = 2.into()),
             Self::Hibernate => edit(&|spec| spec["hibernate"] = true.into()),
             Self::RestartOperator => {
-                let has_twin = stage.spec()["twin"].is_object();
-                let operator = if has_twin { regions::operator(stage) } else { "operator".into() };
                 stage.crash(&operator).await;
                 stage.start(&operator);
+            }
+            Self::RestoreEtcd => {
+                let snapshot = stage.snapshot();
+                let spec = json!({ "availabilityGroup": group, "mode": "Planned" });
+                let kind = ("quorate.dev/v1alpha1", "Failover");
+                stage.with(kind, (&stage.namespace, "before-etcd"), ("spec", spec));
+                stage.pass(seconds(60)).await;
+                stage.restore_etcd(&snapshot, &operator).await;
+            }
+            Self::RestoreOneVolume => {
+                let snapshot = stage.snapshot();
+                stage.pass(seconds(10)).await;
+                stage.replace_pod(&primary, Volumes::Restored(&snapshot));
             }
             Self::DeleteUpgrade => remove("rollingupgrades", "shop-v2"),
             Self::AbortUpgrade => {

@@ -98,10 +98,12 @@ impl Year<'_> {
         let stage = self.stage;
         let group = stage.name();
         let mut all = Act::all(&stage.spec());
-        // These would need a person's consent to a loss, end the pair of twins, or cannot be added again.
+        // These would need a person's consent to a loss, end the pair of twins, or cannot be added
+        // again. A restore would undo what the year has done.
         let kept =
             ["twin", "backup", "restoreFrom", "importFrom"].map(|field| Act::Remove(field.into()));
-        all.retain(|act| !kept.contains(act));
+        let restores = [Act::RestoreEtcd, Act::RestoreOneVolume];
+        all.retain(|act| !kept.contains(act) && !restores.contains(act));
         let act = self.random.fork("act").pick(&all).clone();
         self.count(&format!("{act:?}"), 1);
         act.on(stage, &group).await;

@@ -36,6 +36,8 @@ pub(super) enum Part {
     Import,
     /// Play the stories that wait out long timers, or repeat others with twins or at other moments
     Stories,
+    /// Search deeply for sequences of events that lose a commit
+    Search,
     /// Play the stories in which the last release takes part; needs the Git history
     Operators,
     /// Check the format, and lint what needs nothing compiled
@@ -46,6 +48,7 @@ pub(super) fn only(run: &Run<'_>, part: Part) -> Result<()> {
     match part {
         Part::Lint => run.step("linters", || lint::run(run.progress)),
         Part::Stories => long_stories(run),
+        Part::Search => deep_search(run),
         Part::Operators => with_the_last_release(run),
         Part::Faults => faults(run, &prepare(run)?),
         Part::Release => try_release(run, &trial_release(run)?, &prepare(run)?),
@@ -84,6 +87,7 @@ pub(super) fn all(run: &Run<'_>, images: &[PathBuf]) -> Result<()> {
     let without_the_lab = || {
         in_simulated_time(run, Tier::All)?;
         long_stories(run)?;
+        deep_search(run)?;
         with_the_last_release(run)?;
         // Last, because it changes the source in the copy of the tree.
         mutants::kill(run, "")
@@ -240,6 +244,10 @@ fn long_stories(run: &Run<'_>) -> Result<()> {
     let mut recordings = run.nextest("run")?;
     recordings.args(["--test=stories", "releases::"]).env("QUORATE_LONG", "1");
     run.step("every recording", || run.count(&mut recordings, "default"))
+}
+
+fn deep_search(run: &Run<'_>) -> Result<()> {
+    run.tests("search", &["--test=decide", "--run-ignored=only"])
 }
 
 fn with_the_last_release(run: &Run<'_>) -> Result<()> {

@@ -1,0 +1,269 @@
+//! Processes that outlive their pods, and clocks, volumes and records that go back.
+//!
+//! The sequences are those with which the search of `sequences.rs` has lost rows or got stuck.
+//! `cargo lab mutants` shows that each test fails without its part of the protocol.
+
+use super::{
+    events::{
+        Disk::*,
+        Event::{self, *},
+        Old::*,
+    },
+    sequences::{REST, Sequence, Shape, search},
+    three::{A, B, C, three},
+    world::{Volume, World, group, name},
+};
+use quorate_policy::{
+    decide::{
+        Election, Phase, Reason, Step, decide,
+        election::OldPrimary,
+        observation::{Probe, Request},
+    },
+    model::{FailoverMode, upgrade::FenceFacts},
+};
+use serde_json::json;
+use standin::faults::FailoverEngine;
+use std::time::Duration;
+
+const THREE: Shape = (3, false, 0);
+const TWO: Shape = (2, false, 1);
+
+fn loses_nothing(shape: Shape, events: &[(Event, u8)]) {
+    search([(0, Sequence::of(shape, events))].into_iter());
+}
+
+#[test]
+fn an_answer_from_a_new_pod_is_no_proof_that_the_primary_has_ended() {
+    for disk in [Empty, Same, Copied, Restored, Reverted] {
+        loses_nothing(THREE, &[(Replace(0, disk, Lives), REST)]);
+    }
+}
+
+#[test]
+fn the_last_answer_of_a_process_is_not_recorded_with_the_next_pod() {
+    loses_nothing(THREE, &[(Replace(0, Empty, Answers), REST)]);
+}
+
+#[test]
+fn a_clock_that_steps_back_is_no_proof_that_the_primary_has_ended() {
+    for passes in [0, REST] {
+        loses_nothing(THREE, &[(Restart(0), passes), (ClockStepsBack(0), REST), (Hide(0), REST)]);
+    }
+}
+
+/// The kubelet still names the container before the one in which the replica is elected again.
+#[test]
+fn a_late_report_of_an_earlier_container_is_no_proof_that_the_primary_has_ended() {
+    let mut world = three(FailoverEngine::Local);
+    let ended = (world.instance(A).place.container, world.clock.as_millis() as i64);
+    world.kubelets_are_away = true;
+    world.restart(A);
+    world.healthy();
+    assert_eq!(world.primaries(), [A]);
+    world.instance(A).place.ended = Some(ended);
+    world.instance(A).unreachable = true;
+    assert_eq!(world.pass().reason, Reason::PrimaryUnreachable);
+}
+
+#[test]
+fn a_new_pod_does_not_undo_a_cut() {
+    for passes in 1..6 {
+        loses_nothing(THREE, &[(Hide(0), 0), (Replace(0, Same, Lives), passes)]);
+    }
+}
+
+#[test]
+fn the_successor_of_a_primary_that_may_still_run_gets_another_certificate() {
+    let mut world = three(FailoverEngine::Local);
+    world.abandon(&name(A));
+    world.replace_pod(&name(A), Volume::Same);
+    world.healthy();
+    let orphan = &world.instances[&world.orphan(&name(A)).unwrap()];
+    let certificate = format!("cert-{A}-{}", orphan.certificate);
+    for partner in [B, C] {
+        assert_ne!(world.instance(partner).imported[&name(A)], certificate);
+    }
+    assert!(world.record.unwrap().former_primaries.is_empty());
+}
+
+#[test]
+fn two_voters_wait_while_one_follows_a_primary_that_has_outlived_its_pod() {
+    let mut world = World::new(group(2, false));
+    world.healthy();
+    world.abandon(&name(A));
+    world.replace_pod(&name(A), Volume::Same);
+    for _ in 0..10 {
+        assert!(world.pass().message.contains("To fix: end that process"));
+    }
+    world.end_orphans();
+    world.healthy();
+}
+
+#[test]
+fn a_volume_that_has_lost_a_record_does_not_vote() {
+    loses_nothing(TWO, &[(Crash(0), 0), (Replace(1, Reverted, Ends), REST)]);
+    loses_nothing(
+        THREE,
+        &[(Split(4), REST), (Crash(0), 0), (Replace(1, Reverted, Ends), 0), (Heal, 0)],
+    );
+}
+
+#[test]
+fn a_volume_with_another_claim_does_not_vote() {
+    loses_nothing(TWO, &[(Crash(0), 0), (Replace(1, Restored, Ends), REST)]);
+    loses_nothing(THREE, &[(Split(1), 0), (Replace(1, Copied, Lives), REST)]);
+}
+
+/// The snapshot is seconds old, and the other voter has missed what happened since.
+#[test]
+fn a_change_of_the_configuration_outdates_earlier_snapshots_at_once() {
+    let mut world = three(FailoverEngine::Local);
+    let snapshot = world.instance(B).clone();
+    world.kill(C);
+    for row in 0..5 {
+        world.pass();
+        assert!(world.write(&name(A), row));
+    }
+    world.kill(A);
+    world.replace_pod(&name(B), Volume::Reverted(&snapshot));
+    world.restart(C);
+    (0..30).for_each(|_| drop(world.pass()));
+    assert!(world.pass().message.contains("orders-1 (its volume is older"));
+}
+
+#[test]
+fn a_primary_whose_volume_was_restored_is_not_promoted_in_manual_mode() {
+    for disk in [Restored, Reverted] {
+        let sequence = Sequence::of(THREE, &[(Replace(0, disk, Ends), REST)]);
+        search([(0, Sequence { is_manual: true, ..sequence })].into_iter());
+    }
+}
+
+#[test]
+fn a_primary_that_restarts_in_a_new_pod_is_promoted_again_in_manual_mode() {
+    let mut world = three(FailoverEngine::Local);
+    world.group.failover.mode = FailoverMode::Manual;
+    world.replace_pod(&name(A), Volume::Same);
+    world.healthy();
+    assert_eq!(world.primaries(), [A]);
+}
+
+/// The secondary has missed that the commit quorum was lowered.
+fn stale_secondary() -> World {
+    let mut world = World::new(group(2, false));
+    world.group.commit_quorum = Some(1);
+    world.healthy();
+    world.kill(B);
+    world.group.commit_quorum = Some(0);
+    (0..10).for_each(|_| drop(world.pass()));
+    assert!(world.write(&name(A), 1));
+    world.isolate(A);
+    world.restart(B);
+    world
+}
+
+#[test]
+fn one_of_two_replicas_restores_a_lost_record_only_by_force() {
+    loses_nothing(TWO, &[(Split(2), 5), (CommitQuorum(0), REST), (Split(1), 0), (StatusIsLost, 0)]);
+    let mut world = stale_secondary();
+    world.group.commit_quorum = Some(1);
+    world.record = None;
+    world.wait(Duration::from_secs(200));
+    let plan = world.pass();
+    assert!(world.record.is_none() && plan.message.contains("spec.expectedEpoch 1"), "{plan:?}");
+    world.kill(A);
+    world.acknowledged.clear();
+    let forced = Request { forced: true, expected_epoch: Some(1), ..Request::default() };
+    world.request = Some(Request { target: Some(name(B)), ..forced });
+    world.until("forced", Duration::from_secs(20), |it, _| it.routed.read_write == Some(name(B)));
+}
+
+#[test]
+fn an_election_counts_with_the_commit_quorum_of_the_spec_if_that_is_lower() {
+    let mut world = stale_secondary();
+    world.record = world.instance(B).settled.clone();
+    (0..30).for_each(|_| drop(world.pass()));
+    assert_eq!(world.pass().reason, Reason::TooFewAnswers);
+}
+
+#[test]
+fn a_stored_settled_record_beats_an_open_one_of_its_epoch() {
+    let mut world = three(FailoverEngine::Local);
+    world.request = Some(Request { target: Some(name(B)), ..Request::default() });
+    world.pass();
+    let open = world.record.clone();
+    world.healthy();
+    world.record = open;
+    world.instance(B).unreachable = true;
+    assert_eq!(world.pass().reason, Reason::RecordRestored);
+    assert_eq!((world.state(), world.recorded().as_str()), ("Settled", B));
+}
+
+/// The status goes back before any instance has stored the end of the election.
+#[test]
+fn an_election_whose_voter_follows_another_primary_cuts_it_off() {
+    let mut world = three(FailoverEngine::Local);
+    world.request = Some(Request { target: Some(name(B)), ..Request::default() });
+    world.pass();
+    let open = world.record.clone();
+    let follows = |it: &World, _: &_| it.connected(&name(C)) == Some(name(B));
+    world.until("followed", Duration::from_secs(20), follows);
+    world.record = open;
+    world.instance(B).unreachable = true;
+    world.pass();
+    let Election { phase, .. } = world.record.unwrap();
+    assert!(matches!(phase, Phase::Open { old_primary: OldPrimary::CutOff, .. }), "{phase:?}");
+}
+
+#[test]
+fn an_election_ends_although_its_voters_follow_a_primary_that_was_not_recorded() {
+    loses_nothing(TWO, &[(Switchover(1), 5), (StatusIsLost, 0)]);
+    loses_nothing((5, false, 2), &[(Split(3), 4), (Split(1), 0)]);
+}
+
+#[test]
+fn a_voter_that_is_being_removed_does_not_make_a_majority() {
+    for passes in 1..5 {
+        loses_nothing(THREE, &[(Split(4), REST), (Scale(2), passes), (Split(1), REST)]);
+        loses_nothing((5, false, 2), &[(Split(28), 0), (Scale(3), passes), (Split(3), REST)]);
+    }
+}
+
+#[test]
+fn a_voter_is_removed_only_when_a_majority_has_stored_that() {
+    let mut world = three(FailoverEngine::Local);
+    world.group.commit_quorum = Some(0);
+    world.healthy();
+    world.scale(2);
+    while !world.look().0.steps().any(|step| matches!(step, Step::RemoveReplica { .. })) {
+        world.pass();
+    }
+    for voter in [A, B] {
+        let stored = world.instance(voter).settled.clone().unwrap();
+        assert_eq!(stored.changing_voters, [name(C)].into());
+    }
+}
+
+#[test]
+fn only_a_recorded_decision_opens_a_permanent_fence() {
+    let mut observation = three(FailoverEngine::Local).observe();
+    for replica in observation.replicas.values_mut() {
+        let Probe::Answered(facts) = &mut replica.probe else { panic!("silent") };
+        facts.fence = Some(FenceFacts { enabled: true, mark: "earlier".into(), lasts: true });
+    }
+    for (state, until, opens) in [
+        (None, 0, false),
+        (Some("Prepared"), 0, false),
+        (Some("On"), 50, false),
+        (Some("Kept"), 0, false),
+        (Some("Lifted"), 0, true),
+    ] {
+        let fence = state.map(|state| json!({ "state": state, "until": until, "allowed": [] }));
+        let claim = json!({ "name": "v2", "namespace": "shop", "uid": "1", "slot": "Production", "fence": fence });
+        observation.upgrade = serde_json::from_value(claim).unwrap();
+        let is_opening = |step: &Step| {
+            matches!(step, Step::SetFence { fence: None, .. } | Step::SetFence { open: true, .. })
+        };
+        assert_eq!(decide(&observation).steps().any(is_opening), opens, "{state:?}");
+    }
+}
