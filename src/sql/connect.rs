@@ -7,7 +7,9 @@
 //! the instance end the batch.
 
 use super::{
-    Error, Secret, Stream, error,
+    Error, Secret, Stream,
+    cells::Cells,
+    error,
     limits::{AnswerSize, Budget, Limited, SharedStream},
 };
 use futures::{FutureExt, TryStreamExt, future::BoxFuture};
@@ -183,6 +185,18 @@ impl Servers {
         batch: &str,
         within: Duration,
     ) -> Result<Vec<Vec<Row>>, Error> {
+        self.run_on(None, target, batch, within).await
+    }
+
+    /// The same, but a new connection has to reach an instance named `server`. The address of a
+    /// deleted pod may go to its sibling, whose certificate is valid for both.
+    pub async fn run_on(
+        &self,
+        server: Option<&str>,
+        target: &Target,
+        batch: &str,
+        within: Duration,
+    ) -> Result<Vec<Vec<Row>>, Error> {
         let deadline = Instant::now() + within;
         let cached = self.cached(target);
         let late = |what: &str| format!("no {what} within {} ms", within.as_millis());
@@ -197,11 +211,14 @@ impl Servers {
         let mut session = match kept {
             Some(session) => session,
             None => {
-                let opened = contained(
-                    deadline,
-                    || late("connection"),
-                    Session::open(&*self.dialer, target, &self.answers),
-                );
+                let open = async {
+                    let mut session = Session::open(&*self.dialer, target, &self.answers).await?;
+                    if let Some(server) = server {
+                        session.require_name(server).await?;
+                    }
+                    Ok::<_, Error>(session)
+                };
+                let opened = contained(deadline, || late("connection"), open);
                 Box::new(opened.await.map_err(Error::Retry)??)
             }
         };
@@ -314,6 +331,17 @@ impl Session {
         let connecting = Box::pin(Client::connect(config, wire.clone().compat_write()));
         let client = connecting.await.map_err(error::while_connecting)?;
         Ok(Self { client, wire, target: target.clone() })
+    }
+
+    async fn require_name(&mut self, server: &str) -> Result<(), Error> {
+        let query = "SELECT CAST(SERVERPROPERTY('ServerName') AS nvarchar(128)) AS server_name;";
+        let answer = self.run(query).await.map_err(|error| Error::Retry(error.to_string()))?;
+        let row = answer.iter().flatten().next().map(Cells);
+        let name = row.and_then(|row| row.text("server_name").ok()?).unwrap_or_default();
+        match name.eq_ignore_ascii_case(server) {
+            true => Ok(()),
+            false => Err(Error::Retry(format!("{name:.128} responded instead"))),
+        }
     }
 
     /// Runs a batch and passes each row on as it arrives. The answer may have any size, because the

@@ -59,6 +59,7 @@ pub fn read(replica: &ReplicaName, answer: &[Vec<Row>]) -> Result<Facts, String>
     };
     Ok(Facts {
         server,
+        origin: None,
         setup,
         stored: read_stored(stored)?,
         group,
@@ -85,6 +86,9 @@ pub fn read_first(answer: &[Vec<Row>], known: &Facts) -> Result<Facts, String> {
     read_endpoint(endpoints, &mut newer.setup)?;
     if newer.group.is_some() && known.group.is_none() {
         return Err("it has joined the group since".into());
+    }
+    if newer.server.ticks != known.server.ticks {
+        return Err("it has restarted since".into());
     }
     Ok(renewed(known.clone(), newer))
 }
@@ -125,6 +129,7 @@ fn read_server(rows: &[Row]) -> Result<Server, String> {
         hadr_enabled: row.is_set("hadr_enabled")?,
         uptime,
         started: row.millisecond("utc_now")?.ok_or("GETUTCDATE() is NULL")? - uptime,
+        ticks: row.number("ticks")?,
         backup_for: row.duration("backup_for")?,
     })
 }
@@ -148,6 +153,7 @@ fn read_stored(rows: &[Row]) -> Result<Stored, String> {
         .flatten()
         .and_then(|text| serde_json::from_str::<Election>(&text).ok());
     let epoch = u64::try_from(epoch).map_err(|_| format!("stored epoch {epoch}"))?;
+    let settled = settled.filter(|record| record.serial <= Election::HIGHEST_SERIAL);
     // Format 1 lacks these columns.
     let optional = |column| if row.cell(column).is_ok() { row.number(column) } else { Ok(None) };
     let follows =
@@ -240,6 +246,7 @@ fn read_state(row: &Cells<'_>) -> Result<GroupFacts, String> {
     let commit_quorum = row.number("commit_quorum")?.unwrap_or(0);
     let waiting = row.duration("commit_pending")?;
     Ok(GroupFacts {
+        id: row.text("id")?.filter(|guid| guid.len() == 36),
         // A member for which SQL Server shows no role yet counts as RESOLVING.
         role: role.unwrap_or(Role::Resolving),
         pending_failover: pending && role == Some(Role::Resolving),

@@ -159,7 +159,7 @@ SELECT CAST(SERVERPROPERTY('ServerName') AS nvarchar(128)) AS server_name,
        CAST(SERVERPROPERTY('IsHadrEnabled') AS int) AS hadr_enabled,
        (SELECT CAST(c.value_in_use AS int) FROM sys.configurations AS c WHERE c.configuration_id = 16393) AS allows_contained,
        (SELECT COUNT(*) FROM sys.server_principals AS p WHERE p.name = N'sa' AND p.is_disabled = 0) AS sa_enabled,
-       i.ms_ticks - i.sqlserver_start_time_ms_ticks AS uptime, GETUTCDATE() AS utc_now,
+       i.ms_ticks - i.sqlserver_start_time_ms_ticks AS uptime, i.sqlserver_start_time_ms_ticks AS ticks, GETUTCDATE() AS utc_now,
        (SELECT MAX(DATEDIFF(second, q.start_time, GETDATE())) FROM sys.dm_exec_requests AS q
         WHERE q.command = N'BACKUP DATABASE') AS backup_for
 FROM sys.dm_os_sys_info AS i;";
@@ -205,7 +205,7 @@ WHERE q.name = {group};"
 fn group_batch(group: &str, pending: &str, other_url: &str) -> String {
     format!(
         "\
-SELECT g.sequence_number, CAST(g.basic_features AS int) AS basic, g.required_synchronized_secondaries_to_commit AS commit_quorum,
+SELECT CAST(g.group_id AS nvarchar(36)) AS id, g.sequence_number, CAST(g.basic_features AS int) AS basic, g.required_synchronized_secondaries_to_commit AS commit_quorum,
        CAST(rs.role AS int) AS role, CAST(rs.operational_state AS int) AS operational_state,
        CAST(rs.connected_state AS int) AS connected_state, gs.primary_replica, {pending} AS commit_pending,
        ({other_url}) AS other_url

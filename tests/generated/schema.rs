@@ -344,7 +344,8 @@ fn the_record_of_an_election_passes_through_the_api_unchanged() {
         model::{ReplicaName, SequenceNumber, election::Process},
     };
     let name = |text: &str| ReplicaName::new(text).unwrap();
-    let process = Some(Process { pod: "1-2".into(), started: 9 });
+    let process =
+        Some(Process { pod: "1-2".into(), started: 9, ticks: Some(3), ..Process::default() });
     let leadership = Leadership {
         primary: name("orders-0"),
         process,

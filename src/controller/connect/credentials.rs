@@ -200,6 +200,7 @@ impl Credentials {
             }),
             credentials: Arc::new(self.accepted.clone()),
             addresses: Arc::new(snapshot.addresses()),
+            origins: Arc::new(snapshot.origins()),
             servers: shared.servers.clone(),
             health: shared.health.clone(),
         }

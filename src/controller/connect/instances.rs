@@ -2,6 +2,7 @@
 
 use super::{passwords::OwnPasswords, trust::Trust};
 use crate::{
+    decide::observation::Origin,
     model::{DatabaseName, Group, LoginName, ReplicaName, service::SQL_PORT},
     sql::{
         Answer, Batch, Error, RunAs, Secret, Servers, Target,
@@ -100,6 +101,8 @@ pub struct Instances {
     pub older: Arc<BTreeMap<ReplicaName, Arc<[u8]>>>,
     /// Addresses of the pods that have one.
     pub addresses: Arc<BTreeMap<ReplicaName, String>>,
+    /// The pods, as they were reported together with their addresses.
+    pub origins: Arc<BTreeMap<ReplicaName, Origin>>,
     /// Replicas whose pods have format 1.
     pub format_1: BTreeSet<ReplicaName>,
     /// The connections to SQL Server.
@@ -117,6 +120,7 @@ impl Instances {
     /// run nothing.
     pub async fn run(&self, replica: &ReplicaName, batch: &Batch) -> Result<Answer, Error> {
         let present = self.access()?;
+        self.require_address(replica)?;
         let mut answer = Err(Error::Retry("no login was tried".into()));
         let old = self.credentials.get(replica).filter(|old| old.version != present.version);
         let has_format_1 = self.format_1.contains(replica);
@@ -133,7 +137,10 @@ impl Instances {
                 batch.program,
             );
             self.health.metrics.query();
-            answer = self.servers.run(&target, &batch.text, batch.within).await;
+            // Every other password opens one instance only.
+            let is_shared = login == name::SA || has_format_1 && batch.login != RunAs::Look;
+            let server = is_shared.then_some(replica.as_str());
+            answer = self.servers.run_on(server, &target, &batch.text, batch.within).await;
             // A fence of format 1 lets only `sa` in.
             let is_fenced =
                 |error: &Error| login == name::ADMIN && error.number() == Some(LOGON_TRIGGER);
@@ -142,6 +149,14 @@ impl Instances {
             }
         }
         answer
+    }
+
+    /// The name of a replica may still lead to the process of an earlier pod.
+    fn require_address(&self, replica: &ReplicaName) -> Result<(), Error> {
+        match self.addresses.contains_key(replica) {
+            true => Ok(()),
+            false => Err(Error::Retry("it has no pod with an address".into())),
+        }
     }
 
     /// Whether a replica redirects a login to this database that has read intent.
@@ -181,13 +196,9 @@ impl Instances {
         text: &str,
         within: Duration,
     ) -> Result<Answer, Error> {
-        self.servers
-            .run(
-                &self.target(self.access()?, replica, login, Some(database), PROGRAM),
-                text,
-                within,
-            )
-            .await
+        self.require_address(replica)?;
+        let target = self.target(self.access()?, replica, login, Some(database), PROGRAM);
+        self.servers.run_on(Some(replica.as_str()), &target, text, within).await
     }
 
     /// Gives up the connections that a group at rest does not need. The one that watches the

@@ -71,6 +71,7 @@ struct PendingProbe {
     /// The last answer to the short probe, which reads what an election needs.
     first: watch::Receiver<Option<Probed>>,
     address: Option<String>,
+    pod: Option<String>,
 }
 
 impl PendingProbe {
@@ -163,6 +164,7 @@ impl Probes {
         // A pod that was re-created has a new address, and gets a new probe there at once.
         pending.retain(|replica, running| {
             running.address.as_ref() == instances.addresses.get(replica)
+                && running.pod == instances.pod(replica)
         });
         for replica in replicas {
             if !pending.contains_key(replica) {
@@ -365,6 +367,7 @@ impl Instances {
             };
             if let (Probe::Answered(facts), Some(Probed { probe: Probe::Answered(newer), .. })) =
                 (&mut probed.probe, sender.borrow().as_ref())
+                && newer.server.ticks == facts.server.ticks
                 && newer.server.uptime > facts.server.uptime
             {
                 **facts = probe::renewed((**facts).clone(), (**newer).clone());
@@ -376,7 +379,17 @@ impl Instances {
             task,
             first,
             address: self.addresses.get(replica).cloned(),
+            pod: self.pod(replica),
         }
+    }
+
+    fn pod(&self, replica: &ReplicaName) -> Option<String> {
+        self.origins.get(replica).map(|origin| origin.pod.clone())
+    }
+
+    /// Facts that an instance has just answered.
+    fn answered(&self, replica: &ReplicaName, facts: Facts) -> Probe {
+        Probe::Answered(Box::new(Facts { origin: self.origins.get(replica).cloned(), ..facts }))
     }
 
     /// Runs the short probe. `None` means that only a full probe can tell, and an error that
@@ -393,8 +406,7 @@ impl Instances {
             self.run(replica, &Batch { database: database.cloned(), ..query(text) }).await?;
         let facts =
             probe::read_first(&answer, known).ok().filter(|facts| probe::is_from(facts, replica));
-        Ok(facts
-            .map(|facts| Probed { probe: Probe::Answered(Box::new(facts)), at: Instant::now() }))
+        Ok(facts.map(|facts| Probed { probe: self.answered(replica, facts), at: Instant::now() }))
     }
 
     async fn probed(&self, replica: &ReplicaName, major: Option<u32>, within: Duration) -> Probed {
@@ -413,7 +425,7 @@ impl Instances {
                 }
             }
             Ok(facts) => match facts.setup.format.check() {
-                Ok(()) => Probe::Answered(Box::new(facts)),
+                Ok(()) => self.answered(replica, facts),
                 Err(too_new) => {
                     let why = format!("it {too_new}");
                     Probe::Silent {

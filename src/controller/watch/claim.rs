@@ -25,6 +25,7 @@ impl WatchedClaim {
         let conditions = claim.status.iter().flat_map(|it| it.conditions.iter().flatten());
         let resize_error = conditions.clone().find(|it| it.type_.ends_with("ResizeError"));
         let facts = ClaimFacts {
+            uid: claim.uid(),
             requested,
             capacity,
             is_terminating: claim.metadata.deletion_timestamp.is_some(),

@@ -56,11 +56,13 @@ impl WatchedPod {
         let copies_certificate =
             volumes.any(|volume| volume.name == resources::format_1::CERTIFICATE);
         let error = if running.is_some() { String::new() } else { why_not_running(&pod, status) };
+        let end = status.and_then(ended);
         let facts = PodFacts {
             has_format_1: copies_certificate && !pod.labels().contains_key(resources::REVISION),
             exists: true,
             uid: pod.uid(),
-            ended: status.and_then(ended),
+            ended: end.map(|(at, _)| at),
+            ended_container: end.map(|(_, id)| id.clone()),
             running: running.is_some(),
             terminated: state.is_some_and(|state| state.terminated.is_some()),
             deleting: pod.metadata.deletion_timestamp.is_some(),
@@ -133,14 +135,17 @@ fn has_never_run(status: &ContainerStatus) -> bool {
 /// When a container last ended, if the container runtime observed that. A kubelet that only lost
 /// track of a container writes no ID or time (`ContainerStatusUnknown`), and a runtime that lost
 /// track of it writes `Unknown`. In both cases the container may still run.
-fn ended(status: &ContainerStatus) -> Option<i64> {
+fn ended(status: &ContainerStatus) -> Option<(i64, &String)> {
     let states = [&status.state, &status.last_state].into_iter().flatten();
     let ends = states.filter_map(|state| state.terminated.as_ref()).filter(|end| {
         let unseen = ["ContainerStatusUnknown", "Unknown"];
         end.container_id.as_ref().is_some_and(|id| !id.is_empty())
             && !end.reason.as_ref().is_some_and(|reason| unseen.contains(&reason.as_str()))
     });
-    ends.filter_map(|end| Some(end.finished_at.as_ref()?.0.as_millisecond())).max()
+    ends.filter_map(|end| {
+        Some((end.finished_at.as_ref()?.0.as_millisecond(), end.container_id.as_ref()?))
+    })
+    .max()
 }
 
 /// The container with SQL Server in the pod's spec.

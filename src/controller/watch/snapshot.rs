@@ -7,7 +7,7 @@ use super::{
 };
 use crate::{
     api::{Backup, Failover, v1alpha1::FailoverRequestMode},
-    decide::observation::Routed,
+    decide::observation::{Origin, Routed},
     model::{Group, GroupName, ReplicaName, Writers},
     resources,
 };
@@ -142,6 +142,15 @@ impl Snapshot {
             .iter()
             .filter_map(|(name, pod)| Some((name.clone(), pod.address.clone()?)))
             .collect()
+    }
+
+    /// The pods and containers to which those addresses lead.
+    pub fn origins(&self) -> BTreeMap<ReplicaName, Origin> {
+        let origin = |pod: &WatchedPod| {
+            let container = pod.container.clone().filter(|_| pod.facts.running);
+            Some(Origin { pod: pod.facts.uid.clone()?, container })
+        };
+        self.pods.iter().filter_map(|(name, pod)| Some((name.clone(), origin(pod)?))).collect()
     }
 }
 

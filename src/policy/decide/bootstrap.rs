@@ -8,15 +8,17 @@ use super::{
     diagnose::{View, list},
     election::Leadership,
     maintain::{housekeeping, requirements, setup},
-    observation::{FAR, Probe, Replica, Unasked},
+    observation::{Probe, Unasked},
+    record_restore,
     timing::{FIRST_START, POLL, WATCH},
 };
-use crate::model::{ReplicaName, Role, quorum};
+use crate::model::{ReplicaName, Role};
 
 /// Decides for a group without a record. The record of an existing group is restored or created
 /// first; otherwise the group is set up from scratch.
 pub fn without_record(observation: &Observation) -> Plan {
-    if let Some(plan) = restored(observation).or_else(|| found(observation)) {
+    if let Some(plan) = record_restore::replace_missing(observation).or_else(|| found(observation))
+    {
         return plan;
     }
     let steps = setup::steps(observation);
@@ -76,60 +78,6 @@ pub fn silent(observation: &Observation) -> Option<String> {
         _ => name.to_string(),
     });
     list(waiting)
-}
-
-/// Restores the record from the instances, if enough of them answer and one has stored a settled
-/// election.
-fn restored(observation: &Observation) -> Option<Plan> {
-    let answers: Vec<_> = observation.answers().collect();
-    let newest = |record: &&Election| (record.epoch, record.twin.as_ref().map(|twin| twin.serial));
-    let settled =
-        answers.iter().filter_map(|facts| facts.stored.settled.as_ref()).max_by_key(newest)?;
-    // A clone stores its first record before the others join, so it does not know the voters.
-    if let Some(silent) = silent(observation).filter(|_| settled.bootstrapping) {
-        return Some(match setup::refused(observation) {
-            Some((reason, message)) => Plan::new(reason, message).recheck(WATCH),
-            None => waiting_for(&silent),
-        });
-    }
-    let has_epoch =
-        |name: &&ReplicaName| observation.facts(name).is_some_and(|facts| facts.stored.epoch > 0);
-    let voices = settled.voters.iter().filter(has_epoch).count() as u32;
-    let need = quorum::need(settled.voters.len() as u32, settled.commit_quorum);
-    if voices < need {
-        // Pods do not start at the same time, and Argo CD would take a blocked failover for a
-        // failed sync.
-        let is_starting = |replica: &Replica| {
-            replica.facts().is_none() && observation.silence(replica) < FIRST_START
-        };
-        let starting = observation.wanted().filter(|(_, replica)| is_starting(replica));
-        if let Some(starting) = list(starting.map(|(name, _)| name)) {
-            return Some(waiting_for(&starting));
-        }
-        let message = format!(
-            "the status has no election record; {voices} of {need} instances needed to restore it \
-             are reachable. To fix: start the missing replicas"
-        );
-        return Some(Plan::new(Reason::TooFewAnswers, message).recheck(WATCH));
-    }
-    let believed = answers
-        .iter()
-        .map(|facts| facts.stored.epoch)
-        .filter(|epoch| epoch.abs_diff(settled.epoch) <= FAR);
-    let newest = believed.max().unwrap_or(0);
-    let record = if newest > settled.epoch { settled.raised(newest) } else { settled.clone() };
-    let message = format!(
-        "election record restored from {voices} instances: {} is the primary of epoch {}",
-        record.primary(),
-        record.epoch
-    );
-    Some(Plan::new(Reason::RecordRestored, message).record(record).announce().recheck_now())
-}
-
-fn waiting_for(silent: &str) -> Plan {
-    let message =
-        format!("the group already exists on the volumes; waiting for {silent} to respond");
-    Plan::new(Reason::WaitingForPods, message).recheck(WATCH)
 }
 
 /// Handles a group that exists in SQL Server but was never recorded. The operator takes over its

@@ -95,7 +95,8 @@ pub(super) fn plan(observation: &Observation, usual: fn(&Observation) -> Plan) -
     let plan = if let Some(record) = interrupted(observation) {
         setup::restore_access(observation, resume(observation, record, from))
     } else if has_own_member(observation) || only_stored(observation).next().is_some() {
-        without_copied(observation, usual)
+        let stray = |(name, _, from)| (name, format!("has a volume from namespace {from}"));
+        without_strays(observation, &copied(observation).map(stray).collect::<Vec<_>>(), usual)
     } else {
         setup::restore_access(observation, begin(observation, from))
     };
@@ -116,13 +117,20 @@ fn resume(observation: &Observation, record: &Election, from: &str) -> Plan {
     })
 }
 
-/// A copied volume beside the group's own ones counts as a replica that is down, and keeps its
-/// data.
-fn without_copied(observation: &Observation, usual: fn(&Observation) -> Plan) -> Plan {
+/// Another group's volume beside the group's own ones counts as a replica that is down, and keeps
+/// its data. Each comes with the rest of a sentence about it.
+pub(super) fn without_strays(
+    observation: &Observation,
+    strays: &[(&ReplicaName, String)],
+    usual: fn(&Observation) -> Plan,
+) -> Plan {
+    if strays.is_empty() {
+        return usual(observation);
+    }
     let mut rest = observation.clone();
-    for (name, ..) in copied(observation) {
+    for (name, _) in strays {
         rest.replicas
-            .entry(name.clone())
+            .entry((*name).clone())
             .and_modify(|it| it.probe = Probe::silent("its volume is another group's"));
     }
     let plan = usual(&rest);
@@ -130,8 +138,7 @@ fn without_copied(observation: &Observation, usual: fn(&Observation) -> Plan) ->
     {
         return plan;
     }
-    let names = copied(observation)
-        .map(|(name, _, from)| format!("{name} has a volume from namespace {from}"));
+    let names = strays.iter().map(|(name, what)| format!("{name} {what}"));
     let message = format!(
         "{}, but the group has its own data. To fix: save what you need from each such volume, \
          then delete its PVCs and pod",
@@ -172,6 +179,8 @@ fn begin(observation: &Observation, from: &str) -> Plan {
     let Some(last) = stored.max_by_key(|record| record.epoch) else {
         return stalled(from, "none records which replica was primary");
     };
+    // Every copy has a new claim.
+    let last = &Election { volumes: [].into(), ..last.clone() };
     let view = View { observation, record: last };
     let first = match first_primary(&view) {
         Ok(first) => first,

@@ -3,12 +3,12 @@
 
 use super::{
     Election, Observation, Phase,
-    election::{Leadership, OldPrimary},
     observation::{Facts, GroupFacts, Probe, QuorumRefused, Replica},
     timing::{LATE, NODE_LOST, YOUNG},
 };
 use crate::model::{
-    FailoverMode, Mode, ReplicaName, Role, SequenceNumber, election::Process, quorum,
+    FailoverMode, Mode, ReplicaName, Role, SequenceNumber,
+    quorum::{self, Quorum},
     version::parts,
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -71,15 +71,29 @@ impl<'a> View<'a> {
         self.voter_names().len() as u32
     }
 
-    /// All replicas that may be voters at present: those in the record, and those in the copy of
-    /// the configuration with the highest number. If in doubt, a replica counts as a voter.
+    /// All replicas that may be voters at present: those in the record, and those in the newest
+    /// copy of the configuration.
     pub fn voter_names(&self) -> BTreeSet<ReplicaName> {
-        let mut voters = self.record.voters.clone();
-        if !self.record.bootstrapping
-            && let Some(newest) = self.observation.newest_member()
-        {
-            voters.extend(newest.voters().cloned());
-        }
+        let configured = self.newest_copy().into_iter().flat_map(GroupFacts::voters);
+        self.as_voters(self.record.voters.iter().chain(configured))
+    }
+
+    /// The copy of the configuration with the highest number, among those of the recorded voters.
+    /// A replica that was removed keeps its copy for ever.
+    fn newest_copy(&self) -> Option<&'a GroupFacts> {
+        let record = self.record;
+        let counts = |name: &ReplicaName| {
+            (record.voters.contains(name) || record.left_behind.contains_key(name))
+                && !self.has_gone_back(name)
+        };
+        let members = self.observation.members().filter(|(name, ..)| counts(name));
+        let copies = members.map(|(_, _, group)| group).filter(|_| !record.bootstrapping);
+        copies.max_by_key(|group| group.number)
+    }
+
+    /// A membership, corrected for forced failovers.
+    fn as_voters<'n>(&self, names: impl Iterator<Item = &'n ReplicaName>) -> BTreeSet<ReplicaName> {
+        let mut voters: BTreeSet<_> = names.cloned().collect();
         voters.extend(self.record.left_behind.keys().cloned());
         // A replica that a forced failover left behind does not count if it answers with an older
         // epoch. It cannot have joined the new primary since then.
@@ -89,15 +103,46 @@ impl<'a> View<'a> {
         });
         // The replica that a user named for a forced failover takes part in the election, whatever
         // its mode.
-        if self.record.cause.forced.is_some() && !self.record.is_settled() {
-            voters.extend(self.record.cause.target.clone());
-        }
+        voters.extend(self.forced_target().cloned());
         voters
+    }
+
+    fn forced_target(&self) -> Option<&'a ReplicaName> {
+        let cause = &self.record.cause;
+        cause.target.as_ref().filter(|_| cause.forced.is_some() && !self.record.is_settled())
+    }
+
+    /// Whose answers an election needs: enough by the record and by the newest configuration.
+    pub fn quorum(&self) -> Quorum {
+        let record = self.record;
+        let voters = self.voter_names();
+        let copy = self.newest_copy();
+        let is_configured =
+            |name: &&ReplicaName| copy.is_none_or(|it| it.voters().any(|v| v == *name));
+        let lasting = record.voters.difference(&record.changing_voters).filter(is_configured);
+        let changing = voters.difference(&self.as_voters(lasting)).cloned().collect();
+        Quorum { voters, changing, commit_quorum: self.commit_quorum() }
+    }
+
+    /// The lowest commit quorum that may be in force.
+    pub fn commit_quorum(&self) -> u32 {
+        let group = &self.observation.group;
+        let default = || quorum::default_commit_quorum(group.synchronous());
+        let wanted = (!group.failover_only).then(|| group.commit_quorum.unwrap_or_else(default));
+        let configured = self.newest_copy().map(|copy| copy.commit_quorum);
+        wanted.into_iter().chain(configured).fold(self.record.commit_quorum, u32::min)
     }
 
     /// How many voters have to answer before a replica may be promoted.
     pub fn need(&self) -> u32 {
-        quorum::need(self.voters(), self.record.commit_quorum)
+        self.quorum().need(self.voting())
+    }
+
+    /// The voters that answer and have forgotten nothing.
+    pub fn voting(&self) -> BTreeSet<&'a ReplicaName> {
+        let votes =
+            |name: &&ReplicaName| !self.has_gone_back(name) || self.forced_target() == Some(*name);
+        self.answering().map(|(name, ..)| name).filter(votes).collect()
     }
 
     /// Voters that answer, are members of the group and have a usable sequence number.
@@ -120,7 +165,7 @@ impl<'a> View<'a> {
 
     /// Whether enough voters answer for a promotion.
     pub fn enough_answer(&self) -> bool {
-        self.answering().count() as u32 >= self.need()
+        self.quorum().is_met_by(self.voting())
     }
 
     /// What the recorded primary answered about the group. `None`: it did not answer, or it is not
@@ -152,13 +197,6 @@ impl<'a> View<'a> {
 
     pub fn primary_serves(&self) -> bool {
         self.serving().is_some()
-    }
-
-    /// The process of SQL Server that a replica runs in. `None`: its pod or its instance was not
-    /// observed.
-    pub fn process_of(&self, name: &ReplicaName) -> Option<Process> {
-        let pod = self.replica(name)?.pod.uid.clone()?;
-        Some(Process { pod, started: self.facts(name)?.server.started })
     }
 
     /// Whether the pod of a replica is being deleted.
@@ -240,53 +278,6 @@ impl<'a> View<'a> {
         })
     }
 
-    /// Whether the process in which a replica was primary has ended. The proof is a container of
-    /// the same pod that ended after the process had started. For a process that ran for less than
-    /// two seconds there is no proof, because Kubernetes reports whole seconds.
-    pub fn has_ended(&self, leadership: &Leadership) -> bool {
-        let Some(process) = &leadership.process else { return false };
-        let pod = self.replica(&leadership.primary).map(|replica| &replica.pod);
-        pod.is_some_and(|pod| {
-            pod.uid.as_ref() == Some(&process.pod)
-                && pod.ended.is_some_and(|ended| ended > process.started.saturating_add(1_000))
-        })
-    }
-
-    /// Whether a former primary cannot acknowledge commits any more. Either its process has ended,
-    /// or its instance answers and is not PRIMARY. An instance in a group with
-    /// `CLUSTER_TYPE = EXTERNAL` is RESOLVING after a restart.
-    pub fn is_at_rest(&self, leadership: &Leadership) -> bool {
-        let answers = self.facts(&leadership.primary).map(|facts| facts.group.as_ref());
-        let idle = |group: Option<&GroupFacts>| {
-            group.is_none_or(|group| group.role != Role::Primary && !group.pending_failover)
-        };
-        answers.map_or_else(|| self.has_ended(leadership), idle)
-    }
-
-    /// Replicas that may act as primary without the operator's knowledge: they are silent, or they
-    /// report PRIMARY although the record names another primary. The last primary is not one of
-    /// them if its process has ended and it cannot have been promoted again since then.
-    pub fn hidden(&self) -> BTreeSet<ReplicaName> {
-        let last = self.record.last();
-        let (serves, rested) = match &self.record.phase {
-            Phase::Open { unsettled, .. } => (None, unsettled.is_none()),
-            Phase::Elected { candidate, old_primary, .. } => {
-                (Some(candidate), *old_primary != OldPrimary::CutOff)
-            }
-            Phase::Settled(leadership) => (Some(&leadership.primary), false),
-        };
-        let ended = rested && self.has_ended(last);
-        let trusted = |name: &ReplicaName| Some(name) == serves || ended && *name == last.primary;
-        let shows_itself = |name: &ReplicaName| {
-            self.facts(name).is_some_and(|facts| {
-                facts.group.as_ref().is_none_or(|group| group.role != Role::Primary)
-            })
-        };
-        let partners = self.observation.answers().flat_map(|facts| facts.setup.partners.keys());
-        let all: BTreeSet<_> = self.observation.replicas.keys().chain(partners).collect();
-        all.into_iter().filter(|name| !trusted(name) && !shows_itself(name)).cloned().collect()
-    }
-
     /// The mode of a replica: from its own copy of the group's configuration, otherwise from the
     /// spec.
     pub fn mode_of(&self, name: &ReplicaName) -> Mode {
@@ -346,6 +337,8 @@ impl<'a> View<'a> {
     pub fn is_majority(&self, primary: &ReplicaName, followers: &BTreeSet<ReplicaName>) -> bool {
         let mut voters = self.voter_names();
         if let Some(own) = self.member(primary) {
+            // A voter that the primary has removed cannot follow it.
+            voters.retain(|name| !self.record.changing_voters.contains(name));
             voters.extend(own.voters().cloned());
         }
         // A primary that was forced is alone until other replicas are observed following it.
@@ -382,8 +375,8 @@ impl<'a> View<'a> {
 
     /// Voters whose answer is missing, each with the reason.
     pub fn missing(&self) -> BTreeMap<ReplicaName, String> {
-        let answering: BTreeSet<_> = self.answering().map(|(name, ..)| name).collect();
-        let missing = self.voter_names().into_iter().filter(|name| !answering.contains(name));
+        let voting = self.voting();
+        let missing = self.voter_names().into_iter().filter(|name| !voting.contains(name));
         missing.map(|name| (name.clone(), self.why_missing(&name))).collect()
     }
 
@@ -398,6 +391,9 @@ impl<'a> View<'a> {
                 "reachable, but not a member: its volume is new, it is joining again, or the \
                  availability group was dropped there"
                     .into()
+            }
+            Probe::Answered(_) if self.has_gone_back(name) => {
+                "its volume is older than what it had, or is a copy, so it may lack commits".into()
             }
             Probe::Answered(_) => "reports no usable sequence number".into(),
             Probe::LoginRefused => "refuses the operator's logins".into(),
@@ -416,16 +412,14 @@ impl<'a> View<'a> {
     pub fn is_manual(&self) -> bool {
         let mode = self.observation.group.failover.mode;
         mode == FailoverMode::Manual
-            || mode == FailoverMode::RequireCommitQuorum && self.record.commit_quorum == 0
+            || mode == FailoverMode::RequireCommitQuorum && self.commit_quorum() == 0
     }
 
     /// A summary such as `1 of 2 sequence numbers seen (orders-1 at 1:7); missing: orders-2
     /// (unreachable since ..)`.
     pub fn count_in_words(&self) -> String {
-        let seen: Vec<_> = self
-            .answering()
-            .map(|(name, _, group)| format!("{name} at {}", group.number))
-            .collect();
+        let number = |name| Some(format!("{name} at {}", self.member(name)?.number));
+        let seen: Vec<_> = self.voting().into_iter().filter_map(number).collect();
         let need = self.need();
         let of = if seen.len() < need as usize { format!(" of {need}") } else { String::new() };
         let which = list(&seen).map_or_else(String::new, |seen| format!(" ({seen})"));

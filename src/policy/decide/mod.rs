@@ -18,9 +18,12 @@ pub mod managed;
 pub mod observation;
 pub mod part;
 pub mod plan;
+mod processes;
 pub mod proof;
 pub mod reason;
+mod record_restore;
 pub mod report;
+mod reverted;
 pub mod role;
 pub mod rollout;
 pub mod saved;
@@ -46,7 +49,8 @@ pub fn decide(observation: &Observation) -> Plan {
     if let Some(plan) = migration::leave_untouched(observation) {
         return plan;
     }
-    volumes::guard(observation, hibernation::plan(observation, || awake(observation)))
+    let plan = volumes::guard(observation, hibernation::plan(observation, || awake(observation)));
+    election::serial::number(observation, plan)
 }
 
 fn awake(observation: &Observation) -> Plan {
@@ -64,7 +68,18 @@ fn plan(observation: &Observation) -> Plan {
             format!("spec.paused is true: Quorate does nothing, not even failover{rest}"),
         );
     }
-    clone::plan(observation, with_own_volumes)
+    clone::plan(observation, in_own_namespace)
+}
+
+fn in_own_namespace(observation: &Observation) -> Plan {
+    if let Some(plan) = diagnose::View::of(observation).and_then(|it| reverted::accept_restore(&it))
+    {
+        return plan;
+    }
+    let foreign = reverted::foreign(observation).into_iter();
+    let what = "has the volume of another availability group of this name";
+    let foreign: Vec<_> = foreign.map(|name| (name, what.to_string())).collect();
+    clone::without_strays(observation, &foreign, with_own_volumes)
 }
 
 fn with_own_volumes(observation: &Observation) -> Plan {
@@ -75,8 +90,8 @@ fn with_own_volumes(observation: &Observation) -> Plan {
     if let Some(plan) = bootstrap::count_members(&view) {
         return plan;
     }
-    if view.newest_epoch() > record.epoch {
-        return detect::raise_epoch(&view);
+    if let Some(plan) = record_restore::replace_older(&view) {
+        return plan;
     }
     if let Some(plan) = migration::restore_left_behind(&view) {
         return plan;
@@ -90,7 +105,7 @@ fn with_own_volumes(observation: &Observation) -> Plan {
         forced::override_plan(&view, plan)
     });
     let plan = migration::add_steps(&view, plan);
-    twin::advance(&view, setup::restore_access(observation, plan))
+    reverted::note(&view, twin::advance(&view, setup::restore_access(observation, plan)))
 }
 
 /// What a group with a twin has to know or do before any of its replicas is promoted.

@@ -19,6 +19,8 @@ use std::collections::BTreeMap;
 pub struct WrittenElection {
     /// Increases with each election.
     pub epoch: i64,
+    /// Increases with each change of the record. Absent before format 5.
+    pub serial: Option<i64>,
     /// Open, Elected or Settled. Format 1 also has Void.
     pub state: String,
     /// The current primary (state Settled), the replica being promoted (Elected), or the last of
@@ -26,6 +28,9 @@ pub struct WrittenElection {
     pub primary: String,
     /// The SQL Server process that was primary last.
     pub process: Option<Process>,
+    /// Processes that were primary or were elected, and are not known to have given up the role.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub former_primaries: BTreeMap<String, Process>,
     /// Why the old primary cannot acknowledge commits during the election: CutOff, AtRest or
     /// HandsOver.
     pub old_primary: Option<String>,
@@ -41,8 +46,18 @@ pub struct WrittenElection {
     pub refused: BTreeMap<String, i64>,
     /// Voters in the largest membership that may be in effect.
     pub voters: Vec<String>,
+    /// Voters that are being added or removed. An election needs a majority with and without them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub changing_voters: Vec<String>,
     /// The commit quorum on which elections rely.
     pub commit_quorum: i32,
+    /// `group_id` of the availability group in SQL Server.
+    pub group_id: Option<String>,
+    /// The volume of each replica, as it was seen last. One that is older by now does not vote.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub volumes: BTreeMap<String, SeenVolume>,
+    /// How far the primary had got when that was recorded last.
+    pub progress: Option<Progress>,
     /// True until the first election settles.
     #[serde(default)]
     pub bootstrapping: bool,
@@ -94,6 +109,7 @@ pub struct WrittenElection {
 }
 
 /// One process of SQL Server.
+#[skip_serializing_none]
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct Process {
@@ -101,6 +117,37 @@ pub struct Process {
     pub pod: String,
     /// Process start time, in Unix milliseconds.
     pub started: i64,
+    /// ID of the process's container.
+    pub container: Option<String>,
+    /// `sqlserver_start_time_ms_ticks`, which no change of a clock moves.
+    pub ticks: Option<i64>,
+    /// Hash of the certificate of its mirroring endpoint.
+    pub certificate: Option<String>,
+}
+
+/// The volume of a replica.
+#[skip_serializing_none]
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+pub struct SeenVolume {
+    /// UID of its PersistentVolumeClaim.
+    pub claim: Option<String>,
+    /// Epoch of the record that is stored on it.
+    pub epoch: i64,
+    /// Serial of that record.
+    pub serial: i64,
+}
+
+/// The configuration and the log of the primary at one time.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+pub struct Progress {
+    /// Its sequence number.
+    pub number: i64,
+    /// Hash of the positions at which the logs of its databases end.
+    pub log: String,
+    /// The time, in Unix seconds.
+    pub at: i64,
 }
 
 /// What a user accepted with a forced failover, and what was known at that time.
@@ -140,14 +187,14 @@ impl Times {
 }
 
 impl Process {
-    /// Whether `other` is a different process.
-    pub fn is_another(&self, other: &Self) -> bool {
-        self.pod != other.pod || self.is_over(other.started)
-    }
-
-    /// Whether an instance whose process started at `started` runs in a different process than this
-    /// one. The times may differ by up to one second, because they are computed from two clocks.
-    pub fn is_over(&self, started: i64) -> bool {
-        self.started.abs_diff(started) > 1_000
+    /// Whether an instance with these start values runs in this process, if it has the same pod.
+    ///
+    /// Before format 5 there is only the time, which may differ by up to one second because it is
+    /// computed from two clocks. A step of the clock then makes it look like another process.
+    pub fn started_as(&self, ticks: Option<i64>, started: i64) -> bool {
+        match self.ticks {
+            Some(own) => ticks == Some(own),
+            None => self.started.abs_diff(started) <= 1_000,
+        }
     }
 }

@@ -1,5 +1,8 @@
 //! The rules for counting votes. No other file has its own.
 
+use super::ReplicaName;
+use std::collections::BTreeSet;
+
 /// The commit quorum for a number of synchronous replicas: 0 for one or two of them, otherwise half
 /// of them, rounded down.
 ///
@@ -30,9 +33,74 @@ pub fn majority(voters: u32) -> u32 {
     if voters == 2 { 1 } else { voters / 2 + 1 }
 }
 
+/// Whose answers an election needs. While the members change, nobody knows which of them SQL Server
+/// counts, so the answers have to be enough for every membership that may be in force.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Quorum {
+    /// All replicas that may be voters.
+    pub voters: BTreeSet<ReplicaName>,
+    /// Those of them that may also be none.
+    pub changing: BTreeSet<ReplicaName>,
+    pub commit_quorum: u32,
+}
+
+impl Quorum {
+    pub fn is_met_by<'a>(&self, answers: impl IntoIterator<Item = &'a ReplicaName>) -> bool {
+        self.lacks(answers) == 0
+    }
+
+    /// How many more voters have to answer, in the membership that is worst for these answers.
+    pub fn lacks<'a>(&self, answers: impl IntoIterator<Item = &'a ReplicaName>) -> u32 {
+        let answers = answers.into_iter().filter(|name| self.voters.contains(*name));
+        let (changing, lasting): (Vec<_>, Vec<_>) =
+            answers.partition(|name| self.changing.contains(*name));
+        let smallest = self.voters.difference(&self.changing).count();
+        let silent = self.voters.len() - smallest - changing.len();
+        let lacks = |answering: usize, silent: usize| {
+            let need = need((smallest + answering + silent) as u32, self.commit_quorum);
+            need.saturating_sub((lasting.len() + answering) as u32)
+        };
+        let memberships =
+            (0..=changing.len()).flat_map(|some| (0..=silent).map(move |more| (some, more)));
+        memberships.map(|(answering, silent)| lacks(answering, silent)).max().unwrap_or_default()
+    }
+
+    /// How many answers are needed in all, given these.
+    pub fn need<'a>(&self, answers: impl IntoIterator<Item = &'a ReplicaName> + Clone) -> u32 {
+        match self.lacks(answers.clone()) {
+            0 => need(self.voters.len() as u32, self.commit_quorum),
+            more => answers.into_iter().count() as u32 + more,
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn answers_have_to_be_enough_with_and_without_each_changing_voter() {
+        let names = |ordinals: &str| -> BTreeSet<_> {
+            ordinals.chars().map(|it| ReplicaName::new(format!("orders-{it}")).unwrap()).collect()
+        };
+        for (voters, changing, commit_quorum, answers, lacks) in [
+            ("012", "", 0, "12", 0),
+            ("012", "", 1, "1", 1),
+            ("012", "2", 0, "12", 1),
+            ("012", "2", 1, "12", 0),
+            ("012", "2", 1, "1", 1),
+            ("012", "2", 0, "01", 0),
+            ("01234", "34", 1, "234", 1),
+            ("01234", "34", 1, "123", 1),
+            ("01234", "34", 1, "1234", 0),
+            ("01234", "34", 1, "012", 0),
+            ("01", "", 1, "17", 0),
+            ("01", "1", 1, "1", 1),
+        ] {
+            let quorum = Quorum { voters: names(voters), changing: names(changing), commit_quorum };
+            assert_eq!(quorum.lacks(&names(answers)), lacks, "{quorum:?} {answers}");
+        }
+    }
 
     #[test]
     fn the_default_commit_quorum_is_half_of_three_or_more() {

@@ -178,14 +178,25 @@ pub(super) fn failover(
     Batch { program: FAILOVER_PROGRAM, ..locked(RunAs::Act, &lines).within(ROLE_CHANGE) }
 }
 
-/// Stores the epoch and the settled election, unless a newer epoch is stored.
+/// Stores the epoch and the settled election, unless a newer epoch is stored. A batch that arrives
+/// late leaves a newer record of the same epoch in place.
 pub(super) fn store_settled(record: &Election, context: &Context<'_>) -> Batch {
     let group = &context.group.name;
     let json = literal(&serde_json::to_string(record).unwrap_or_default());
     let name = group.literal();
     let epoch = record.epoch;
+    let stored = |field: &str| {
+        format!(
+            "CASE WHEN ISJSON(settled) = 1 THEN TRY_CAST(JSON_VALUE(settled, '$.{field}') AS bigint) END"
+        )
+    };
     let store = format!(
-        "UPDATE master.dbo.quorate SET settled = {json} WHERE name = {name} AND epoch = {epoch};"
+        "UPDATE master.dbo.quorate SET settled = {json} WHERE name = {name} AND epoch = {epoch}\n    \
+         AND (ISNULL({}, 0) <> {epoch}\n    OR ISNULL({}, 0) NOT BETWEEN {} AND {});",
+        stored("epoch"),
+        stored("serial"),
+        record.serial.saturating_add(1),
+        Election::HIGHEST_SERIAL
     );
     locked(RunAs::Act, &[store_epoch(group, epoch), store])
 }

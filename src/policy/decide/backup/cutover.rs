@@ -186,7 +186,7 @@ fn note_progress(view: &View<'_>, cutover: &mut CutoverRecord) -> Vec<Step> {
                 events.push(Step::EmitEvent { reason: Reason::CopyNotRestored, message });
                 return false;
             }
-            let started = view.process_of(replica).map_or(0, |it| it.started).max(cutover.began);
+            let started = view.facts(replica).map_or(0, |it| it.server.started).max(cutover.began);
             let may_hide = observation.since(started / 1_000) < HIDDEN;
             let is_lost = view.facts(replica).is_some_and(|it| {
                 !it.databases.contains_key(name) && (it.group.is_none() || !may_hide)

@@ -5,6 +5,7 @@
 //! changed since it was read. Its written form is flat ([`WrittenElection`]). A record that
 //! contradicts itself is refused when it is read.
 
+pub(super) mod serial;
 mod times;
 mod wire;
 
@@ -14,7 +15,7 @@ use crate::model::{
     ReplicaName, SequenceNumber,
     clone::Cloned,
     cutover::CutoverRecord,
-    election::{Forced, Process, Times, WrittenElection},
+    election::{Forced, Process, Progress, SeenVolume, Times, WrittenElection},
     group_role::RoleRecord,
     twin::TwinRecord,
 };
@@ -28,9 +29,22 @@ pub struct Election {
     /// The number of the election. It only grows. Instances store it and refuse statements that
     /// carry an older one.
     pub epoch: u64,
+    /// Tells the records of one epoch apart. `decide` raises it with every change. 0: an earlier
+    /// format has written the record.
+    pub serial: u64,
     pub phase: Phase,
+    /// Processes that were primary or were elected, until there is proof that they cannot act as
+    /// primary.
+    pub former_primaries: BTreeMap<ReplicaName, Process>,
     /// All replicas that may be voters at present.
     pub voters: BTreeSet<ReplicaName>,
+    /// Those of them that are being added or removed.
+    pub changing_voters: BTreeSet<ReplicaName>,
+    /// `group_id` in SQL Server. `None`: no primary has reported it yet.
+    pub group_id: Option<String>,
+    pub volumes: BTreeMap<ReplicaName, SeenVolume>,
+    /// It makes the record change as the primary goes on, so that a snapshot has an older one.
+    pub progress: Option<Progress>,
     /// The commit quorum with which elections count. It is never higher than the one that is in
     /// force in SQL Server.
     pub commit_quorum: u32,
@@ -142,7 +156,13 @@ impl Election {
             Leadership { primary: primary.clone(), process: None, followers: BTreeSet::new() };
         Self {
             epoch: 1,
+            serial: 0,
+            former_primaries: BTreeMap::new(),
             voters: BTreeSet::from([primary.clone()]),
+            changing_voters: BTreeSet::new(),
+            group_id: None,
+            volumes: BTreeMap::new(),
+            progress: None,
             phase: Phase::Elected {
                 candidate: primary,
                 number: None,
@@ -224,8 +244,17 @@ impl Election {
             phase: Phase::Open { last: self.last().clone(), unsettled, old_primary },
             cause: Cause { from: cause.from.or_else(|| Some(self.primary().clone())), ..cause },
             times: Times { suspected, opened: Some(at), ..Times::default() },
-            ..self.clone()
+            ..self.with_former_primary()
         }
+    }
+
+    /// The same record, with a settled primary among the former ones.
+    fn with_former_primary(&self) -> Self {
+        let mut record = self.clone();
+        if let Phase::Settled(Leadership { primary, process, .. }) = &self.phase {
+            record.former_primaries.insert(primary.clone(), process.clone().unwrap_or_default());
+        }
+        record
     }
 
     /// Records the candidate. This happens before FAILOVER is sent.
@@ -254,7 +283,8 @@ impl Election {
     pub fn adopt(&self, epoch: u64, leadership: Leadership) -> Self {
         let cause = Cause { from: Some(self.primary().clone()), ..Cause::default() };
         let phase = Phase::Settled(leadership);
-        Self { epoch, phase, cause, refused: BTreeMap::new(), bootstrapping: false, ..self.clone() }
+        let before = self.with_former_primary();
+        Self { epoch, phase, cause, refused: BTreeMap::new(), bootstrapping: false, ..before }
             .untimed()
     }
 
@@ -266,7 +296,7 @@ impl Election {
         let cause = Cause { forced: None, ..self.cause.clone() };
         let phase =
             Phase::Elected { candidate, number: None, last, old_primary: OldPrimary::CutOff };
-        Self { epoch, phase, cause, ..self.clone() }.untimed()
+        Self { epoch, phase, cause, ..self.with_former_primary() }.untimed()
     }
 
     /// Records that SQL Server refused the candidate at the sequence number with which it was

@@ -33,9 +33,14 @@ impl Times {
     /// Whether the candidate was elected so late in an outage that slow connections may be why
     /// earlier ones failed. Every election interrupts them again.
     pub fn is_long_outage(&self) -> bool {
-        self.elected.zip(self.suspected).is_some_and(|(elected, suspected)| {
-            elected.saturating_sub(suspected) >= RECONNECT.as_millis() as i64
-        })
+        self.outage_at(self.elected) >= RECONNECT
+    }
+
+    /// How long there had been no primary at one of these times.
+    pub fn outage_at(&self, moment: Option<i64>) -> Duration {
+        let both = moment.zip(self.suspected);
+        let millis = both.map_or(0, |(moment, suspected)| moment.saturating_sub(suspected));
+        Duration::from_millis(u64::try_from(millis).unwrap_or_default())
     }
 
     /// How long each part took. `routed` is when the Services led to the new primary. Parts whose

@@ -2,7 +2,7 @@
 
 use super::{Cause, Election, Leadership, OldPrimary, Phase};
 use crate::model::{ReplicaName, SequenceNumber, election::WrittenElection};
-use std::error::Error;
+use std::{collections::BTreeMap, error::Error};
 
 impl From<Election> for WrittenElection {
     fn from(election: Election) -> Self {
@@ -21,6 +21,12 @@ impl From<Election> for WrittenElection {
         let text = |name: ReplicaName| name.to_string();
         Self {
             epoch: election.epoch.cast_signed(),
+            serial: Some(election.serial.cast_signed()).filter(|serial| *serial > 0),
+            former_primaries: by_text(election.former_primaries),
+            changing_voters: election.changing_voters.into_iter().map(text).collect(),
+            group_id: election.group_id,
+            volumes: by_text(election.volumes),
+            progress: election.progress,
             state,
             previous: unsettled.then(|| text(last.primary)),
             primary,
@@ -86,13 +92,31 @@ fn from_format_1(mut wire: WrittenElection) -> WrittenElection {
     wire
 }
 
+/// Before format 5 a record does not list the primary from which its election cuts the voters off.
+fn with_former_primary(mut wire: WrittenElection) -> WrittenElection {
+    let is_cut_off = wire.old_primary == Some(OldPrimary::CutOff.to_string());
+    if wire.serial.is_none() && is_cut_off && !wire.bootstrapping {
+        let name = wire.previous.clone().unwrap_or_else(|| wire.primary.clone());
+        wire.former_primaries.entry(name).or_insert(wire.process.clone().unwrap_or_default());
+    }
+    wire
+}
+
 type Wrong = Box<dyn Error>;
+
+fn by_text<T>(map: BTreeMap<ReplicaName, T>) -> BTreeMap<String, T> {
+    map.into_iter().map(|(name, value)| (name.to_string(), value)).collect()
+}
+
+fn by_name<T>(map: BTreeMap<String, T>) -> Result<BTreeMap<ReplicaName, T>, Wrong> {
+    map.into_iter().map(|(name, value)| Ok((ReplicaName::new(name)?, value))).collect()
+}
 
 impl TryFrom<WrittenElection> for Election {
     type Error = Wrong;
 
     fn try_from(wire: WrittenElection) -> Result<Self, Wrong> {
-        let wire = from_format_1(wire);
+        let wire = with_former_primary(from_format_1(wire));
         let name = |text: String| ReplicaName::new(text);
         let primary = name(wire.primary)?;
         let previous = wire.previous.map(name).transpose()?;
@@ -130,6 +154,16 @@ impl TryFrom<WrittenElection> for Election {
             .map(|(replica, epoch)| Ok((name(replica)?, epoch.try_into()?)));
         Ok(Self {
             epoch: wire.epoch.try_into()?,
+            serial: wire.serial.unwrap_or_default().try_into()?,
+            former_primaries: by_name(wire.former_primaries)?,
+            changing_voters: wire
+                .changing_voters
+                .into_iter()
+                .map(name)
+                .collect::<Result<_, _>>()?,
+            group_id: wire.group_id,
+            volumes: by_name(wire.volumes)?,
+            progress: wire.progress,
             phase,
             voters: wire.voters.into_iter().map(name).collect::<Result<_, _>>()?,
             commit_quorum: wire.commit_quorum.try_into()?,

@@ -6,7 +6,7 @@ use super::{
     gate::{self, Evidence, Preferences, Verdict},
     opening::{blocked, elect_again},
     unhealthy,
-    voters::{Counted, counted, elect, follows_unhealthy, to_count},
+    voters::{Counted, counted, elect, evidence, follows_deposed, to_count},
 };
 use crate::{
     decide::{
@@ -14,9 +14,11 @@ use crate::{
         diagnose::View,
         election::OldPrimary,
         health,
-        timing::{ASKED_FOR, COUNTING, POLL, REFUSED, ROLE_CHANGE, STEPS_DOWN, VOTER_TIMEOUT},
+        timing::{
+            ASKED_FOR, COUNTING, POLL, RECONNECT, REFUSED, ROLE_CHANGE, STEPS_DOWN, VOTER_TIMEOUT,
+        },
     },
-    model::{FailoverMode, ReplicaName},
+    model::{FailoverMode, ReplicaName, Role},
 };
 
 /// Decides while an election is open.
@@ -40,7 +42,8 @@ pub fn open(view: &View<'_>, old_primary: OldPrimary) -> Plan {
             &format!("{} stopped responding and may still be running", last.primary),
         );
     }
-    let others_suffice = view.answering().count() as u32 > view.need();
+    let others = view.voting().into_iter().filter(|name| **name != last.primary);
+    let others_suffice = view.quorum().is_met_by(others);
     let is_overdue =
         view.record.cause.unhealthy.is_some() && view.observation.election_age >= STEPS_DOWN;
     if hands_over && is_overdue && others_suffice {
@@ -48,8 +51,15 @@ pub fn open(view: &View<'_>, old_primary: OldPrimary) -> Plan {
     }
     let counted = counted(view, old_primary);
     let served = view.answering().find(|(name, _, group)| {
-        group.connected && !follows_unhealthy(view, group) && !counted.contains_key(*name)
+        group.connected && !follows_deposed(view, group) && !counted.contains_key(*name)
     });
+    // Only a status that has gone back can have missed a promotion in this epoch.
+    let other = view.answering().find(|(_, _, group)| {
+        group.connected && group.primary.as_ref().is_some_and(|it| *it != last.primary)
+    });
+    if let Some((name, ..)) = other.filter(|_| old_primary != OldPrimary::CutOff) {
+        return elect_again(view, &format!("{name} is connected to another primary"));
+    }
     if let Some((name, _, group)) = served.filter(|_| old_primary == OldPrimary::CutOff) {
         let whom = group.primary.as_ref().map_or("a primary", ReplicaName::as_str);
         let message = format!(
@@ -58,10 +68,11 @@ pub fn open(view: &View<'_>, old_primary: OldPrimary) -> Plan {
         );
         return Plan::new(Reason::PrimaryUnreachable, message).recheck(POLL);
     }
+    let evidence = evidence(view, counted.clone());
     let message = format!(
         "election {}: {} of {} voters counted",
         view.record.epoch,
-        counted.len(),
+        evidence.answers.len(),
         view.need()
     );
     let ask = |asked| Plan::new(Reason::Counting, message).wave(asked).recheck(COUNTING);
@@ -74,7 +85,7 @@ pub fn open(view: &View<'_>, old_primary: OldPrimary) -> Plan {
         }]);
     }
     let asked = to_count(view, old_primary, &counted);
-    let enough = counted.len() as u32 >= view.need();
+    let enough = is_enough(view, &evidence);
     let restart = unhealthy::restart_to_cut_off(view);
     if old_primary == OldPrimary::CutOff && !enough && !restart.is_empty() {
         return ask(restart);
@@ -84,7 +95,6 @@ pub fn open(view: &View<'_>, old_primary: OldPrimary) -> Plan {
     {
         return ask(asked);
     }
-    let evidence = Evidence { need: view.need(), answers: counted };
     let (record, verdict) = judge(view, &evidence);
     match verdict {
         Verdict::Elect { candidate, number } => elect(view, &record, candidate, number),
@@ -94,6 +104,17 @@ pub fn open(view: &View<'_>, old_primary: OldPrimary) -> Plan {
             blocked(view, Reason::TooFewAnswers, view.count_in_words())
         }
         Verdict::Refuse { reason, message } => blocked(view, reason, message),
+    }
+}
+
+/// Whether enough voters are counted. To cut the successor of a former primary does not stop that
+/// process, so its answer is only relied on if the others cannot suffice.
+fn is_enough(view: &View<'_>, evidence: &Evidence) -> bool {
+    let is_itself = |name: &&ReplicaName| !view.is_successor(name);
+    let counted = evidence.answers.keys();
+    match evidence.quorum.is_met_by(view.voting().into_iter().filter(is_itself)) {
+        true => evidence.quorum.is_met_by(counted.filter(is_itself)),
+        false => evidence.quorum.is_met_by(counted),
     }
 }
 
@@ -124,7 +145,7 @@ fn close(view: &View<'_>, old_primary: OldPrimary) -> Option<Plan> {
     if is_unhealthy && view.observation.election_age < ROLE_CHANGE {
         return None;
     }
-    let witness = view.connected_to_primary().first().copied();
+    let witness = view.witness();
     let why = match (view.primary_serves(), witness) {
         (true, _)
             if old_primary == OldPrimary::HandsOver
@@ -147,7 +168,8 @@ fn close(view: &View<'_>, old_primary: OldPrimary) -> Option<Plan> {
 ///
 /// If only candidates are left that SQL Server refused, the operator waits for five seconds. Then
 /// it forgets the refusals of those that are ready for failover, and SQL Server decides again. If
-/// SQL Server refuses again, the operator waits for the same time.
+/// SQL Server refuses again, the operator waits for the same time. A switchover goes back to its
+/// old primary first.
 fn judge(view: &View<'_>, evidence: &Evidence) -> (Election, Verdict) {
     let mut record = view.record.clone();
     let verdict = gate::judge(&record, evidence, preferences(view));
@@ -156,7 +178,13 @@ fn judge(view: &View<'_>, evidence: &Evidence) -> (Election, Verdict) {
     {
         return (record, verdict);
     }
-    record.refused.retain(|name, _| evidence.answers.get(name).is_none_or(|answer| !answer.ready));
+    let is_ready = |name: &ReplicaName| evidence.answers.get(name).is_some_and(|it| it.ready);
+    let old = &view.record.last().primary;
+    let goes_back = record.cause.planned
+        && is_ready(old)
+        && record.refused.contains_key(old)
+        && record.times.outage_at(record.times.opened) < RECONNECT;
+    record.refused.retain(|name, _| !is_ready(name) || goes_back && name != old);
     let verdict = gate::judge(&record, evidence, preferences(view));
     (record, verdict)
 }
@@ -165,9 +193,18 @@ fn preferences<'a>(view: &View<'a>) -> Preferences<'a> {
     let record = view.record;
     let cause = &record.cause;
     let manual = view.observation.group.failover.mode == FailoverMode::Manual && !cause.planned;
+    let old = &record.last().primary;
+    let is_refused = cause.target.as_ref().is_some_and(|it| record.refused.contains_key(it));
+    let may_stay = cause.unhealthy.is_none() && view.replica(old).is_some_and(|it| it.wanted);
+    let stays =
+        is_refused && may_stay && !view.is_leaving(old) || view.is_manual() && !cause.planned;
+    // Its partners could not tell it from the process that it has replaced.
+    let has_secondary = view.answering().any(|(_, _, group)| group.role == Role::Secondary);
+    let successor = Some(old).filter(|old| has_secondary && view.is_successor(old));
+    let leaves = cause.from.as_ref().filter(|_| cause.planned).or(cause.unhealthy_primary());
     Preferences {
-        prefer: cause.target.as_ref(),
-        avoid: cause.from.as_ref().filter(|_| cause.planned).or(cause.unhealthy_primary()),
+        prefer: if stays { Some(old) } else { cause.target.as_ref() },
+        avoid: leaves.or(successor),
         only: manual.then_some(record.primary()),
     }
 }

@@ -7,39 +7,15 @@ use super::{
 };
 use crate::{
     decide::{
-        Election, Phase, Plan, Reason,
+        Phase, Plan, Reason,
         diagnose::{View, utc},
         election::{Cause, Leadership, OldPrimary},
         maintain::{connection, housekeeping, session_timeout},
         timing::{LISTENING, POLL, RECONNECT, WATCH},
     },
-    model::{FailoverMode, ReplicaName, Role},
+    model::{FailoverMode, Role},
 };
 use std::{collections::BTreeSet, time::Duration};
-
-/// Raises the epoch of the record if an instance has stored a higher one. The object is then older
-/// than the instances, for example because it was restored from a backup. Its primary does not
-/// count as settled any more, because another replica may have been elected since.
-///
-/// A newer record is taken over only if a majority of the voters has stored the same one. A single
-/// instance may report anything.
-pub fn raise_epoch(view: &View<'_>) -> Plan {
-    let newest = view.newest_epoch();
-    let stored = |name: &ReplicaName| view.facts(name)?.stored.settled.as_ref();
-    let voters = &view.record.voters;
-    let has_majority = |settled: &&Election| {
-        voters.iter().filter(|name| stored(name) == Some(*settled)).count() * 2 > voters.len()
-    };
-    let newer =
-        voters.iter().filter_map(stored).filter(|settled| settled.epoch > view.record.epoch);
-    let base =
-        newer.filter(has_majority).max_by_key(|settled| settled.epoch).unwrap_or(view.record);
-    let record =
-        if base.epoch == newest && base.is_settled() { base.clone() } else { base.raised(newest) };
-    let message =
-        format!("the instances are at epoch {newest}, the status only at {}", view.record.epoch);
-    Plan::new(Reason::RecordRestored, message).record(record).recheck(POLL)
-}
 
 /// Decides while the record names a settled primary. `maintain` decides if that primary can stay.
 pub fn settled(view: &View<'_>, leadership: &Leadership, maintain: fn(&View<'_>) -> Plan) -> Plan {
@@ -55,13 +31,37 @@ pub fn settled(view: &View<'_>, leadership: &Leadership, maintain: fn(&View<'_>)
             let message = format!("{} is becoming primary without an election", leadership.primary);
             Plan::new(Reason::Promoting, message).recheck(POLL)
         }
-        Some(_) => {
-            let why = format!("{} is up but no longer primary", leadership.primary);
-            waiting_for_answers(view)
-                .unwrap_or_else(|| elect_if_allowed(view, OldPrimary::AtRest, &why))
-        }
-        None => silent(view, leadership),
+        _ if view.primary_facts().is_some() => without_role(view, leadership),
+        _ => silent(view, leadership),
     }
+}
+
+/// Decides while an instance answers under the primary's name, and is not primary.
+fn without_role(view: &View<'_>, leadership: &Leadership) -> Plan {
+    let primary = &leadership.primary;
+    let why = match view.primary() {
+        Some(_) => format!("{primary} is up but no longer primary"),
+        None => format!("{primary} has a new volume"),
+    };
+    if let Some(plan) = waiting_for_answers(view) {
+        return plan;
+    }
+    if view.is_at_rest(leadership) {
+        return elect_if_allowed(view, OldPrimary::AtRest, &why);
+    }
+    let others = view.voting().into_iter().filter(|name| *name != primary);
+    if let Some(follower) = view.connected_to_primary().first()
+        && !view.quorum().is_met_by(others)
+    {
+        let message = format!(
+            "{why}, but {follower} is still connected to its earlier process, which the other \
+             voters are too few to cut off. To fix: end that process on its node, or start the \
+             missing replicas"
+        );
+        return housekeeping::add_steps(view, Plan::new(Reason::TooFewAnswers, message));
+    }
+    let why = format!("{why}, and the process that was primary may still run");
+    elect_if_allowed(view, OldPrimary::CutOff, &why)
 }
 
 /// Takes over a primary that a user promoted by hand. It has to be the only replica that is
@@ -124,7 +124,7 @@ pub fn unfollowed(view: &View<'_>) -> Option<String> {
     })
 }
 
-/// Decides while the recorded primary does not answer, or has a new volume.
+/// Decides while the recorded primary does not answer.
 fn silent(view: &View<'_>, leadership: &Leadership) -> Plan {
     let primary = &leadership.primary;
     let replica = view.replica(primary);
@@ -132,7 +132,7 @@ fn silent(view: &View<'_>, leadership: &Leadership) -> Plan {
     let since = since.map_or_else(String::new, |since| format!(" since {since}"));
     let at_rest = view.is_at_rest(leadership);
     // Voters may still report a connection to a partner whose process has already ended.
-    if let Some(witness) = view.connected_to_primary().first().filter(|_| !at_rest) {
+    if let Some(witness) = view.witness().filter(|_| !at_rest) {
         if let Some((reason, message)) = unhealthy::problem(view) {
             return unhealthy::replace(view)
                 .unwrap_or_else(|| housekeeping::add_steps(view, Plan::new(reason, message)));
@@ -157,10 +157,7 @@ fn silent(view: &View<'_>, leadership: &Leadership) -> Plan {
         return plan;
     }
     if at_rest {
-        let why = match view.facts(primary) {
-            Some(_) => format!("{primary} has a new volume"),
-            None => format!("SQL Server on {primary} exited"),
-        };
+        let why = format!("SQL Server on {primary} exited");
         return elect_if_allowed(view, OldPrimary::AtRest, &why);
     }
     // This is no proof that the process has ended. The election therefore still cuts the voters off
@@ -193,20 +190,31 @@ fn elect_if_allowed(view: &View<'_>, old_primary: OldPrimary, why: &str) -> Plan
 /// The plan if the spec does not allow an unplanned election now. `None`: it allows one.
 fn policy(view: &View<'_>) -> Option<Plan> {
     let failover = &view.observation.group.failover;
-    let back = view.primary().is_some();
-    if failover.mode == FailoverMode::Manual && !back {
+    let back = view.primary().is_some() && !view.has_gone_back(view.record.primary());
+    // To end a primary that still has followers is a failover, whichever replica takes over.
+    let is_followed = !view.primary_serves()
+        && !view.is_at_rest(view.record.last())
+        && !view.connected_to_primary().is_empty();
+    let needs_person = view.is_manual() && (!back || is_followed);
+    let older = match view.has_gone_back(view.record.primary()) {
+        true => format!("; the volume of {} is older than what it had", view.record.primary()),
+        false => String::new(),
+    };
+    if needs_person && failover.mode == FailoverMode::Manual {
         return Some(blocked(
             view,
             Reason::ManualFailoverOnly,
-            "spec.failover.mode is Manual".into(),
+            format!("spec.failover.mode is Manual{older}"),
         ));
     }
-    if failover.mode == FailoverMode::RequireCommitQuorum && view.record.commit_quorum == 0 && !back
-    {
+    if needs_person {
         return Some(blocked(
             view,
             Reason::ManualFailoverOnly,
-            "spec.failover.mode is RequireCommitQuorum and the recorded commit quorum is 0".into(),
+            format!(
+                "spec.failover.mode is RequireCommitQuorum and the recorded commit quorum is \
+                 0{older}"
+            ),
         ));
     }
     // The interval does not apply if the old primary answers again. It only waits for its role, and

@@ -97,7 +97,7 @@ fn begin(view: &View<'_>, request: &Request) -> Plan {
 fn illegal(view: &View<'_>, request: &Request) -> Option<String> {
     let record = view.record;
     let primary = record.primary();
-    if let Some(witness) = view.connected_to_primary().first() {
+    if let Some(witness) = view.witness() {
         return Some(format!(
             "{witness} is connected to {primary}, so {primary} is running: a failover cannot be \
              forced now"
@@ -156,7 +156,7 @@ fn better<'a>(
         .filter(|(name, _, group)| *name != target && group.number > number);
     others
         .map(|(name, _, group)| (name, group.number))
-        .find(|(name, _)| view.mode_of(name).holds_data())
+        .find(|(name, _)| view.mode_of(name).holds_data() && !view.has_gone_back(name))
 }
 
 /// Decides during an election that a user forces. The voters that answer are counted, then the

@@ -4,15 +4,17 @@
 //! The rules are the first phase of Paxos, done with SQL Server's own statements:
 //!
 //! 1. A committed configuration is stored on a majority of the voters.
-//! 2. The old primary cannot commit anything any more. After that, `need` voters answer, so that at
+//! 2. The old primary cannot commit anything any more. After that, a quorum answers, so that at
 //!    least one of them knows the last committed configuration.
 //! 3. Only a replica with the highest sequence number may be promoted. One that is no candidate and
-//!    missed a settled election is not compared if `need` others answer.
+//!    missed a settled election is not compared if the others are a quorum.
 //! 4. SQL Server checks in that replica's own copy whether its databases were synchronized.
+//! 5. A replica that has restarted may have done so from a snapshot, whose copy says the same. It
+//!    is not promoted while another one may have more log.
 
 use crate::{
     decide::{Election, Reason, diagnose::list},
-    model::{DatabaseName, Mode, ReplicaName, SequenceNumber},
+    model::{DatabaseName, Mode, ReplicaName, SequenceNumber, quorum::Quorum},
 };
 use std::collections::BTreeMap;
 
@@ -36,17 +38,40 @@ pub struct Vote {
     /// secondary. No case is known in which SQL Server promoted such a replica before it was
     /// restarted.
     pub taken_offline: bool,
-    /// The LSN at which the log of each database ends.
+    pub start: Start,
+    /// The LSN at which the log of each database ends, as far as the replica knows it.
     pub log: BTreeMap<DatabaseName, u128>,
     /// The sum of the redo queues of all databases, in KiB.
     pub redo_queue: i64,
 }
 
+/// Whether the volume of a voter can have been exchanged since it last had a role.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Start {
+    /// Its process has had a role.
+    Running,
+    /// It has restarted in the pod in which it was primary, and has kept that pod's mounts.
+    InPrimaryPod,
+    Restarted,
+}
+
+impl Vote {
+    /// Whether the log of a database ends earlier here.
+    fn is_behind(&self, other: &Self) -> bool {
+        other.log.iter().any(|(name, end)| self.log.get(name).is_some_and(|own| own < end))
+    }
+
+    /// Whether the end of a log is known there, and not here.
+    fn knows_less(&self, other: &Self) -> bool {
+        other.log.keys().any(|name| !self.log.contains_key(name))
+    }
+}
+
 /// The answers on which a verdict is based.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Evidence {
-    /// How many answers a promotion needs.
-    pub need: u32,
+    /// Whose answers a promotion needs.
+    pub quorum: Quorum,
     /// The answers of the voters that were counted.
     pub answers: BTreeMap<ReplicaName, Vote>,
 }
@@ -78,35 +103,38 @@ pub enum Verdict {
 /// Decides which replica an election promotes.
 pub fn judge(record: &Election, evidence: &Evidence, preferences: Preferences<'_>) -> Verdict {
     let usable = usable(record, evidence);
-    let Some(highest) = highest(record, evidence) else {
-        return refuse(
-            Reason::TooFewAnswers,
-            format!("0 of {} sequence numbers seen", evidence.need),
-        );
+    let seen = usable.keys().copied();
+    let highest = highest(record, evidence).filter(|_| evidence.quorum.is_met_by(seen.clone()));
+    let Some(highest) = highest else {
+        let need = evidence.quorum.need(seen);
+        let message = format!("{} of {need} sequence numbers seen", usable.len());
+        return refuse(Reason::TooFewAnswers, message);
     };
-    if (usable.len() as u32) < evidence.need {
-        return refuse(
-            Reason::TooFewAnswers,
-            format!("{} of {} sequence numbers seen", usable.len(), evidence.need),
-        );
-    }
     let holders: Vec<_> =
         usable.into_iter().filter(|(_, answer)| answer.number == highest).collect();
     let synchronous =
         holders.iter().copied().filter(|(_, answer)| answer.mode == Mode::Synchronous);
     let (known, phantoms): (Vec<_>, Vec<_>) =
-        synchronous.partition(|(name, _)| is_candidate(record, name));
+        synchronous.partition(|(name, _)| is_candidate(record, evidence, name));
     if known.is_empty() {
         return nobody(highest, &names(&holders), &names(&phantoms));
     }
-    let allowed: Vec<_> = known
-        .into_iter()
-        .filter(|(name, _)| preferences.only.is_none_or(|only| only == *name))
-        .collect();
+    let (doubted, complete): (Vec<_>, Vec<_>) =
+        known.iter().copied().partition(|(_, answer)| may_lack_log(record, answer, &known));
+    let is_allowed = |name: &ReplicaName| preferences.only.is_none_or(|only| only == name);
+    let allowed: Vec<_> = complete.into_iter().filter(|(name, _)| is_allowed(name)).collect();
+    if allowed.is_empty() && preferences.only.is_none() {
+        let message = format!("{} restarted, and each may have less log", names(&doubted));
+        return refuse(Reason::NotSynchronized, message);
+    }
     if allowed.is_empty() {
+        let why = match doubted.iter().any(|(name, _)| is_allowed(name)) {
+            true => "has restarted, and may have less log than another replica".into(),
+            false => format!("did not report the highest sequence number {highest}"),
+        };
         let message = format!(
             "spec.failover.mode is Manual, so only {} may become primary without a Failover, and \
-             it did not report the highest sequence number {highest}",
+             it {why}",
             record.primary()
         );
         return refuse(Reason::ManualFailoverOnly, message);
@@ -116,10 +144,8 @@ pub fn judge(record: &Election, evidence: &Evidence, preferences: Preferences<'_
     // If a replica with a shorter log became primary, the others would first have to revert a part
     // of their log.
     let behind = |answer: &Vote| {
-        let ahead = |(database, end): (&DatabaseName, &u128)| {
-            answer.log.get(database).is_some_and(|own| own < end)
-        };
-        allowed.iter().any(|(_, other)| other.log.iter().any(ahead))
+        let knows_less = allowed.iter().any(|(_, other)| answer.knows_less(other));
+        (knows_less, allowed.iter().any(|(_, other)| answer.is_behind(other)))
     };
     let best = open.min_by_key(|(name, answer)| {
         (
@@ -148,33 +174,51 @@ pub fn judge(record: &Election, evidence: &Evidence, preferences: Preferences<'_
     }
 }
 
+/// Rule 5. If each of two replicas is ahead in some database, neither is a snapshot of the other
+/// one's past.
+fn may_lack_log(record: &Election, answer: &Vote, others: &[(&ReplicaName, &Vote)]) -> bool {
+    others.iter().any(|(name, other)| {
+        let is_older = answer.is_behind(other) && !other.is_behind(answer);
+        let can_serve = other.ready && record.refused.get(*name) != Some(&other.number);
+        let is_unknown = can_serve && answer.knows_less(other) && !other.knows_less(answer);
+        match answer.start {
+            Start::Running => false,
+            Start::InPrimaryPod => is_older,
+            Start::Restarted => is_older || is_unknown,
+        }
+    })
+}
+
 /// The highest sequence number among the answers that are compared.
 pub fn highest(record: &Election, evidence: &Evidence) -> Option<SequenceNumber> {
     usable(record, evidence).values().map(|answer| answer.number).max()
 }
 
 /// Whether the record allows promoting a replica.
-fn is_candidate(record: &Election, name: &ReplicaName) -> bool {
+fn is_candidate(record: &Election, evidence: &Evidence, name: &ReplicaName) -> bool {
     // With two voters and a commit quorum, SQL Server acknowledges a commit only when both replicas
     // have it. If a replica raised its number alone, that number hides no commit. The replica may
     // then be promoted even if it was never observed following a primary.
-    let both_have_every_commit = record.voters.len() == 2 && record.commit_quorum > 0;
+    let both_have_every_commit =
+        evidence.quorum.voters.len() == 2 && evidence.quorum.commit_quorum > 0;
     both_have_every_commit || record.eligible().contains(name)
 }
 
 /// The answers that are compared.
 ///
 /// A replica that missed the last settled election may have raised its number alone, above that of
-/// every candidate. Rule 2 holds for any `need` answers, so it is left out if the others suffice.
+/// every candidate. Rule 2 holds for any quorum, so it is left out if the others suffice.
 fn usable<'a>(record: &Election, evidence: &'a Evidence) -> BTreeMap<&'a ReplicaName, &'a Vote> {
     let all = evidence.answers.iter().filter(|(_, answer)| answer.number.usable());
     let last_settled = all.clone().filter_map(|(_, answer)| answer.settled_epoch).max();
     let has_missed_it = |answer: &Vote| {
         answer.settled_epoch.zip(last_settled).is_some_and(|(own, last)| own < last)
     };
-    let current =
-        all.clone().filter(|(name, answer)| is_candidate(record, name) || !has_missed_it(answer));
-    if current.clone().count() as u32 >= evidence.need { current.collect() } else { all.collect() }
+    let current = all
+        .clone()
+        .filter(|(name, answer)| is_candidate(record, evidence, name) || !has_missed_it(answer));
+    let suffice = evidence.quorum.is_met_by(current.clone().map(|(name, _)| name));
+    if suffice { current.collect() } else { all.collect() }
 }
 
 fn names(votes: &[(&ReplicaName, &Vote)]) -> String {

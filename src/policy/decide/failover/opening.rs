@@ -8,6 +8,7 @@ use crate::decide::{
     observation::Replica,
     timing::{STARTS, WATCH},
 };
+use crate::model::quorum::Quorum;
 
 /// The plan for a group in which too few voters answer for an election. `None`: enough answer.
 pub fn waiting_for_answers(view: &View<'_>) -> Option<Plan> {
@@ -73,18 +74,21 @@ pub fn open_election(view: &View<'_>, old_primary: OldPrimary, cause: Cause, why
     };
     let replica = view.replica(view.record.primary());
     let silent = replica.map_or(0, |replica| replica.silent_for.as_millis() as i64);
-    let record = Election {
-        voters: view.voter_names(),
-        ..view.record.open(
-            epoch,
-            old_primary,
-            cause,
-            view.observation.at - silent,
-            view.observation.at,
-        )
-    };
+    let mut record = with_voters(view);
+    if view.primary_serves() && record.is_settled() {
+        let known = record.last_mut().process.take();
+        record.last_mut().process = view.process_of(view.record.primary()).or(known);
+    }
+    let at = view.observation.at;
+    let record = record.open(epoch, old_primary, cause, at - silent, at);
     let message = format!("{why}: election {epoch} opened; {}", view.count_in_words());
     Plan::new(reason, message).record(record).announce().recheck_now()
+}
+
+/// The record, with all that the answers say about the voters. They may be silent later.
+fn with_voters(view: &View<'_>) -> Election {
+    let Quorum { voters, changing, .. } = view.quorum();
+    Election { voters, changing_voters: changing, ..view.record.clone() }
 }
 
 /// Opens another election after one that promoted no replica. The old candidate may still become

@@ -35,6 +35,10 @@ pub fn elected(view: &View<'_>, candidate: &ReplicaName, number: Option<Sequence
     if group.role == Role::Primary {
         return settle(view);
     }
+    let elected = view.record.former_primaries.get(candidate).map(|process| &process.pod);
+    if elected.is_some() && elected != view.answering_pod(candidate) && number.is_some() {
+        return given_up(view, &format!("{candidate} was elected but has a new pod"));
+    }
     let message =
         format!("election {}: waiting for {candidate} to become primary", view.record.epoch);
     let wait = Plan::new(Reason::Promoting, message).recheck(POLL);
@@ -119,7 +123,7 @@ fn may_repeat(view: &View<'_>, facts: &Facts, group: &GroupFacts) -> bool {
 /// Lets the other secondaries accept the first connection of the new primary, unless another
 /// primary might call them.
 fn follow_early(view: &View<'_>) -> Vec<Step> {
-    if !view.hidden().is_empty() || view.record.cause.forced.is_some() {
+    if view.record.cause.forced.is_some() {
         return vec![];
     }
     let waiting = view.answering().filter(|(name, facts, group)| {
@@ -128,6 +132,7 @@ fn follow_early(view: &View<'_>) -> Vec<Step> {
             && !group.connected
             && facts.setup.endpoint_started == Some(true)
             && facts.stored.epoch == view.record.epoch
+            && view.hidden_from(name).is_empty()
     });
     waiting
         .map(|(name, ..)| Step::FollowEarly { replica: name.clone(), epoch: view.record.epoch })
@@ -166,8 +171,46 @@ fn refused(
         }
         return given_up(view, &why).wave(Step::restart(candidate, message));
     }
+    if is_going_back(view, candidate) {
+        return go_back(view, candidate, group.number, &why);
+    }
     let record = view.record.clone().refused();
     given_up(&View { record: &record, ..*view }, &why)
+}
+
+/// Whether SQL Server has refused every candidate of a switchover, and the old primary is elected
+/// once more.
+fn is_going_back(view: &View<'_>, candidate: &ReplicaName) -> bool {
+    let record = view.record;
+    record.cause.planned
+        && record.cause.forced.is_none()
+        && *candidate == record.last().primary
+        && !record.refused.is_empty()
+        && record.times.outage_at(record.times.elected) >= REFUSED
+        && view.observation.election_age < RECONNECT
+}
+
+/// Gives the switchover up, and repeats FAILOVER on the old primary. Another election would only
+/// stop the endpoints again.
+fn go_back(view: &View<'_>, old: &ReplicaName, number: SequenceNumber, why: &str) -> Plan {
+    let observation = view.observation;
+    let message = format!(
+        "the switchover has failed, and {why}, which was primary; FAILOVER is repeated there. To \
+         fix: check its error log; if this lasts, apply a Forced Failover to {old}"
+    );
+    let request = observation.request.as_ref();
+    let request = request.filter(|it| view.record.cause.request.as_ref() == Some(&it.uid));
+    let answer = request.map(|request| Step::UpdateFailoverStatus {
+        request: request.name.clone(),
+        epoch: Some(view.record.epoch),
+        finished: Some(false),
+        reason: Reason::EngineRefused,
+        message: message.clone(),
+    });
+    let sent_after = observation.failover.map(|memo| memo.sent_after).unwrap_or_default();
+    let is_due = observation.election_age.saturating_sub(sent_after) >= REFUSED;
+    let again = is_due.then(|| failover(view, view.record, old, number));
+    Plan::new(Reason::EngineRefused, message).wave(answer.into_iter().chain(again))
 }
 
 /// Whether the candidate's endpoint is stopped, and this group has not yet tried FAILOVER with a
@@ -212,7 +255,7 @@ fn silent(view: &View<'_>, candidate: &ReplicaName) -> Plan {
 /// If a voter is connected to the elected replica, the operator elects no other one, even if the
 /// replica does not answer the operator.
 fn witnessed(view: &View<'_>) -> Option<Plan> {
-    let witness = *view.connected_to_primary().first()?;
+    let witness = view.witness()?;
     let message = format!(
         "{} does not respond to Quorate as a member, but {witness} is connected to it",
         view.record.primary()

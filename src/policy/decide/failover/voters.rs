@@ -7,7 +7,7 @@
 //! | is at rest | [`Step::StoreEpoch`] only |
 //! | hands over | the old primary goes OFFLINE first, then it is at rest |
 
-use super::gate::{Evidence, Vote};
+use super::gate::{Evidence, Start, Vote};
 use crate::{
     decide::{
         Election, Plan, Reason, Step,
@@ -44,7 +44,15 @@ pub fn all_answers(view: &View<'_>) -> Evidence {
     let answers = view
         .answering()
         .map(|(name, facts, group)| (name.clone(), answer(view, name, facts, group)));
-    Evidence { need: view.need(), answers: answers.collect() }
+    evidence(view, answers.collect())
+}
+
+/// The answers without those of replicas that have gone back. These are cut like the others, but do
+/// not vote.
+pub fn evidence(view: &View<'_>, mut answers: Counted) -> Evidence {
+    let voting = view.voting();
+    answers.retain(|name, _| voting.contains(name));
+    Evidence { quorum: view.quorum(), answers }
 }
 
 /// Whether the endpoint of a voter is stopped and no connection is left.
@@ -67,8 +75,20 @@ fn answer(view: &View<'_>, name: &ReplicaName, facts: &Facts, group: &GroupFacts
         version: parts(&facts.server.version).unwrap_or_default(),
         cordoned: view.is_cordoned(name),
         taken_offline: group.role == Role::Resolving && facts.stored.taken_offline,
+        start: start(view, name, facts, group),
         log: ends.filter_map(|(name, end)| Some((name, end.parse().ok()?))).collect(),
         redo_queue: group.redo_queue(),
+    }
+}
+
+fn start(view: &View<'_>, name: &ReplicaName, facts: &Facts, group: &GroupFacts) -> Start {
+    let last = view.record.last();
+    let process = last.process.as_ref().filter(|_| *name == last.primary);
+    match process.filter(|it| view.answering_pod(name) == Some(&it.pod)) {
+        _ if group.role != Role::Resolving || facts.stored.taken_offline => Start::Running,
+        Some(it) if it.started_as(facts.server.ticks, facts.server.started) => Start::Running,
+        Some(_) => Start::InPrimaryPod,
+        None => Start::Restarted,
     }
 }
 
@@ -105,7 +125,7 @@ pub fn to_count(view: &View<'_>, old_primary: OldPrimary, counted: &Counted) -> 
             OldPrimary::CutOff if facts.is_endpoint_stopped() && facts.stored.epoch == epoch => {
                 still_connected(view, replica, group)
             }
-            OldPrimary::CutOff if follows_unhealthy(view, group) => {
+            OldPrimary::CutOff if follows_deposed(view, group) => {
                 Step::StopEndpoint { replica, epoch, although_connected: true }
             }
             OldPrimary::CutOff => Step::StopEndpoint { replica, epoch, although_connected: false },
@@ -118,6 +138,13 @@ pub fn to_count(view: &View<'_>, old_primary: OldPrimary, counted: &Counted) -> 
 /// Whether a voter is connected to the unhealthy primary that this election replaces.
 pub fn follows_unhealthy(view: &View<'_>, group: &GroupFacts) -> bool {
     view.record.cause.unhealthy_primary().is_some_and(|primary| follows(group, primary))
+}
+
+/// Whether a voter is connected to a primary that has to go although it runs. It is unhealthy, or
+/// its name answers: then it is sent OFFLINE, or another process has the name by now.
+pub fn follows_deposed(view: &View<'_>, group: &GroupFacts) -> bool {
+    let primary = group.primary.as_ref().unwrap_or(view.record.primary());
+    follows_unhealthy(view, group) || group.connected && view.facts(primary).is_some()
 }
 
 /// The step for a voter that is still connected although its endpoint was stopped.
@@ -137,7 +164,8 @@ pub fn elect(
     candidate: ReplicaName,
     number: SequenceNumber,
 ) -> Plan {
-    let record = record.elect(candidate.clone(), number, view.observation.at);
+    let mut record = record.elect(candidate.clone(), number, view.observation.at);
+    record.former_primaries.extend(view.process_of(&candidate).map(|it| (candidate.clone(), it)));
     let force = record.cause.forced.is_some();
     let why = if force { "is forced at" } else { "holds the highest sequence number" };
     let message = format!("election {}: {candidate} {why} {number}", record.epoch);
@@ -165,8 +193,7 @@ pub fn failover(
     number: SequenceNumber,
 ) -> Step {
     let stopped = view.facts(candidate).is_some_and(Facts::is_endpoint_stopped);
-    let mut hidden = view.hidden();
-    hidden.remove(candidate);
+    let hidden = view.hidden_from(candidate);
     Step::Failover {
         replica: candidate.clone(),
         epoch: record.epoch,

@@ -47,7 +47,7 @@ pub fn of_voters(view: &View<'_>) -> Option<String> {
     let replicas = view.observation.replicas.iter().filter(|(name, _)| voters.contains(*name));
     let unasked: Vec<_> =
         replicas.filter_map(|(name, it)| Some(format!("{name} ({})", lacks_access(it)?))).collect();
-    if (unasked.len() + view.answering().count()) as u32 >= view.need() {
+    if (unasked.len() + view.voting().len()) as u32 >= view.need() {
         return Some(format!("Quorate cannot query {}", list(unasked)?));
     }
     let missing = view.missing_in_words().filter(|_| primary_may_serve(view))?;

@@ -17,11 +17,12 @@ use crate::{
         twin,
     },
     model::{
-        ActiveUpgrade, DatabaseName, Fence, FenceState, ReplicaName, Slot, Writers, backup,
+        ActiveUpgrade, DatabaseName, Fence, FenceState, GroupRole, ReplicaName, Slot, Writers,
+        backup,
         hibernation::HibernationPhase,
         name::bracket,
         stage_fence::{StageFence, StageState},
-        upgrade::TRIGGER,
+        upgrade::{NEVER, TRIGGER},
     },
 };
 use std::collections::BTreeSet;
@@ -43,11 +44,43 @@ pub fn is_closed(observation: &Observation) -> bool {
         || outlived(observation)
 }
 
-/// Whether the primary still has the trigger of an upgrade whose users write to another group now,
-/// although the object does not know about it: it was applied again, or it was the stage of a
-/// deleted upgrade. Only a user may let writers back into its databases.
+/// Whether the primary has the trigger of an upgrade whose users write to another group now,
+/// although the status records no decision about it: the object was applied again or restored, or
+/// it was the stage of a deleted upgrade. Only a user may let writers back into its databases.
 fn outlived(observation: &Observation) -> bool {
-    observation.upgrade.is_none() && observation.has_lasting_fence()
+    let decides = |upgrade: &ActiveUpgrade| match &upgrade.fence {
+        Some(fence) => fence.state == FenceState::Lifted || fence.opens() == NEVER,
+        None => matches!(upgrade.slot, Slot::Stage | Slot::StageDr) && !upgrade.switched,
+    };
+    observation.has_lasting_fence() && !observation.upgrade.as_ref().is_some_and(decides)
+}
+
+/// What a group has to record of its upgrade when its instances turn out to have a newer record
+/// with this role. The switch has then happened, and the status is from before it.
+pub fn after_switch(observation: &Observation, role: GroupRole) -> Option<Step> {
+    let upgrade = observation.upgrade.as_ref()?;
+    let before = observation.recorded_role()?.name;
+    let switched = match (upgrade.slot, before, role) {
+        (Slot::Production, GroupRole::Production, GroupRole::Retired) => {
+            ActiveUpgrade { fence: Some(kept()), ..upgrade.clone() }
+        }
+        (Slot::Stage, GroupRole::Stage, GroupRole::Production) => ActiveUpgrade {
+            switched: true,
+            stage_fence: None,
+            lent: None,
+            emptying: false,
+            ..upgrade.clone()
+        },
+        _ => return None,
+    };
+    let is_kept = upgrade.fence.as_ref().is_some_and(|it| it.state == FenceState::Kept);
+    (!is_kept && switched != *upgrade).then(|| Step::SetUpgrade(Some(Box::new(switched))))
+}
+
+/// A permanent fence whose list of allowed logins is not known any more.
+fn kept() -> Fence {
+    let allowed = Fence::until_dropped(&[crate::model::twin::LOGIN, backup::LOGIN]).allowed;
+    Fence { state: FenceState::Kept, until: 0, allowed }
 }
 
 /// Ends the client sessions on a former primary, which would only get read-only errors. While the
@@ -63,7 +96,7 @@ pub fn in_words(observation: &Observation) -> Option<String> {
         return Some(format!(
             "a staged upgrade's logon trigger keeps the group read-only permanently, as clients \
              now write elsewhere; to allow writes again, run DROP TRIGGER {} ON ALL SERVER on \
-             each replica, over the dedicated administrator connection",
+             the primary, over the dedicated administrator connection",
             bracket(TRIGGER)
         ));
     }
@@ -163,6 +196,9 @@ fn steps(view: &View<'_>) -> PartPlan {
     let mut plan = PartPlan::default();
     let wanted = wanted(observation);
     let wanted = wanted.as_ref();
+    if outlived(observation) && twin::fence(observation).or(of_cutover(observation)).is_none() {
+        return keep(view);
+    }
     if observation.upgrade.is_none() && wanted.is_none() {
         return orphans(view);
     }
@@ -251,11 +287,22 @@ fn links(view: &View<'_>, uid: &str) -> Vec<Step> {
     replicas(view).into_iter().map(step).collect()
 }
 
+/// Gives the primary's permanent trigger to replicas that lack it, so that no failover opens it.
+fn keep(view: &View<'_>) -> PartPlan {
+    let has_it = |facts: &Facts| facts.fence.as_ref().is_some_and(|it| it.lasts && it.enabled);
+    let lacking = replicas(view).into_iter().filter(|(_, facts)| !has_it(facts));
+    let step = |(name, _): (&ReplicaName, _)| Step::SetFence {
+        replica: name.clone(),
+        fence: Some(kept()),
+        open: false,
+        databases: databases(view),
+    };
+    let leaves = view.observation.upgrade_gone.then_some(Step::SetUpgrade(None));
+    PartPlan::work(lacking.map(step)).wave(Wave::LeaveUpgrade, leaves)
+}
+
 /// Drops triggers on replicas that did not answer when the fence was lifted.
 fn orphans(view: &View<'_>) -> PartPlan {
-    if outlived(view.observation) {
-        return PartPlan::default();
-    }
     let left = replicas(view)
         .into_iter()
         .filter(|(name, facts)| facts.fence.is_some() && !cutover::holds_fence(view, name));

@@ -3,9 +3,9 @@
 
 use super::{databases, rejoin};
 use crate::{
-    decide::{Election, Plan, Step, diagnose::View, twin},
+    decide::{Election, Plan, Step, diagnose::View, observation::Facts, twin},
     model::{
-        Mode, ReplicaName, Role, SecondaryConnections,
+        Mode, ReplicaName, Role, SecondaryConnections, quorum,
         replica::{SYNCHRONIZED, SYNCHRONIZING},
         twin::TwinState,
     },
@@ -111,13 +111,15 @@ pub fn gates(view: &View<'_>) -> Vec<Step> {
         .collect()
 }
 
-/// Stores the settled election on the primary and on its followers, unless they already have it.
+/// Stores the settled election on the primary and on its followers, unless they already have it. A
+/// volume that has gone back keeps its old one, by which it is known.
 pub fn store_settled(view: &View<'_>, record: &Election) -> Vec<Step> {
     let members = view.observation.members().filter(|(name, facts, _)| {
         let follows = *name == record.primary() || record.last().followers.contains(*name);
         follows
             && facts.stored.epoch <= record.epoch
-            && facts.stored.settled.as_ref() != Some(record)
+            && !has_stored(facts, record)
+            && !view.has_gone_back(name)
     });
     members
         .map(|(name, ..)| Step::StoreSettled {
@@ -125,4 +127,15 @@ pub fn store_settled(view: &View<'_>, record: &Election) -> Vec<Step> {
             record: Box::new(record.clone()),
         })
         .collect()
+}
+
+fn has_stored(facts: &Facts, record: &Election) -> bool {
+    facts.stored.settled.as_ref().is_some_and(|stored| stored.is_same_as(record))
+}
+
+/// Whether a majority of the voters has stored the record, or every replica that can.
+pub fn is_stored(view: &View<'_>) -> bool {
+    let storing = view.answering().filter(|(_, facts, _)| has_stored(facts, view.record));
+    storing.count() as u32 >= quorum::majority(view.voters())
+        || store_settled(view, view.record).is_empty()
 }

@@ -1,7 +1,7 @@
 //! Keeps the members of the group and their modes as the spec asks for them. Each change is one
 //! statement on the primary.
 
-use super::{commit_quorum, databases, requirements, setup};
+use super::{commit_quorum, databases, housekeeping, requirements, setup};
 use crate::{
     decide::{
         Election, Step,
@@ -109,14 +109,20 @@ pub fn steps(view: &View<'_>, record: &mut Election) -> Vec<Step> {
         }
     }
     let lowered = own.commit_quorum <= commit_quorum::wanted(view);
-    for name in own.members.keys() {
+    for name in own.members.keys().filter(|name| may_stop_voting(view, own, name)) {
         if lowered && name != primary && !view.observation.group.replicas.contains_key(name) {
             steps.push(Step::RemoveReplica { primary: primary.clone(), replica: name.clone() });
         }
     }
     steps.extend(modes(view, own, lowered, record));
-    forget(view, own, record);
+    note_voters(view, own, record);
     steps
+}
+
+/// Whether elections will know that a member may no longer vote, even if the status is lost.
+fn may_stop_voting(view: &View<'_>, own: &GroupFacts, name: &ReplicaName) -> bool {
+    !own.voters().any(|voter| voter == name)
+        || view.record.changing_voters.contains(name) && housekeeping::is_stored(view)
 }
 
 /// A sentence about the replicas that still have to join or to leave the group.
@@ -157,7 +163,9 @@ fn modes(view: &View<'_>, own: &GroupFacts, lowered: bool, record: &mut Election
                 record.count(name);
                 steps.push(set(name, Mode::Synchronous));
             }
-            (Mode::Synchronous, Some(Mode::Asynchronous)) if name != primary && lowered => {
+            (Mode::Synchronous, Some(Mode::Asynchronous))
+                if name != primary && lowered && may_stop_voting(view, own, name) =>
+            {
                 steps.push(set(name, Mode::Asynchronous));
             }
             _ => {}
@@ -190,16 +198,21 @@ pub fn unreadable(view: &View<'_>) -> Option<String> {
     })
 }
 
-/// Removes replicas from the record that are no members any more, or that do not vote any more.
-fn forget(view: &View<'_>, own: &GroupFacts, record: &mut Election) {
-    if own.commit_pending {
-        return;
-    }
+/// Records which voters are being added or removed, and forgets those that have been removed.
+fn note_voters(view: &View<'_>, own: &GroupFacts, record: &mut Election) {
     let votes =
         |name: &ReplicaName| own.members.get(name).is_some_and(|member| member.mode.votes());
     let wanted = |name: &ReplicaName| {
         view.observation.group.replicas.get(name).is_some_and(|mode| mode.votes())
     };
+    record.voters.extend(own.voters().filter(|name| !wanted(name)).cloned());
+    let is_changing =
+        |name: &&ReplicaName| *name != view.record.primary() && votes(name) != wanted(name);
+    let changing: Vec<_> = record.voters.iter().filter(is_changing).cloned().collect();
+    if own.commit_pending {
+        return record.changing_voters.extend(changing);
+    }
+    record.changing_voters = changing.into_iter().collect();
     let stays = |name: &ReplicaName| name == view.record.primary() || votes(name) || wanted(name);
     record.voters.retain(stays);
     record.last_mut().followers.retain(stays);

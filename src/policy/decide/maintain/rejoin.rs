@@ -105,6 +105,10 @@ fn step(
             }];
         }
         Role::Resolving if group.pending_failover => return vec![],
+        // It is shut out until `setup` has given it another certificate.
+        Role::Resolving if view.needs_new_certificate(name) => return vec![],
+        // SQL Server might count its vote against the candidate.
+        Role::Resolving if view.has_gone_back(name) && !view.primary_serves() => return vec![],
         Role::Secondary | Role::Resolving => {}
     }
     if let Some(admission) = admission(view, name, facts) {
@@ -177,7 +181,8 @@ fn won_election<'a>(name: &ReplicaName, facts: &'a Facts) -> Option<&'a Election
 
 /// Whether the process in which the replica was primary has ended.
 fn is_restarted(election: &Election, facts: &Facts) -> bool {
-    election.last().process.as_ref().is_some_and(|process| process.is_over(facts.server.started))
+    let process = election.last().process.as_ref();
+    process.is_some_and(|it| !it.started_as(facts.server.ticks, facts.server.started))
 }
 
 /// The primary to which a secondary connects. If a secondary without a connection does not report
@@ -199,14 +204,10 @@ fn may_go_back(view: &View<'_>, name: &ReplicaName, facts: &Facts, group: &Group
     if facts.stored.follows == view.record.epoch && !group.connected {
         return false;
     }
-    let hidden = view.hidden();
+    let hidden = view.hidden_from(name);
     match remembers(view, name, group) {
         Some(primary) => hidden.contains(primary),
-        None => {
-            !view.record.bootstrapping
-                && !group.connected
-                && hidden.iter().any(|other| other != name)
-        }
+        None => !view.record.bootstrapping && !group.connected && !hidden.is_empty(),
     }
 }
 
@@ -232,15 +233,15 @@ fn may_call(view: &View<'_>, name: &ReplicaName, facts: &Facts) -> bool {
 /// Partners that may be primary without the operator's knowledge stay denied. `None`: there is
 /// nothing to change.
 pub fn admission(view: &View<'_>, name: &ReplicaName, facts: &Facts) -> Option<Step> {
-    let hidden = view.hidden();
+    let hidden = view.hidden_from(name);
     let stopped = facts.is_endpoint_stopped();
     let denied = facts.setup.partners.iter().filter(|(_, partner)| !partner.admitted);
     let denied: BTreeSet<_> = denied.map(|(partner, _)| partner.clone()).collect();
     // SQL Server checks the right only when a connection is made. On an open endpoint it is too
-    // late to deny more partners.
-    let mut deny = if stopped { hidden } else { denied.intersection(&hidden).cloned().collect() };
-    deny.remove(name);
-    (stopped || !denied.is_subset(&deny)).then(|| Step::StartEndpoint {
+    // late to deny more partners, except a former primary that may come back.
+    let stays_out = |it: &ReplicaName| denied.contains(it) || view.trusts_former_primary(facts, it);
+    let deny: BTreeSet<_> = hidden.into_iter().filter(|it| stopped || stays_out(it)).collect();
+    (stopped || denied != deny).then(|| Step::StartEndpoint {
         replica: name.clone(),
         epoch: view.record.epoch,
         deny,
@@ -252,7 +253,9 @@ pub fn admission(view: &View<'_>, name: &ReplicaName, facts: &Facts) -> Option<S
 pub fn open_endpoints(view: &View<'_>) -> Vec<Step> {
     let members = view.observation.members().filter(|(name, facts, group)| {
         let goes_back = group.role == Role::Secondary && may_go_back(view, name, facts, group);
-        view.record.is_settled() && facts.is_endpoint_stopped() && !goes_back
+        let mut former = view.record.former_primaries.keys();
+        let is_exposed = former.any(|name| view.trusts_former_primary(facts, name));
+        view.record.is_settled() && (facts.is_endpoint_stopped() || is_exposed) && !goes_back
     });
     members.filter_map(|(name, facts, _)| admission(view, name, facts)).collect()
 }

@@ -54,9 +54,18 @@ fn instance(observation: &Observation, name: &ReplicaName, facts: &Facts) -> Vec
 }
 
 /// Steps that import the public certificates which an instance lacks, or has in an old version. A
-/// partner that the instance denies must not have a certificate there.
+/// partner that the instance denies must not have a certificate there. An instance that shares its
+/// own with a former primary gets another one first.
 fn imports(observation: &Observation, name: &ReplicaName, facts: &Facts) -> Vec<Step> {
     let admin = observation.replicas.get(name).is_some_and(as_admin);
+    if admin && View::of(observation).is_some_and(|view| view.needs_new_certificate(name)) {
+        let message = format!(
+            "{name} is replacing its endpoint certificate, because the process that was primary \
+             under its name has the same one and may still run"
+        );
+        let event = Step::EmitEvent { reason: Reason::CertificateReplaced, message };
+        return vec![Step::RotateCertificate(name.clone()), event];
+    }
     let partners = observation.replicas.keys().filter(|partner| *partner != name && admin);
     partners.filter_map(|partner| import(observation, name, facts, partner)).collect()
 }
@@ -69,11 +78,17 @@ fn import(
 ) -> Option<Step> {
     let certificate = certificate_of(observation, partner)?;
     let entry = facts.setup.partners.get(partner);
-    let present = entry.and_then(|entry| entry.certificate.as_ref()) == Some(&hash(certificate));
-    (!present && entry.is_none_or(|entry| entry.admitted)).then(|| Step::ImportPartner {
-        replica: name.clone(),
-        partner: partner.clone(),
-        certificate: certificate.clone(),
+    let hashed = hash(certificate);
+    let present = entry.and_then(|entry| entry.certificate.as_ref()) == Some(&hashed);
+    let is_unsafe = || {
+        View::of(observation).is_some_and(|it| it.is_shared_with_former_primary(partner, &hashed))
+    };
+    (!present && entry.is_none_or(|entry| entry.admitted) && !is_unsafe()).then(|| {
+        Step::ImportPartner {
+            replica: name.clone(),
+            partner: partner.clone(),
+            certificate: certificate.clone(),
+        }
     })
 }
 

@@ -9,6 +9,7 @@ pub type Claims = BTreeMap<String, ClaimFacts>;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClaimFacts {
+    pub uid: Option<String>,
     /// It was deleted, and stays only until its pod has ended.
     pub is_terminating: bool,
     /// A StatefulSet or a pod owns it, so it is deleted with the group.

@@ -17,6 +17,8 @@ use std::{
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Facts {
     pub server: Server,
+    /// Where the probe was sent. `None`: an earlier release has saved the observation.
+    pub origin: Option<Origin>,
     /// How far the operator has set the instance up: logins, certificates, endpoint.
     pub setup: Setup,
     /// The operator's own row in `master`.
@@ -29,6 +31,15 @@ pub struct Facts {
     pub logins: BTreeMap<LoginName, String>,
     /// The logon trigger of a staged upgrade. `None`: there is none.
     pub fence: Option<FenceFacts>,
+}
+
+/// The pod to whose address a probe was sent, as Kubernetes reported it then.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Origin {
+    /// Its UID.
+    pub pod: String,
+    /// The ID of the container with SQL Server. `None`: none was reported as running.
+    pub container: Option<String>,
 }
 
 /// Properties of the server (`SERVERPROPERTY`), and its clock.
@@ -54,6 +65,8 @@ pub struct Server {
     pub uptime: i64,
     /// When the process started, by the clock of the instance: milliseconds since 1970.
     pub started: i64,
+    /// `sqlserver_start_time_ms_ticks`. Unlike `started`, it stays when a clock is set.
+    pub ticks: Option<i64>,
     /// How long the oldest full backup that runs now has been running. `None`: none runs.
     pub backup_for: Option<Duration>,
 }
@@ -119,6 +132,8 @@ pub struct Stored {
 /// An instance's own copy of the group's configuration, and its role.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct GroupFacts {
+    /// `group_id`. A group that is created again under the same name gets another one.
+    pub id: Option<String>,
     pub role: Role,
     /// Whether the replica has accepted FAILOVER and is becoming PRIMARY. It is RESOLVING and shows
     /// `PENDING_FAILOVER` meanwhile.

@@ -18,8 +18,8 @@ pub use backup::{
 };
 pub use claim::{ClaimFacts, Claims, LargeLog, SpaceFacts};
 pub use facts::{
-    Behind, DatabaseFacts, DatabaseUser, Facts, GroupDatabase, GroupFacts, Member, OrphanedUser,
-    Partner, Server, Setup, Stored,
+    Behind, DatabaseFacts, DatabaseUser, Facts, GroupDatabase, GroupFacts, Member, Origin,
+    OrphanedUser, Partner, Server, Setup, Stored,
 };
 pub use pod::{FailedPod, ImageCheck, Pod, UpdateFacts, Volume};
 pub use replica::{Diagnosis, InstanceHealth, LoginRefusal, Probe, Replica, Unasked};

@@ -13,6 +13,8 @@ pub struct Pod {
     /// When SQL Server's container ended last, in milliseconds since 1970, with a precision of one
     /// second. Only an end that the container runtime observed counts.
     pub ended: Option<i64>,
+    /// The ID of the container that ended then.
+    pub ended_container: Option<String>,
     /// Whether SQL Server's container runs.
     pub running: bool,
     /// Whether the kubelet reports that SQL Server's container terminated, or that it was restarted

@@ -53,8 +53,9 @@ reasons! {
         "Seeds the secondaries.",
         "Give clients the new CA certificate.";
     CloneIncomplete: Stalled [],
-        "Volumes from another namespace may lack commits, or are mixed with the group's own.",
-        "Stops those replicas' endpoints and keeps their data.",
+        "Volumes from another namespace may lack commits, or another group's volumes are mixed \
+         with the group's own.",
+        "Leaves those replicas out and keeps their data.",
         "Restore all volumes from one snapshot, or use backups. For a stray volume, save its \
          data, then delete its PVCs and pod.";
     TwinIgnored: Warning [],
@@ -666,6 +667,9 @@ reasons! {
     RecordRestored: Warning [],
         "The election record in the status was missing, or older than the instances' copy.",
         "Restores it from the instances.";
+    VolumesRestored: Warning [],
+        "The volumes of all voters are older than the election record, or have new PVCs.",
+        "Starts the group with what they hold.";
     PrimaryAdopted: Warning [],
         "Quorate adopted a manually promoted primary.",
         "Records it at the next epoch.",

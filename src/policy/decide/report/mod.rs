@@ -365,12 +365,13 @@ fn failover_ready(view: &View<'_>) -> (Reason, String) {
             "spec.failover.mode requires a manual failover".into(),
         );
     }
-    let survivors = view.connected_to_primary().len() as u32;
-    if survivors < view.need() {
+    let survivors = &view.connected_to_primary() & &view.voting();
+    if !view.quorum().is_met_by(survivors.clone()) {
         let message = format!(
-            "if {} failed, only {survivors} of the {} voters that an election needs would remain",
+            "if {} failed, only {} of the {} voters that an election needs would remain",
             view.record.primary(),
-            view.need()
+            survivors.len(),
+            view.quorum().need(survivors.clone())
         );
         return (Reason::TooFewAnswers, message);
     }

@@ -10,14 +10,14 @@ use crate::{
         failover::unhealthy,
         maintain::{
             commit_quorum, databases, fence,
-            housekeeping::{self, store_settled},
+            housekeeping::{self, is_stored, store_settled},
             membership, rejoin, removed, requirements, routing, session_timeout, setup,
         },
         managed::{self, spec_login},
         part::{Concern, PartPlan, Wave},
         role, twin,
     },
-    model::{ReplicaName, Role, quorum},
+    model::{ReplicaName, Role},
 };
 
 #[derive(PartialEq, Eq)]
@@ -62,10 +62,7 @@ fn followers(view: &View<'_>, record: &mut Election) -> PartPlan {
     // A replica with a new volume does not follow the primary yet, even if the record names it.
     leadership.followers.retain(|name| view.facts(name).is_none_or(|facts| facts.group.is_some()));
     // A user may have restarted the primary and promoted it again. Then it runs in another process.
-    let process = view
-        .process_of(primary)
-        .filter(|now| leadership.process.as_ref().is_none_or(|known| known.is_another(now)));
-    leadership.process = process.or(leadership.process.take());
+    leadership.process = view.process_of(primary).or(leadership.process.take());
     PartPlan::work(membership::joins(view, record))
 }
 
@@ -170,14 +167,6 @@ fn twin_link(view: &View<'_>, _: &mut Election) -> PartPlan {
     }
     let reopened = twin::reopened(view).into_iter().filter(|_| !fence::is_closed(view.observation));
     PartPlan::work(twin::steps(view, is_stored(view)).into_iter().chain(reopened))
-}
-
-/// Whether a majority of the voters has stored the record, or every replica that can.
-fn is_stored(view: &View<'_>) -> bool {
-    let storing =
-        view.answering().filter(|(_, facts, _)| facts.stored.settled.as_ref() == Some(view.record));
-    storing.count() as u32 >= quorum::majority(view.voters())
-        || store_settled(view, view.record).is_empty()
 }
 
 fn group_role(view: &View<'_>, record: &mut Election) -> PartPlan {

@@ -124,12 +124,14 @@ pub fn take_link(pair: &Pair<'_>) -> Option<TwinRecord> {
     Some(TwinRecord { link: theirs.link, proven: proven.cloned().collect(), ..pair.record.clone() })
 }
 
-/// Since when this group cannot have lost a commit, in milliseconds since 1970: an instance with
-/// data has been running, and no failover was forced.
+/// Since when this group cannot have lost a commit, in milliseconds since 1970: the primary, or a
+/// replica with data that follows it, has been running, and no failover was forced.
 pub fn unbroken_since(pair: &Pair<'_>) -> Option<i64> {
     let election = pair.view.record;
-    let with_data =
-        pair.observation.members().filter(|(name, ..)| pair.view.mode_of(name).holds_data());
+    let with_data = pair.observation.members().filter(|(name, ..)| {
+        let has_log = *name == election.primary() || pair.view.is_following(name);
+        has_log && pair.view.mode_of(name).holds_data()
+    });
     let started = with_data.map(|(_, facts, _)| facts.server.started).min()?;
     Some(if election.cause.forced.is_some() {
         started.max(election.times.opened?)

@@ -13,6 +13,7 @@
 //! | `traffic.rs`, `left_behind.rs` | the Services that the switch routes; the connections that stay behind |
 //! | `logins.rs` | until the switch: the stage gets production's logins and their permissions |
 //! | `rollback.rs` | RollingBack: production gets its writers back |
+//! | `restored.rs` | the record is older than the switch |
 //! | `discard.rs` | the way back to production after the switch |
 //! | `twins.rs`, `follower.rs` | with twins: what they add to each step; the object in the other cluster |
 //! | `geo.rs` | the deprecated `spec.geo`, translated into that |
@@ -37,6 +38,7 @@ mod record;
 pub mod rehearsal;
 mod rehearse;
 mod release;
+mod restored;
 mod retry;
 mod rollback;
 mod script;
@@ -117,6 +119,7 @@ fn plan(observation: &UpgradeObservation) -> Plan {
         return preflight::preflight(observation, 1);
     };
     if let Some(plan) = twins::switched_by_twin(observation, record)
+        .or_else(|| restored::catch_up(observation))
         .or_else(|| stage_writes::forget_stale_discard(observation, record))
     {
         return plan;
@@ -171,7 +174,7 @@ fn with_upkeep(view: &UpgradeView<'_>, plan: Plan) -> Plan {
     let resumes = if is_ours && is_promoted { links::resumes(view.stage) } else { vec![] };
     let has_claim = plan.steps().any(|step| matches!(step, Action::Claim(Slot::Stage, _)));
     let fence = if has_claim { vec![] } else { stage_fence::upkeep(view) };
-    plan.wave(fence.into_iter().chain(resumes))
+    plan.wave(fence.into_iter().chain(resumes)).wave(prepare::renewed_trusts(view))
 }
 
 fn step(view: &UpgradeView<'_>) -> Plan {

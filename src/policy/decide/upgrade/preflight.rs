@@ -250,11 +250,10 @@ fn production_problems(group: &Participant) -> Vec<String> {
             "{subject} could not serve reads while read-only; set its secondaryConnections to All"
         )));
     }
-    if group
-        .upgrade
-        .iter()
-        .flat_map(|upgrade| &upgrade.fence)
-        .any(|fence| fence.state == FenceState::Kept)
+    let mut fences = group.upgrade.iter().flat_map(|upgrade| &upgrade.fence);
+    let trigger = group.primary_facts().and_then(|facts| facts.fence.as_ref());
+    if fences.any(|fence| fence.state == FenceState::Kept)
+        || group.upgrade.is_none() && trigger.is_some_and(|it| it.lasts && it.enabled)
     {
         problems.push(Check::ReadOnlyForGood.says(format_args!(
             "{subject} is permanently read-only because users write elsewhere; delete it and its \

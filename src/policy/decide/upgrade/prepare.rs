@@ -121,6 +121,17 @@ pub fn trusts(here: &Participant, there: &Participant) -> Vec<Action> {
     steps
 }
 
+/// The same while the link is needed. A replica gets another certificate with a new volume, and in
+/// place of a former primary.
+pub fn renewed_trusts(view: &UpgradeView<'_>) -> Vec<Action> {
+    let is_linked =
+        (UpgradeStep::Seeding..=UpgradeStep::ReadyForUpgrade).contains(&view.record.step);
+    match is_linked {
+        true => [trusts(view.production, view.stage), trusts(view.stage, view.production)].concat(),
+        false => vec![],
+    }
+}
+
 /// Waits until the databases are copied and follow production.
 pub fn seed(view: &UpgradeView<'_>) -> Plan {
     if let Some(plan) = held_back(view) {

@@ -48,10 +48,12 @@ fn successor(
     }
     let began = record.since - record.took.iter().map(|(_, took)| took).sum::<i64>();
     // A clock that was set back would make any uptime long enough.
+    let has_run = |facts: &LinkProbe| facts.server.uptime >= Some(observation.at - began);
+    // A replica that is not connected says nothing about the primary's log.
+    let is_connected = |name| on_production.members().any(|(it, own)| it == name && own.connected);
     let is_unbroken = observation.at >= record.since
-        && production
-            .answering()
-            .any(|(_, facts)| facts.server.uptime >= Some(observation.at - began));
+        && (has_run(on_production)
+            || production.answering().any(|(name, facts)| is_connected(name) && has_run(facts)));
     Successor::At { position, is_unbroken }
 }
 

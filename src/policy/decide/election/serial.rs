@@ -1,0 +1,58 @@
+//! Numbers the records that a plan writes, so that any two copies of the record can be compared.
+
+use super::Election;
+use crate::{
+    decide::{Observation, Plan, Step},
+    model::election::SeenVolume,
+};
+
+impl Election {
+    /// A stored record is not believed if its serial is higher. JSON keeps no larger numbers exact.
+    pub const HIGHEST_SERIAL: u64 = 1 << 52;
+
+    /// Whether both records say the same. What they know of the records on the volumes does not
+    /// count: it changes each time that one is stored.
+    pub fn is_same_as(&self, other: &Self) -> bool {
+        let without_positions = |record: &Self| {
+            let mut record = record.clone();
+            for volume in record.volumes.values_mut() {
+                *volume = SeenVolume { claim: volume.claim.take(), ..SeenVolume::default() };
+            }
+            record
+        };
+        self.serial == other.serial && without_positions(self) == without_positions(other)
+    }
+
+    /// Whether this record was written after the other one. An earlier format drops the serial when
+    /// it writes a record, so a missing one says nothing.
+    pub fn is_newer_than(&self, other: &Self) -> bool {
+        let serial = if other.serial == 0 { 0 } else { self.serial };
+        (self.epoch, self.is_settled(), serial) > (other.epoch, other.is_settled(), other.serial)
+    }
+}
+
+/// Gives each changed record in a plan a serial above all that are known.
+pub fn number(observation: &Observation, mut plan: Plan) -> Plan {
+    let stored = || observation.answers().filter_map(|facts| facts.stored.settled.as_ref());
+    let known = stored().chain(&observation.record);
+    let mut highest = known.map(|record| record.serial).max().unwrap_or_default();
+    // Each record as the rules have made it, and its serial.
+    let mut numbered: Vec<(Election, u64)> = Vec::new();
+    for step in plan.waves.iter_mut().flatten() {
+        let (Step::Record(record) | Step::StoreSettled { record, .. }) = step else { continue };
+        if let Some((_, serial)) = numbered.iter().find(|(made, _)| made.is_same_as(record)) {
+            record.serial = *serial;
+            continue;
+        }
+        let is_written = observation.record.as_ref().is_some_and(|it| it.is_same_as(record));
+        let is_restored = record.serial == highest
+            && observation.record.as_ref().is_none_or(|it| record.is_newer_than(it))
+            && stored().any(|it| it.is_same_as(record));
+        if !is_written && !is_restored {
+            highest = highest.saturating_add(1);
+            numbered.push(((**record).clone(), highest));
+            record.serial = highest;
+        }
+    }
+    plan
+}

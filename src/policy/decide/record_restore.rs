@@ -1,0 +1,146 @@
+//! Brings the record back from the instances when the status has lost it, or has an older one
+//! (docs/design/promotion.md, section 2).
+
+use super::{
+    Election, Observation, Plan, Reason,
+    bootstrap::silent,
+    diagnose::{View, list},
+    maintain::{fence, setup},
+    observation::{FAR, Replica},
+    timing::{FIRST_START, POLL, WATCH},
+};
+use crate::model::{ReplicaName, quorum};
+
+/// The settled records on the instances that answer.
+fn stored(observation: &Observation) -> impl Iterator<Item = (&ReplicaName, &Election)> {
+    let replicas = observation.replicas.iter();
+    replicas.filter_map(|(name, it)| Some((name, it.facts()?.stored.settled.as_ref()?)))
+}
+
+fn newest<'a>(records: impl Iterator<Item = &'a Election>) -> Option<&'a Election> {
+    records.max_by_key(|it| (it.epoch, it.serial, it.twin.as_ref().map(|twin| twin.serial)))
+}
+
+/// The plan for a status that is older than the instances, for example because etcd was restored.
+///
+/// A single instance may report anything. So a newer record is taken over only from the recorded
+/// primary, or from a majority. Otherwise the primary no longer counts as settled, and an election
+/// needs enough answers by both records.
+pub fn replace_older(view: &View<'_>) -> Option<Plan> {
+    let record = view.record;
+    let epoch = view.newest_epoch();
+    let newer = stored(view.observation)
+        .filter(|(_, it)| it.is_settled() && it.is_newer_than(record) && it.epoch <= epoch);
+    let newer: Vec<_> = newer.collect();
+    if newer.is_empty() && epoch == record.epoch {
+        return None;
+    }
+    let is_confirmed = |candidate: &&Election| {
+        let holders = newer.iter().filter(|(_, it)| it.is_same_as(candidate));
+        let holders: Vec<_> = holders.map(|(name, _)| *name).collect();
+        let voters = holders.iter().filter(|name| record.voters.contains(**name));
+        voters.count() * 2 > record.voters.len() || holders.contains(&record.primary())
+    };
+    let records = || newer.iter().map(|(_, it)| *it);
+    let mut restored = newest(records().filter(is_confirmed)).unwrap_or(record).clone();
+    let doubted: Vec<_> = records().filter(|it| it.is_newer_than(&restored)).collect();
+    for other in &doubted {
+        join(&mut restored, other);
+    }
+    if doubted.iter().any(|it| it.epoch == epoch) {
+        restored = restored.raised(view.next_epoch());
+    } else if restored.epoch < epoch {
+        restored = restored.raised(epoch);
+    }
+    let message = match epoch > record.epoch {
+        true => format!("the instances are at epoch {epoch}, the status only at {}", record.epoch),
+        false => format!("the instances have a newer record of epoch {epoch} than the status"),
+    };
+    let upgrade = restored.role.and_then(|role| fence::after_switch(view.observation, role.name));
+    let plan = Plan::new(Reason::RecordRestored, message).wave(upgrade);
+    Some(plan.record(restored).announce().recheck(POLL))
+}
+
+/// Makes a record at least as careful as another one that may be true.
+fn join(record: &mut Election, other: &Election) {
+    let changing = record.voters.symmetric_difference(&other.voters).chain(&other.changing_voters);
+    record.changing_voters.extend(changing.cloned().collect::<Vec<_>>());
+    record.voters.extend(other.voters.iter().cloned());
+    record.commit_quorum = record.commit_quorum.min(other.commit_quorum);
+    let primary = other.last().process.clone().map(|it| (other.last().primary.clone(), it));
+    record.former_primaries.extend(other.former_primaries.clone().into_iter().chain(primary));
+}
+
+/// Restores a missing record, if enough instances answer and one has stored a settled election.
+///
+/// The newest record among them may be outdated, so it does not say alone how many are enough. It
+/// takes a majority of its voters, whatever its commit quorum is, and of those in the spec.
+pub fn replace_missing(observation: &Observation) -> Option<Plan> {
+    let settled = newest(stored(observation).map(|(_, it)| it))?;
+    // A clone stores its first record before the others join, so it does not know the voters.
+    if let Some(silent) = silent(observation).filter(|_| settled.bootstrapping) {
+        return Some(match setup::refused(observation) {
+            Some((reason, message)) => Plan::new(reason, message).recheck(WATCH),
+            None => waiting_for(&silent),
+        });
+    }
+    let epochs = observation.answers().map(|facts| facts.stored.epoch);
+    let epoch = epochs.filter(|epoch| epoch.abs_diff(settled.epoch) <= FAR).max().unwrap_or(0);
+    let mut record = if epoch > settled.epoch { settled.raised(epoch) } else { settled.clone() };
+    // A primary has every record that was stored while it served. Beside it, a voter that has not
+    // joined yet is no unknown.
+    let serves = View { observation, record: &record }.primary_serves();
+    let knows = |name: &&ReplicaName| {
+        observation.facts(name).is_some_and(|facts| serves || facts.stored.epoch > 0)
+    };
+    let voices = settled.voters.iter().filter(knows).count() as u32;
+    let need = quorum::need(settled.voters.len() as u32, 0);
+    let wanted: Vec<_> = observation.group.voters().collect();
+    let answering = wanted.iter().filter(|name| observation.facts(name).is_some()).count() as u32;
+    let lacking = quorum::need(wanted.len() as u32, 0).saturating_sub(answering);
+    let need = need.max(voices + lacking);
+    if voices < need {
+        if !is_forced(observation, record.epoch) {
+            return Some(too_few(observation, voices, need, record.epoch));
+        }
+        // Nothing but the request may lead to a promotion.
+        record.voters.extend(wanted.into_iter().cloned());
+        record.commit_quorum = 0;
+    }
+    let message = format!(
+        "election record restored from {voices} instances: {} is the primary of epoch {}",
+        record.primary(),
+        record.epoch
+    );
+    Some(Plan::new(Reason::RecordRestored, message).record(record).announce().recheck_now())
+}
+
+/// Whether a user accepts the loss of data for a group at this epoch.
+fn is_forced(observation: &Observation, epoch: u64) -> bool {
+    observation.request.as_ref().is_some_and(|request| {
+        request.forced && !request.expired && request.expected_epoch == Some(epoch)
+    })
+}
+
+fn too_few(observation: &Observation, voices: u32, need: u32, epoch: u64) -> Plan {
+    // Pods do not start at the same time, and Argo CD would take a blocked failover for a failed
+    // sync.
+    let is_starting =
+        |replica: &Replica| replica.facts().is_none() && observation.silence(replica) < FIRST_START;
+    let starting = observation.wanted().filter(|(_, replica)| is_starting(replica));
+    if let Some(starting) = list(starting.map(|(name, _)| name)) {
+        return waiting_for(&starting);
+    }
+    let message = format!(
+        "the status has no election record; {voices} of {need} instances needed to restore it are \
+         reachable. To fix: start the missing replicas. Failing that, accept data loss with a \
+         Forced Failover that has spec.expectedEpoch {epoch}"
+    );
+    Plan::new(Reason::TooFewAnswers, message).recheck(WATCH)
+}
+
+fn waiting_for(silent: &str) -> Plan {
+    let message =
+        format!("the group already exists on the volumes; waiting for {silent} to respond");
+    Plan::new(Reason::WaitingForPods, message).recheck(WATCH)
+}

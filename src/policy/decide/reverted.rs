@@ -1,0 +1,185 @@
+//! Volumes that have gone back in time, or that are from another group of the same name
+//! (docs/design/promotion.md, "Volumes that go back").
+//!
+//! Writes do not change the sequence number, so last night's snapshot may hold the highest one. But
+//! the record changes as the primary goes on, instances store it, and it notes which one each
+//! volume has.
+
+use super::{
+    Election, Observation, Plan, Reason, Step,
+    diagnose::{View, follows, list},
+    observation::{Facts, GroupFacts},
+};
+use crate::model::{
+    ReplicaName, Role, claim,
+    election::{Progress, SeenVolume},
+    name::hash,
+};
+use std::time::Duration;
+
+/// While only the log grows, the record changes this often. Each time costs two writes of the
+/// status.
+const LOG_INTERVAL: Duration = Duration::from_mins(5);
+
+impl View<'_> {
+    /// Whether a member has another claim than when it last followed a primary, or has lost a
+    /// record that it had stored. It may then have forgotten commits, and configurations.
+    pub fn has_gone_back(&self, name: &ReplicaName) -> bool {
+        let Some(facts) = self.facts(name).filter(|facts| facts.group.is_some()) else {
+            return false;
+        };
+        // An instance that starts is never primary.
+        if name == self.record.primary() && self.primary_serves() {
+            return false;
+        }
+        let Some(before) = self.record.volumes.get(name) else {
+            return self.has_missed_the_election(name, facts);
+        };
+        let now = self.volume(name, facts);
+        let has_other_claim = before.claim.is_some() && now.claim != before.claim;
+        has_other_claim || (now.epoch, now.serial) < (before.epoch, before.serial)
+    }
+
+    /// The same for a record of an earlier format, which only knows who has followed the primary.
+    fn has_missed_the_election(&self, name: &ReplicaName, facts: &Facts) -> bool {
+        let last = self.record.last();
+        let is_older = |stored: &Election| {
+            stored.epoch < self.record.epoch && *stored.primary() != last.primary
+        };
+        (*name == last.primary || last.followers.contains(name))
+            && !self.record.bootstrapping
+            && facts.stored.settled.as_ref().is_some_and(is_older)
+    }
+
+    /// The volume of a replica as it is now. A claim that is not known counts as the recorded one.
+    fn volume(&self, name: &ReplicaName, facts: &Facts) -> SeenVolume {
+        let claims = self.observation.claims.as_ref();
+        let claim = claims.and_then(|all| all.get(&claim::name(claim::DATA, name))?.uid.clone());
+        let stored = facts.stored.settled.as_ref();
+        SeenVolume {
+            claim: claim.or_else(|| self.record.volumes.get(name)?.claim.clone()),
+            epoch: stored.map_or(0, |record| record.epoch.cast_signed()),
+            serial: stored.map_or(0, |record| record.serial.cast_signed()),
+        }
+    }
+
+    /// Whether a member has the primary's configuration, in which it is synchronized only if it is.
+    fn has_caught_up(&self, group: &GroupFacts) -> bool {
+        self.serving().is_some_and(|own| {
+            follows(group, self.record.primary())
+                && group.number >= own.number
+                && !own.commit_pending
+        })
+    }
+
+    /// The record, with what is seen now of volumes and former primaries.
+    fn noted(&self) -> Election {
+        let mut record = self.record.clone();
+        record.former_primaries = self.former_primaries();
+        if record.bootstrapping {
+            return record;
+        }
+        record.volumes.retain(|name, _| self.replica(name).is_some());
+        for (name, facts, group) in self.observation.members() {
+            let pod = self.replica(name).and_then(|replica| replica.pod.uid.as_ref());
+            let is_present = self.answering_pod(name) == pod;
+            if is_present && (!self.has_gone_back(name) || self.has_caught_up(group)) {
+                record.volumes.insert(name.clone(), self.volume(name, facts));
+            }
+        }
+        if let Some(own) = self.serving().filter(|_| record.is_settled()) {
+            record.group_id = own.id.clone().or(record.group_id);
+            record.progress = Some(self.progress(own));
+        }
+        record
+    }
+
+    fn progress(&self, own: &GroupFacts) -> Progress {
+        let ends = own.databases.values().filter_map(|database| database.end_of_log.as_deref());
+        let log = hash(&list(ends).unwrap_or_default());
+        let now = Progress { number: own.number.0, log, at: self.observation.at / 1_000 };
+        let is_current = |before: &Progress| {
+            let is_recent = before.at.abs_diff(now.at) < LOG_INTERVAL.as_secs();
+            before.number == now.number && (before.log == now.log || is_recent)
+        };
+        self.record.progress.clone().filter(is_current).unwrap_or(now)
+    }
+}
+
+/// Adds what is seen now to the records that a plan writes. If it writes none while a primary
+/// serves, it gets a step for that, for which the other steps of its first wave do not wait.
+pub fn note(view: &View<'_>, mut plan: Plan) -> Plan {
+    let mut written = Vec::new();
+    for step in plan.waves.iter_mut().flatten() {
+        match step {
+            Step::Record(record) => {
+                let noted = View { record, ..*view }.noted();
+                written.push((std::mem::replace(&mut **record, noted.clone()), noted));
+            }
+            Step::StoreSettled { record, .. } => {
+                if let Some((_, noted)) = written.iter().find(|(made, _)| made == &**record) {
+                    (**record).clone_from(noted);
+                }
+            }
+            _ => {}
+        }
+    }
+    if !written.is_empty() || !view.record.is_settled() || !view.primary_serves() {
+        return plan;
+    }
+    let noted = view.noted();
+    if noted == *view.record {
+        return plan;
+    }
+    match plan.waves.first_mut() {
+        Some(first) => first.push(Step::Record(Box::new(noted))),
+        None => plan = plan.record(noted),
+    }
+    plan
+}
+
+/// The members that belong to another group of the same name.
+pub fn foreign(observation: &Observation) -> Vec<&ReplicaName> {
+    let record = observation.record.as_ref();
+    let serves = |(name, _, group): &(&ReplicaName, &Facts, &GroupFacts)| {
+        group.role == Role::Primary && record.is_none_or(|record| record.primary() == *name)
+    };
+    let serving = observation.members().find(serves).and_then(|(_, _, own)| own.id.as_ref());
+    let Some(own) = serving.or_else(|| record?.group_id.as_ref()) else { return vec![] };
+    let members = observation.members();
+    let others = members.filter(|(_, _, group)| group.id.as_ref().is_some_and(|id| id != own));
+    others.map(|(name, ..)| name).collect()
+}
+
+/// Lets a group start whose volumes have all gone back. No replica has anything newer, so somebody
+/// has restored the whole group.
+pub fn accept_restore(view: &View<'_>) -> Option<Plan> {
+    let observation = view.observation;
+    let foreign = foreign(observation);
+    let is_restored = |name: &ReplicaName| {
+        let is_empty = view.facts(name).is_some_and(|facts| facts.group.is_none());
+        view.has_gone_back(name)
+            || foreign.contains(&name)
+            || is_empty && !view.mode_of(name).holds_data()
+    };
+    let voters = &view.record.voters;
+    // A primary that has outlived its pod may be anywhere.
+    let is_served =
+        observation.members().any(|(_, _, it)| it.connected || it.role == Role::Primary);
+    if voters.is_empty() || !voters.iter().all(is_restored) || is_served {
+        return None;
+    }
+    let seen =
+        observation.members().map(|(name, facts, _)| (name.clone(), view.volume(name, facts)));
+    let record = Election {
+        volumes: seen.collect(),
+        group_id: view.primary().and_then(|own| own.id.clone()),
+        ..view.record.clone()
+    };
+    let message = format!(
+        "the volumes of all voters ({}) were replaced or restored; the group starts with what they \
+         hold, without any later commits",
+        list(voters).unwrap_or_default()
+    );
+    Some(Plan::new(Reason::VolumesRestored, message).record(record).announce().recheck_now())
+}

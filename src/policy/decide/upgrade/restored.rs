@@ -1,0 +1,61 @@
+//! An upgrade whose record is older than its switch, because etcd was restored. Going on from that
+//! record would roll back, and lead users to a version that lacks their writes.
+
+use super::{
+    Action, Check, Cutover, Mark, Plan, Reason, Record, UpgradeObservation, UpgradeStep,
+    record::{Barrier, ReadOnlyWindow},
+    view::UpgradeView,
+};
+use crate::model::{FenceState, upgrade::NEVER};
+
+/// Records the switch if the instances show it, and otherwise stalls. `None`: nothing suggests a
+/// switch that the record lacks.
+pub fn catch_up(observation: &UpgradeObservation) -> Option<Plan> {
+    let view = UpgradeView::of(observation).filter(is_behind)?;
+    let record = view.record;
+    let is_promoted = view.stage.primary_facts().is_some_and(|facts| {
+        let has_barrier = |name| facts.has_mark(name, Mark::Barrier, &record.token());
+        facts.fence.is_none() && view.databases().iter().all(has_barrier)
+    });
+    let (old, new) = (&view.production.name, &view.stage.name);
+    if !is_promoted {
+        let message = Check::ReadOnlyForGood.says(format_args!(
+            "{old} is read-only permanently, which this upgrade has not recorded, and {new} does \
+             not show the switch of this attempt; if {new} is down, start it; otherwise find out \
+             which version has the latest writes, and delete this RollingUpgrade"
+        ));
+        return Some(Plan::new(Reason::PreflightFailed, message));
+    }
+    let window = ReadOnlyWindow { since: observation.at, until: None };
+    let last_commits = record.cutover.barrier().map(|it| it.last_commits.clone());
+    let superseded = view.production.twin.is_some();
+    let barrier = Barrier { last_commits: last_commits.unwrap_or_default(), superseded };
+    let record = Record {
+        cutover: Cutover::Switched(window, barrier),
+        aborted: false,
+        failure: None,
+        rehearsal: record.rehearsal.clone().filter(|it| it.is_over()),
+        ..view.record_in(UpgradeStep::Switching)
+    };
+    let message =
+        format!("status.record is older than the switch from {old} to {new}; going on from there");
+    let announce = Action::EmitEvent(Reason::Switching, message.clone());
+    Some(Plan::new(Reason::Switching, message).record(record).wave([announce]))
+}
+
+/// Whether production is fenced for good, although the record has not asked for that.
+fn is_behind(view: &UpgradeView<'_>) -> bool {
+    let record = view.record;
+    let claimed = view.claimed_fence();
+    if record.cutover.has_switched()
+        || view.production.uid != record.inputs.production
+        || !view.production.leads()
+    {
+        return false;
+    }
+    let trigger = view.production.primary_facts().and_then(|facts| facts.fence.as_ref());
+    let lasts = trigger.is_some_and(|it| it.lasts && it.enabled);
+    let is_asked = claimed.is_some_and(|it| it.opens() == NEVER);
+    claimed.is_some_and(|it| it.state == FenceState::Kept)
+        || lasts && !is_asked && record.step < UpgradeStep::Switching
+}
