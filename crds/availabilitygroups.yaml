@@ -5384,6 +5384,13 @@ spec:
                   bootstrapping:
                     description: True until the first election settles.
                     type: boolean
+                  changingVoters:
+                    description: >-
+                      Voters that are being added or removed. An election needs a majority with and
+                      without them.
+                    items:
+                      type: string
+                    type: array
                   cloned:
                     description: Set if the volumes of the group were copied from another namespace.
                     properties:
@@ -5519,8 +5526,40 @@ spec:
                         description: Whether the databases of other replicas are resumed.
                         type: boolean
                     type: object
+                  formerPrimaries:
+                    additionalProperties:
+                      description: One process of SQL Server.
+                      properties:
+                        certificate:
+                          description: Hash of the certificate of its mirroring endpoint.
+                          type: string
+                        container:
+                          description: ID of the process's container.
+                          type: string
+                        pod:
+                          description: UID of the process's pod.
+                          type: string
+                        started:
+                          description: Process start time, in Unix milliseconds.
+                          format: int64
+                          type: integer
+                        ticks:
+                          description: "`sqlserver_start_time_ms_ticks`, which no change of a clock moves."
+                          format: int64
+                          type: integer
+                      required:
+                      - pod
+                      - started
+                      type: object
+                    description: >-
+                      Processes that were primary or were elected, and are not known to have given up
+                      the role.
+                    type: object
                   from:
                     description: The primary when the election was opened.
+                    type: string
+                  groupId:
+                    description: "`group_id` of the availability group in SQL Server."
                     type: string
                   leftBehind:
                     additionalProperties:
@@ -5563,6 +5602,12 @@ spec:
                   process:
                     description: The SQL Server process that was primary last.
                     properties:
+                      certificate:
+                        description: Hash of the certificate of its mirroring endpoint.
+                        type: string
+                      container:
+                        description: ID of the process's container.
+                        type: string
                       pod:
                         description: UID of the process's pod.
                         type: string
@@ -5570,9 +5615,32 @@ spec:
                         description: Process start time, in Unix milliseconds.
                         format: int64
                         type: integer
+                      ticks:
+                        description: "`sqlserver_start_time_ms_ticks`, which no change of a clock moves."
+                        format: int64
+                        type: integer
                     required:
                     - pod
                     - started
+                    type: object
+                  progress:
+                    description: How far the primary had got when that was recorded last.
+                    properties:
+                      at:
+                        description: The time, in Unix seconds.
+                        format: int64
+                        type: integer
+                      log:
+                        description: Hash of the positions at which the logs of its databases end.
+                        type: string
+                      number:
+                        description: Its sequence number.
+                        format: int64
+                        type: integer
+                    required:
+                    - at
+                    - log
+                    - number
                     type: object
                   refused:
                     additionalProperties:
@@ -5606,6 +5674,10 @@ spec:
                     - name
                     - since
                     type: object
+                  serial:
+                    description: Increases with each change of the record. Absent before format 5.
+                    format: int64
+                    type: integer
                   startsEndpointFirst:
                     description: |-
                       Whether the candidate's mirroring endpoint is started before FAILOVER, because SQL Server
@@ -5785,6 +5857,29 @@ spec:
                       Why the old primary failed its health check. While set, health checks cause no further
                       failover.
                     type: string
+                  volumes:
+                    additionalProperties:
+                      description: The volume of a replica.
+                      properties:
+                        claim:
+                          description: UID of its PersistentVolumeClaim.
+                          type: string
+                        epoch:
+                          description: Epoch of the record that is stored on it.
+                          format: int64
+                          type: integer
+                        serial:
+                          description: Serial of that record.
+                          format: int64
+                          type: integer
+                      required:
+                      - epoch
+                      - serial
+                      type: object
+                    description: >-
+                      The volume of each replica, as it was seen last. One that is older by now does
+                      not vote.
+                    type: object
                   voters:
                     description: Voters in the largest membership that may be in effect.
                     items:

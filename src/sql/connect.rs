@@ -185,14 +185,14 @@ impl Servers {
         batch: &str,
         within: Duration,
     ) -> Result<Vec<Vec<Row>>, Error> {
-        self.run_on(None, target, batch, within).await
+        self.run_unless(&[], target, batch, within).await
     }
 
-    /// The same, but a new connection has to reach an instance named `server`. The address of a
-    /// deleted pod may go to its sibling, whose certificate is valid for both.
-    pub async fn run_on(
+    /// The same, unless a new connection reaches an instance with one of these names. The address
+    /// of a deleted pod may go to its sibling, whose certificate is valid for both.
+    pub async fn run_unless(
         &self,
-        server: Option<&str>,
+        siblings: &[&str],
         target: &Target,
         batch: &str,
         within: Duration,
@@ -213,8 +213,8 @@ impl Servers {
             None => {
                 let open = async {
                     let mut session = Session::open(&*self.dialer, target, &self.answers).await?;
-                    if let Some(server) = server {
-                        session.require_name(server).await?;
+                    if !siblings.is_empty() {
+                        session.refuse_names(siblings).await?;
                     }
                     Ok::<_, Error>(session)
                 };
@@ -333,14 +333,14 @@ impl Session {
         Ok(Self { client, wire, target: target.clone() })
     }
 
-    async fn require_name(&mut self, server: &str) -> Result<(), Error> {
+    async fn refuse_names(&mut self, siblings: &[&str]) -> Result<(), Error> {
         let query = "SELECT CAST(SERVERPROPERTY('ServerName') AS nvarchar(128)) AS server_name;";
         let answer = self.run(query).await.map_err(|error| Error::Retry(error.to_string()))?;
         let row = answer.iter().flatten().next().map(Cells);
         let name = row.and_then(|row| row.text("server_name").ok()?).unwrap_or_default();
-        match name.eq_ignore_ascii_case(server) {
-            true => Ok(()),
-            false => Err(Error::Retry(format!("{name:.128} responded instead"))),
+        match siblings.iter().find(|sibling| name.eq_ignore_ascii_case(sibling)) {
+            Some(sibling) => Err(Error::Retry(format!("{sibling} responded instead"))),
+            None => Ok(()),
         }
     }
 

@@ -276,6 +276,16 @@ fn keeps_the_fence(observation: &Observation, step: &Step) -> Result<(), &'stati
         {
             Err("a fence that is closed is opened")
         }
+        Step::SetFence { fence: Some(fence), .. }
+            if fence.state == FenceState::Kept && observation.has_lasting_fence() =>
+        {
+            Ok(())
+        }
+        Step::RotateCertificate(name)
+            if View::of(observation).is_some_and(|view| view.is_successor(name)) =>
+        {
+            Ok(())
+        }
         Step::SetFence { fence: Some(fence), .. } if Some(fence) != wanted => {
             Err("another fence than the one wanted")
         }

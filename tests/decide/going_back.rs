@@ -56,6 +56,7 @@ fn a_clock_that_steps_back_is_no_proof_that_the_primary_has_ended() {
 fn a_late_report_of_an_earlier_container_is_no_proof_that_the_primary_has_ended() {
     let mut world = three(FailoverEngine::Local);
     let ended = (world.instance(A).place.container, world.clock.as_millis() as i64);
+    world.group.failover.mode = FailoverMode::Manual;
     world.kubelets_are_away = true;
     world.restart(A);
     world.healthy();
@@ -266,4 +267,23 @@ fn only_a_recorded_decision_opens_a_permanent_fence() {
         };
         assert_eq!(decide(&observation).steps().any(is_opening), opens, "{state:?}");
     }
+}
+
+#[test]
+fn an_older_status_waits_for_the_voters_that_may_confirm_a_newer_record() {
+    let mut world = three(FailoverEngine::Local);
+    world.group.failover.mode = FailoverMode::Manual;
+    let older = world.record.clone();
+    world.restart(C);
+    world.healthy();
+    let newer = world.record.clone().unwrap();
+    world.record.clone_from(&older);
+    world.kill(A);
+    world.instance(C).unreachable = true;
+    world.wait(Duration::from_secs(60));
+    assert_eq!((world.pass().reason, &world.record), (Reason::TooFewAnswers, &older));
+    world.heal();
+    world.pass();
+    assert!(world.record.as_ref().unwrap().is_same_as(&newer));
+    assert_eq!(world.pass().reason, Reason::ManualFailoverOnly);
 }

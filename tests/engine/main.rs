@@ -18,6 +18,7 @@ mod commits;
 mod databases;
 mod encryption;
 mod first;
+mod identity;
 mod imports;
 mod instances;
 mod links;

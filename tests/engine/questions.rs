@@ -4,6 +4,7 @@ use crate::{
     admission::{denied_only, denied_partner},
     commits::{basic_commit_quorum, idle_commits, truncated_start, write_is_found},
     databases::{copies_show_their_position, seeding_begins_again},
+    identity::{log_end_after_restart, same_group_id},
     instances::{Instances, State, replica, said},
     routing::readers_are_redirected,
     single::{
@@ -136,6 +137,11 @@ questions! { QUESTIONS;
     "Is a configuration-only replica taken OFFLINE, and does it follow again?" yes,
         "`src/policy/decide/maintain/rejoin.rs`: it counts in elections and follows the next primary as \
          others do" => offline_without_data;
+    "Do all replicas show the same group_id?" yes,
+        "`src/policy/decide/reverted.rs`, `foreign`: else a replica counts as another group's" => same_group_id;
+    "Does a replica that has restarted report the end of its log before it has a role?" yes,
+        "`src/policy/decide/failover/gate.rs`, `may_lack_log`: else mode Manual needs a Failover \
+         after the primary's pod was replaced" => log_end_after_restart;
     "Is the subject of a certificate the text that it was made with?" yes,
         "`src/sql/statement/name.rs`, `rotation_of`: else certificates are re-created in every \
          pass" => subject_of_a_certificate;

@@ -185,6 +185,21 @@ async fn a_group_whose_volumes_are_all_older_starts_once_all_of_them_answer() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_only_voter_does_not_start_from_a_snapshot_beside_a_replica_with_more_log() {
+    let setup = Setup::new(2_407).spec(|spec| {
+        spec["synchronous"]["replicas"] = 1.into();
+        spec["asynchronous"] = json!({ "replicas": 1 });
+    });
+    let stage = Stage::ready(setup).await;
+    let snapshot = stage.snapshot();
+    stage.writes_rows(1).await;
+    stage.replace_pod("orders-0", Volumes::Restored(&snapshot));
+    stage.pass(seconds(60)).await;
+    let message = stage.message("FailoverBlocked");
+    stage.check(message.contains("orders-0 (its volume is older"), &message);
+}
+
+#[tokio::test(start_paused = true)]
 async fn volumes_of_an_earlier_group_of_the_same_name_do_not_vote_and_are_kept() {
     let stage = Stage::ready(Setup::new(2_404)).await;
     stage.kill("orders-0");
@@ -197,7 +212,10 @@ async fn volumes_of_an_earlier_group_of_the_same_name_do_not_vote_and_are_kept()
     stage.replace_pod("orders-0", Volumes::Empty);
     stage.ledger.accept_loss(&[].into());
     stage.ledger.begins_again();
-    stage.change(|spec| spec["synchronous"]["replicas"] = 1.into());
+    stage.change(|spec| {
+        spec["synchronous"]["replicas"] = 1.into();
+        spec["asynchronous"] = json!({ "replicas": 1 });
+    });
     stage.becomes_ready().await;
     let writer = stage.client(2, OFTEN);
     stage.pass(seconds(5)).await;

@@ -139,8 +139,8 @@ impl Instances {
             self.health.metrics.query();
             // Every other password opens one instance only.
             let is_shared = login == name::SA || has_format_1 && batch.login != RunAs::Look;
-            let server = is_shared.then_some(replica.as_str());
-            answer = self.servers.run_on(server, &target, &batch.text, batch.within).await;
+            let siblings = if is_shared { self.siblings(replica) } else { vec![] };
+            answer = self.servers.run_unless(&siblings, &target, &batch.text, batch.within).await;
             // A fence of format 1 lets only `sa` in.
             let is_fenced =
                 |error: &Error| login == name::ADMIN && error.number() == Some(LOGON_TRIGGER);
@@ -149,6 +149,11 @@ impl Instances {
             }
         }
         answer
+    }
+
+    fn siblings(&self, replica: &ReplicaName) -> Vec<&str> {
+        let all = self.group.replicas.keys().chain(self.addresses.keys());
+        all.filter(|name| *name != replica).map(ReplicaName::as_str).collect()
     }
 
     /// The name of a replica may still lead to the process of an earlier pod.
@@ -198,7 +203,7 @@ impl Instances {
     ) -> Result<Answer, Error> {
         self.require_address(replica)?;
         let target = self.target(self.access()?, replica, login, Some(database), PROGRAM);
-        self.servers.run_on(Some(replica.as_str()), &target, text, within).await
+        self.servers.run_unless(&self.siblings(replica), &target, text, within).await
     }
 
     /// Gives up the connections that a group at rest does not need. The one that watches the

@@ -5,9 +5,10 @@ use super::{
     Election, Observation, Plan, Reason,
     bootstrap::silent,
     diagnose::{View, list},
+    failover::opening,
     maintain::{fence, setup},
-    observation::{FAR, Replica},
-    timing::{FIRST_START, POLL, WATCH},
+    observation::{FAR, Probe, Replica},
+    timing::{FIRST_START, POLL, STARTS, WATCH},
 };
 use crate::model::{ReplicaName, quorum};
 
@@ -44,6 +45,9 @@ pub fn replace_older(view: &View<'_>) -> Option<Plan> {
     let records = || newer.iter().map(|(_, it)| *it);
     let mut restored = newest(records().filter(is_confirmed)).unwrap_or(record).clone();
     let doubted: Vec<_> = records().filter(|it| it.is_newer_than(&restored)).collect();
+    if let Some(plan) = wait_for_confirmation(view).filter(|_| !doubted.is_empty()) {
+        return Some(plan);
+    }
     for other in &doubted {
         join(&mut restored, other);
     }
@@ -61,11 +65,29 @@ pub fn replace_older(view: &View<'_>) -> Option<Plan> {
     Some(plan.record(restored).announce().recheck(POLL))
 }
 
+/// The next write outranks a newer record for good, with all that only it knows. So the voters that
+/// may confirm it get time to answer. `None`: the group has to go on without them.
+fn wait_for_confirmation(view: &View<'_>) -> Option<Plan> {
+    let observation = view.observation;
+    if view.primary_serves() || observation.request.as_ref().is_some_and(|it| it.forced) {
+        return None;
+    }
+    let is_starting = |name: &&ReplicaName| {
+        let is_silent = |it: &Replica| matches!(it.probe, Probe::Silent { .. });
+        view.replica(name).is_some_and(|it| is_silent(it) && it.silent_for < STARTS)
+    };
+    match list(view.record.voters.iter().filter(is_starting)) {
+        Some(starting) => Some(waiting_for(&starting)),
+        None => opening::waiting_for_answers(view),
+    }
+}
+
 /// Makes a record at least as careful as another one that may be true.
 fn join(record: &mut Election, other: &Election) {
     let changing = record.voters.symmetric_difference(&other.voters).chain(&other.changing_voters);
     record.changing_voters.extend(changing.cloned().collect::<Vec<_>>());
     record.voters.extend(other.voters.iter().cloned());
+    record.left_behind.extend(other.left_behind.clone());
     record.commit_quorum = record.commit_quorum.min(other.commit_quorum);
     let primary = other.last().process.clone().map(|it| (other.last().primary.clone(), it));
     record.former_primaries.extend(other.former_primaries.clone().into_iter().chain(primary));

@@ -169,6 +169,10 @@ pub fn accept_restore(view: &View<'_>) -> Option<Plan> {
     if voters.is_empty() || !voters.iter().all(is_restored) || is_served {
         return None;
     }
+    let mut others = observation.wanted().map(|(name, _)| name).filter(|it| !voters.contains(*it));
+    if others.any(|name| !is_restored(name) && may_have_more(view, name)) {
+        return None;
+    }
     let seen =
         observation.members().map(|(name, facts, _)| (name.clone(), view.volume(name, facts)));
     let record = Election {
@@ -182,4 +186,17 @@ pub fn accept_restore(view: &View<'_>) -> Option<Plan> {
         list(voters).unwrap_or_default()
     );
     Some(Plan::new(Reason::VolumesRestored, message).record(record).announce().recheck_now())
+}
+
+/// Whether an asynchronous replica may have commits that the primary's volume lacks. It stores no
+/// record, so only its role and its log can tell that it was restored, too.
+fn may_have_more(view: &View<'_>, name: &ReplicaName) -> bool {
+    let Some(facts) = view.facts(name) else { return true };
+    let Some(group) = &facts.group else { return false };
+    let end = |group: &GroupFacts, database| {
+        group.databases.get(database)?.end_of_log.as_ref()?.parse::<u128>().ok()
+    };
+    let is_ahead =
+        |database| end(group, database) > view.primary().and_then(|it| end(it, database));
+    group.role == Role::Secondary || group.databases.keys().any(is_ahead)
 }

@@ -363,7 +363,8 @@ impl World {
             }
             Step::UpdateFailoverStatus { request, finished, message, .. } => {
                 self.answers.push((request.clone(), *finished, message.clone()));
-                self.request = None;
+                let waiting = self.request.take().filter(|_| finished.is_none());
+                self.request = waiting.map(|it| Request { message: Some(message.clone()), ..it });
                 true
             }
             Step::SetReadiness { replica, ready } => {

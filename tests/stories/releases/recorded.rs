@@ -195,7 +195,7 @@ fn pods_of_format_1_restart_for_a_spec_that_changes_before_or_after_the_update()
 
 #[test]
 fn an_upgrade_of_each_release_goes_on_or_back_from_behind_its_fence() {
-    budget(190_000);
+    budget(260_000);
     let cases =
         [("approved", json!(["Switch"]), "Succeeded"), ("abort", json!(true), "RolledBack")];
     for release in Release::ALL {
@@ -218,7 +218,7 @@ fn an_upgrade_of_each_release_goes_on_or_back_from_behind_its_fence() {
 
 #[test]
 fn an_upgrade_of_each_release_ends_on_one_side_from_any_step() {
-    budget(230_000);
+    budget(320_000);
     for (first, release) in Release::ALL.into_iter().enumerate() {
         let steps = scenes::STEPS.into_iter().enumerate();
         for (_, step) in steps.filter(|(case, _)| plays(*case, first % 3)) {

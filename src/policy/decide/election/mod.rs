@@ -293,7 +293,11 @@ impl Election {
     pub fn raised(&self, epoch: u64) -> Self {
         let candidate = self.primary().clone();
         let last = self.last().clone();
-        let cause = Cause { forced: None, ..self.cause.clone() };
+        // What a person has asked for is over, and must not allow another election.
+        let cause = match self.is_settled() {
+            true => Cause::default(),
+            false => Cause { forced: None, ..self.cause.clone() },
+        };
         let phase =
             Phase::Elected { candidate, number: None, last, old_primary: OldPrimary::CutOff };
         Self { epoch, phase, cause, ..self.with_former_primary() }.untimed()

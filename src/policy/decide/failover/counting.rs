@@ -18,7 +18,7 @@ use crate::{
             ASKED_FOR, COUNTING, POLL, RECONNECT, REFUSED, ROLE_CHANGE, STEPS_DOWN, VOTER_TIMEOUT,
         },
     },
-    model::{FailoverMode, ReplicaName, Role},
+    model::{ReplicaName, Role},
 };
 
 /// Decides while an election is open.
@@ -192,12 +192,11 @@ fn judge(view: &View<'_>, evidence: &Evidence) -> (Election, Verdict) {
 fn preferences<'a>(view: &View<'a>) -> Preferences<'a> {
     let record = view.record;
     let cause = &record.cause;
-    let manual = view.observation.group.failover.mode == FailoverMode::Manual && !cause.planned;
+    let manual = view.is_manual() && !cause.planned;
     let old = &record.last().primary;
     let is_refused = cause.target.as_ref().is_some_and(|it| record.refused.contains_key(it));
     let may_stay = cause.unhealthy.is_none() && view.replica(old).is_some_and(|it| it.wanted);
-    let stays =
-        is_refused && may_stay && !view.is_leaving(old) || view.is_manual() && !cause.planned;
+    let stays = is_refused && may_stay && !view.is_leaving(old);
     // Its partners could not tell it from the process that it has replaced.
     let has_secondary = view.answering().any(|(_, _, group)| group.role == Role::Secondary);
     let successor = Some(old).filter(|old| has_secondary && view.is_successor(old));

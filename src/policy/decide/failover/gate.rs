@@ -133,8 +133,7 @@ pub fn judge(record: &Election, evidence: &Evidence, preferences: Preferences<'_
             false => format!("did not report the highest sequence number {highest}"),
         };
         let message = format!(
-            "spec.failover.mode is Manual, so only {} may become primary without a Failover, and \
-             it {why}",
+            "spec.failover.mode lets only {} become primary without a Failover, and it {why}",
             record.primary()
         );
         return refuse(Reason::ManualFailoverOnly, message);
@@ -164,9 +163,12 @@ pub fn judge(record: &Election, evidence: &Evidence, preferences: Preferences<'_
     match best {
         Some((name, _)) => Verdict::Elect { candidate: (*name).clone(), number: highest },
         None => {
+            let shorter = list(doubted.iter().map(|(name, _)| name))
+                .map(|names| format!("; {names} restarted, and may have less log"));
+            let shorter = shorter.unwrap_or_default();
             let message = format!(
                 "SQL Server did not promote {} at the highest sequence number {highest}, usually \
-                 because a database is not synchronized there (error 41142)",
+                 because a database is not synchronized there (error 41142){shorter}",
                 names(&allowed)
             );
             refuse(Reason::EngineRefused, message)

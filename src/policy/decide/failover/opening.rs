@@ -36,8 +36,18 @@ pub fn blocked(view: &View<'_>, reason: Reason, numbers: String) -> Plan {
     )
 }
 
-/// The remedy for voters that are all missing for one cause, which starting them would not cure.
+/// A better remedy than to start the missing voters, if there is one.
 fn common_remedy(view: &View<'_>) -> Option<&'static str> {
+    let recorded = Quorum { commit_quorum: view.record.commit_quorum, ..view.quorum() };
+    if view.observation.group.commit_quorum.unwrap_or_default() == 0
+        && recorded.is_met_by(view.voting())
+    {
+        return Some(
+            "if the spec has lowered the commit quorum only after the primary was lost, set it \
+             back to 1 for this failover; otherwise start the missing replica, or accept data \
+             loss with a Forced Failover",
+        );
+    }
     let voters = view.voter_names();
     let missing = voters.iter().filter(|name| view.member(name).is_none());
     let missing: Vec<_> = missing.map(|name| view.replica(name)).collect::<Option<_>>()?;

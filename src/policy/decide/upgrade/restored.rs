@@ -2,11 +2,11 @@
 //! record would roll back, and lead users to a version that lacks their writes.
 
 use super::{
-    Action, Check, Cutover, Mark, Plan, Reason, Record, UpgradeObservation, UpgradeStep,
+    Action, Check, Cutover, Mark, Plan, Reason, Record, UpgradeObservation, UpgradeStep, geo,
     record::{Barrier, ReadOnlyWindow},
     view::UpgradeView,
 };
-use crate::model::{FenceState, upgrade::NEVER};
+use crate::model::{FenceState, GroupRole, upgrade::NEVER};
 
 /// Records the switch if the instances show it, and otherwise stalls. `None`: nothing suggests a
 /// switch that the record lacks.
@@ -15,12 +15,12 @@ pub fn catch_up(observation: &UpgradeObservation) -> Option<Plan> {
     let record = view.record;
     let is_promoted = view.stage.primary_facts().is_some_and(|facts| {
         let has_barrier = |name| facts.has_mark(name, Mark::Barrier, &record.token());
-        facts.fence.is_none() && view.databases().iter().all(has_barrier)
+        (facts.fence.is_none() || has_users(&view)) && view.databases().iter().all(has_barrier)
     });
     let (old, new) = (&view.production.name, &view.stage.name);
     if !is_promoted {
         let message = Check::ReadOnlyForGood.says(format_args!(
-            "{old} is read-only permanently, which this upgrade has not recorded, and {new} does \
+            "users have left {old}, which this upgrade has not recorded, and {new} does \
              not show the switch of this attempt; if {new} is down, start it; otherwise find out \
              which version has the latest writes, and delete this RollingUpgrade"
         ));
@@ -43,7 +43,13 @@ pub fn catch_up(observation: &UpgradeObservation) -> Option<Plan> {
     Some(Plan::new(Reason::Switching, message).record(record).wave([announce]))
 }
 
-/// Whether production is fenced for good, although the record has not asked for that.
+/// Whether the stage has learned from its own instances that users were switched to it.
+fn has_users(view: &UpgradeView<'_>) -> bool {
+    view.stage_claim().is_some_and(|claim| claim.switched)
+        && view.stage.role == Some(GroupRole::Production)
+}
+
+/// Whether the groups show a switch that the record does not have.
 fn is_behind(view: &UpgradeView<'_>) -> bool {
     let record = view.record;
     let claimed = view.claimed_fence();
@@ -53,9 +59,14 @@ fn is_behind(view: &UpgradeView<'_>) -> bool {
     {
         return false;
     }
+    // A person who has promoted a copy in the other region gets the same fence.
+    if record.failed_for(Reason::RegionLost) || geo::lost(view).is_some() {
+        return false;
+    }
     let trigger = view.production.primary_facts().and_then(|facts| facts.fence.as_ref());
     let lasts = trigger.is_some_and(|it| it.lasts && it.enabled);
     let is_asked = claimed.is_some_and(|it| it.opens() == NEVER);
-    claimed.is_some_and(|it| it.state == FenceState::Kept)
+    has_users(view)
+        || claimed.is_some_and(|it| it.state == FenceState::Kept)
         || lasts && !is_asked && record.step < UpgradeStep::Switching
 }

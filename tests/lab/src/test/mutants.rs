@@ -364,8 +364,8 @@ const MUTANTS: &[Mutant] = &[
     Mutant {
         without: "asking an instance for its name before sa sets it up",
         file: "src/controller/connect/instances.rs",
-        from: "is_shared.then_some(",
-        to: "(is_shared && !REMOVED).then_some(",
+        from: "if is_shared {",
+        to: "if is_shared && !REMOVED {",
         story: "a_replica_that_has_the_address_of_another_keeps_its_passwords",
     },
     Mutant {
