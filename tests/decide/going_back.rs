@@ -287,3 +287,13 @@ fn an_older_status_waits_for_the_voters_that_may_confirm_a_newer_record() {
     assert!(world.record.as_ref().unwrap().is_same_as(&newer));
     assert_eq!(world.pass().reason, Reason::ManualFailoverOnly);
 }
+
+#[test]
+fn a_new_primary_sets_up_the_empty_volumes_that_it_needs_for_a_majority() {
+    let mut world = three(FailoverEngine::Local);
+    world.kill(A);
+    world.until("promoted", Duration::from_secs(20), |it, _| it.serves(&name(B)));
+    world.replace_pod(&name(A), Volume::Empty);
+    world.replace_pod(&name(C), Volume::Empty);
+    world.healthy();
+}

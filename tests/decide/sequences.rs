@@ -10,7 +10,7 @@ use super::{
     world::{Instance, World, group},
 };
 use quorate_policy::{
-    decide::{Plan, Reason, reason::Severity},
+    decide::{Plan, Reason, decide, reason::Severity},
     model::{FailoverMode, ReplicaName},
 };
 use standin::faults::FailoverEngine;
@@ -104,10 +104,14 @@ impl Run {
         self.write().map(|()| plan)
     }
 
-    /// docs/reference/limits.md: an old volume may return by itself to a former primary that still
+    /// docs/reference/limits.md: one of two replicas believes an older status and spec, an old
+    /// volume may return by itself to a former primary that still
     /// runs, and one volume has one process. The search breaks even that, for a primary from which
     /// the other voters can be cut off.
     fn within_limits(&self, event: Event, at: usize, sequence: &Sequence) -> Event {
+        if let (Event::EtcdGoesBack(changes), (2, _, 1)) = (event, sequence.shape) {
+            return Event::StatusGoesBack(changes);
+        }
         let Event::Replace(who, disk, old) = event else { return event };
         let world = &self.world;
         let has_former_primary = world.primaries().iter().any(|it| *it != world.recorded());
@@ -221,6 +225,9 @@ impl Player {
         let loses = |(event, _): &(Event, u8)| matches!(event, Event::Replace(_, disk, _) if *disk != Disk::Same);
         let mut play = || {
             for (at, (event, passes)) in sequence.events.iter().enumerate() {
+                if matches!(event, Event::OperatorEnds(_)) {
+                    run.keep_limits(&decide(&run.world.observe()));
+                }
                 run.world.undergo(run.within_limits(*event, at, sequence), &run.backups);
                 run.write()?;
                 run.passes(*passes)?;

@@ -219,6 +219,7 @@ async fn volumes_of_an_earlier_group_of_the_same_name_do_not_vote_and_are_kept()
     stage.becomes_ready().await;
     let writer = stage.client(2, OFTEN);
     stage.pass(seconds(5)).await;
+    stage.ledger.take_gap();
     let epoch = stage.election()["epoch"].clone();
     stage.change(|spec| spec["synchronous"]["replicas"] = 3.into());
     stage.pass(seconds(90)).await;

@@ -8,6 +8,7 @@ use crate::{
             instances::Instances,
             logs::{self, Logs},
         },
+        group::status::stored::known_databases,
         shared::Shared,
         watch::pod_errors,
     },
@@ -28,7 +29,7 @@ use crate::{
         upgrade::{JobView, ServiceView},
     },
     model::{
-        GroupName, ReplicaName, Slot,
+        DatabaseName, GroupName, GroupRole, ReplicaName, Slot,
         upgrade::{self as model, DesiredUpgrade, Place},
     },
     resources::{
@@ -39,7 +40,7 @@ use crate::{
 };
 use futures::future::{join_all, join3};
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     mem::{Discriminant, discriminant},
     time::Duration,
 };
@@ -103,6 +104,19 @@ pub struct Observer {
     in_sync_passes: u32,
 }
 
+/// The databases of a group that users have left. Their marks show whether an upgrade without a
+/// record has switched them.
+fn retired_databases(
+    shared: &Shared,
+    namespace: &str,
+    name: &GroupName,
+) -> Option<BTreeSet<DatabaseName>> {
+    let guarded = shared.stores.group(&(namespace.into(), name.to_string()))?;
+    let object = guarded.0.as_ref().ok()?;
+    let role = object.status.as_ref()?.election.as_ref()?.role?;
+    (role.name == GroupRole::Retired).then(|| known_databases(object))
+}
+
 impl Observer {
     /// Observes everything. Fails if the API server does not answer.
     pub async fn observe(
@@ -115,9 +129,11 @@ impl Observer {
         if std::mem::replace(&mut self.generation, object.metadata.generation) != self.generation {
             self.expire();
         }
-        let databases =
-            record.as_ref().map(|record| record.inputs.databases.clone()).unwrap_or_default();
         let [(old, _), (new, _)] = &desired.slots;
+        let databases = match &record {
+            Some(record) => record.inputs.databases.clone(),
+            None => retired_databases(shared, &desired.namespace, old).unwrap_or_default(),
+        };
         let production = self.production.observe(
             shared,
             &desired.namespace,

@@ -9,7 +9,7 @@ use std::{collections::BTreeSet, time::Duration};
 use strum::{Display, VariantArray};
 
 /// The upgrade that a group takes part in. Until the upgrade releases it, the group neither adds or
-/// removes replicas nor rotates certificates.
+/// removes replicas nor follows `spec.certificateRotation`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ActiveUpgrade {
     /// The name of the `RollingUpgrade`.

@@ -98,11 +98,16 @@ pub fn is_stranger(observation: &Observation, name: &ReplicaName, partner: &Repl
 }
 
 /// Imports the certificates of partners that are admitted again, on every instance that answers.
-/// Elections need them before the group serves again.
+/// Elections need them before the group serves again. An instance with a new volume is set up, too,
+/// because the new primary may need it for a majority.
 pub fn exchange(observation: &Observation) -> Vec<Step> {
     let answering =
         observation.replicas.iter().filter_map(|(name, replica)| Some((name, replica.facts()?)));
-    answering.flat_map(|(name, facts)| imports(observation, name, facts)).collect()
+    let steps = |(name, facts): (_, &Facts)| match facts.group {
+        Some(_) => imports(observation, name, facts),
+        None => instance(observation, name, facts),
+    };
+    answering.flat_map(steps).collect()
 }
 
 /// How long an instance may refuse `sa` after its first start. It does so until its own setup has

@@ -116,7 +116,8 @@ fn plan(observation: &UpgradeObservation) -> Plan {
         return follower::plan(observation);
     }
     let Some(record) = observation.own_record() else {
-        return preflight::preflight(observation, 1);
+        return restored::without_record(observation)
+            .unwrap_or_else(|| preflight::preflight(observation, 1));
     };
     if let Some(plan) = twins::switched_by_twin(observation, record)
         .or_else(|| restored::catch_up(observation))

@@ -3,6 +3,7 @@
 
 use super::{
     Action, Check, Cutover, Mark, Plan, Reason, Record, UpgradeObservation, UpgradeStep, geo,
+    preflight,
     record::{Barrier, ReadOnlyWindow},
     view::UpgradeView,
 };
@@ -15,7 +16,9 @@ pub fn catch_up(observation: &UpgradeObservation) -> Option<Plan> {
     let record = view.record;
     let is_promoted = view.stage.primary_facts().is_some_and(|facts| {
         let has_barrier = |name| facts.has_mark(name, Mark::Barrier, &record.token());
-        (facts.fence.is_none() || has_users(&view)) && view.databases().iter().all(has_barrier)
+        (facts.fence.is_none() || has_users(&view))
+            && !view.databases().is_empty()
+            && view.databases().iter().all(has_barrier)
     });
     let (old, new) = (&view.production.name, &view.stage.name);
     if !is_promoted {
@@ -41,6 +44,15 @@ pub fn catch_up(observation: &UpgradeObservation) -> Option<Plan> {
         format!("status.record is older than the switch from {old} to {new}; going on from there");
     let announce = Action::EmitEvent(Reason::Switching, message.clone());
     Some(Plan::new(Reason::Switching, message).record(record).wave([announce]))
+}
+
+/// The same for a status from before the first attempt. `None`: that attempt has not switched.
+pub fn without_record(observation: &UpgradeObservation) -> Option<Plan> {
+    let production = observation.production.found.as_ref();
+    production.filter(|it| it.role == Some(GroupRole::Retired))?;
+    let first = Record::first(1, preflight::inputs(observation), observation.at);
+    let assumed = UpgradeObservation { record: Some(first), ..observation.clone() };
+    catch_up(&assumed).filter(|plan| plan.reason == Reason::Switching)
 }
 
 /// Whether the stage has learned from its own instances that users were switched to it.
