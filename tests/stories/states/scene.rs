@@ -322,7 +322,9 @@ impl Scene {
             let (serving, group) = self.serving();
             acts::tend_agent(serving, &group);
             Box::pin(dba::drop_blocking_copy(stage)).await;
-            let has_returned = |pod: &str| *act == Act::ScaleDown && pod.ends_with("-2");
+            let has_returned = |pod: &str| {
+                *act == Act::ScaleDown && pod.ends_with("-2") || *act == Act::RestoreOneVolume
+            };
             Box::pin(dba::drop_named_copy(stage, has_returned)).await;
         }
     }
