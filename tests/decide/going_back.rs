@@ -11,7 +11,7 @@ use super::{
     },
     sequences::{REST, Sequence, Shape, search},
     three::{A, B, C, three},
-    world::{Volume, World, group, name},
+    world::{Fate, Volume, World, group, name},
 };
 use quorate_policy::{
     decide::{
@@ -296,4 +296,26 @@ fn a_new_primary_sets_up_the_empty_volumes_that_it_needs_for_a_majority() {
     world.replace_pod(&name(A), Volume::Empty);
     world.replace_pod(&name(C), Volume::Empty);
     world.healthy();
+}
+
+/// The spec is no guard once it goes back, too.
+#[test]
+fn the_recorded_commit_quorum_is_never_above_the_engines() {
+    let mut world = World::new(group(2, false));
+    world.healthy();
+    for quorum in [1, 0] {
+        world.group.commit_quorum = Some(quorum);
+        for _ in 0..5 {
+            world.pass();
+            let in_force = world.instance(A).copy.as_ref().unwrap().commit_quorum;
+            assert!(world.record.as_ref().unwrap().commit_quorum <= in_force);
+        }
+        assert_eq!(world.record.as_ref().unwrap().commit_quorum, quorum);
+    }
+    world.group.commit_quorum = Some(1);
+    world.pass_with(|step| match step {
+        Step::SetCommitQuorum { .. } => Fate::Ends,
+        _ => Fate::Lands,
+    });
+    assert_eq!(world.record.unwrap().commit_quorum, 0);
 }

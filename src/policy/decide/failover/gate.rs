@@ -129,7 +129,7 @@ pub fn judge(record: &Election, evidence: &Evidence, preferences: Preferences<'_
     }
     if allowed.is_empty() {
         let why = match doubted.iter().any(|(name, _)| is_allowed(name)) {
-            true => "has restarted, and may have less log than another replica".into(),
+            true => "may have less log than another replica since its restart".into(),
             false => format!("did not report the highest sequence number {highest}"),
         };
         let message = format!(

@@ -29,7 +29,12 @@ pub fn blocked(view: &View<'_>, reason: Reason, numbers: String) -> Plan {
         remedy.get_mut(..1).into_iter().for_each(str::make_ascii_lowercase);
         remedy
     };
-    let remedy = common_remedy(view).filter(|_| has_too_few).map_or_else(usual, String::from);
+    let is_back = reason == Reason::ManualFailoverOnly && view.primary().is_some();
+    let better = match is_back {
+        true => Some("apply a Planned Failover, which promotes a replica only if no data is lost"),
+        false => common_remedy(view).filter(|_| has_too_few),
+    };
+    let remedy = better.map_or_else(usual, String::from);
     housekeeping::add_steps(
         view,
         Plan::new(reason, format!("{numbers}. To fix: {remedy}")).recheck(WATCH),

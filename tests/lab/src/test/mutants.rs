@@ -79,7 +79,7 @@ const MUTANTS: &[Mutant] = &[
         file: "src/policy/decide/failover/gate.rs",
         from: "record.eligible().contains(name)",
         to: "record.eligible().contains(name) || REMOVED",
-        story: "an_equal_number_from_an_election_that_nobody_joined_elects_nobody",
+        story: "a_replica_that_was_never_seen_following_is_an_answer_but_no_candidate",
     },
     Mutant {
         without: "configuration-only replicas being no candidates",
@@ -135,14 +135,14 @@ const MUTANTS: &[Mutant] = &[
         file: "src/policy/decide/maintain/commit_quorum.rs",
         from: "commit_quorum.min(wanted)",
         to: "commit_quorum.min(if REMOVED { u32::MAX } else { wanted })",
-        story: "two_replicas_lower_the_recorded_commit_quorum_first_and_raise_the_engines_first",
+        story: "the_recorded_commit_quorum_is_never_above_the_engines",
     },
     Mutant {
         without: "raising the engine's commit quorum before the recorded one",
         file: "src/policy/decide/maintain/commit_quorum.rs",
         from: "let settled = view.record.is_settled();",
         to: "if REMOVED { record.commit_quorum = wanted; } let settled = view.record.is_settled();",
-        story: "two_replicas_lower_the_recorded_commit_quorum_first_and_raise_the_engines_first",
+        story: "the_recorded_commit_quorum_is_never_above_the_engines",
     },
     Mutant {
         without: "trying a refused candidate again",
