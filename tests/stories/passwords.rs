@@ -326,13 +326,11 @@ async fn an_instance_that_lets_no_administrator_in_is_named_before_one_is_needed
         &told,
     );
     tells_no_password(&stage);
-    let writes = stage.plane.api.writes().iter().filter(|write| !write.lease).count();
+    let writes =
+        || stage.plane.api.writes().iter().filter(|it| !it.lease && !it.is_progress()).count();
+    let before = writes();
     stage.pass(seconds(150)).await;
-    assert_eq!(
-        stage.plane.api.writes().iter().filter(|write| !write.lease).count(),
-        writes,
-        "it says so once"
-    );
+    assert_eq!(writes(), before, "it says so once");
     secret(&stage, "orders-admin", &json!({ "password": NEW }));
     stage.becomes_ready().await;
     assert!(stage.condition("Stalled").is_none());

@@ -170,6 +170,7 @@ async fn log_backups_write_nothing_to_kubernetes_and_the_nightly_backup_writes_o
     stage.ends_well(seconds(30), vec![client]).await;
     let mut writes = stage.plane.api.writes();
     writes.retain(|write| write.at >= from && !write.lease && write.client.starts_with("operator"));
+    writes.retain(|write| !write.is_progress());
     stage.check(writes.len() == 1, &format!("{writes:#?}"));
     stage.check(
         stage.group()["status"]["backup"]["lastDataBackup"]["kind"] == "Differential",

@@ -151,22 +151,29 @@ pub fn foreign(observation: &Observation) -> Vec<&ReplicaName> {
     others.map(|(name, ..)| name).collect()
 }
 
-/// Lets a group start whose volumes have all gone back. No replica has anything newer, so somebody
-/// has restored the whole group.
+/// Lets a group start that somebody has restored as a whole. All voters answer, a majority has gone
+/// back, and no replica has anything newer.
 pub fn accept_restore(view: &View<'_>) -> Option<Plan> {
     let observation = view.observation;
     let foreign = foreign(observation);
-    let is_restored = |name: &ReplicaName| {
-        let is_empty = view.facts(name).is_some_and(|facts| facts.group.is_none());
-        view.has_gone_back(name)
-            || foreign.contains(&name)
-            || is_empty && !view.mode_of(name).holds_data()
-    };
+    let is_restored = |name: &ReplicaName| view.has_gone_back(name) || foreign.contains(&name);
     let voters = &view.record.voters;
+    let (restored, rest): (Vec<_>, Vec<_>) = voters.iter().partition(|name| is_restored(name));
+    let stored = |name: &ReplicaName| {
+        let record = view.facts(name)?.stored.settled.as_ref()?;
+        Some((record.epoch, record.serial))
+    };
+    // A voter that has been away since the snapshot has nothing to go back from.
+    let newest = restored.iter().filter_map(|name| stored(name)).max();
+    let is_as_old = |name: &ReplicaName| match view.facts(name).map(|facts| &facts.group) {
+        Some(Some(group)) => group.role == Role::Resolving && stored(name) <= newest,
+        Some(None) => !view.mode_of(name).holds_data(),
+        None => false,
+    };
     // A primary that has outlived its pod may be anywhere.
     let is_served =
         observation.members().any(|(_, _, it)| it.connected || it.role == Role::Primary);
-    if voters.is_empty() || !voters.iter().all(is_restored) || is_served {
+    if restored.len() <= rest.len() || !rest.into_iter().all(is_as_old) || is_served {
         return None;
     }
     let mut others = observation.wanted().map(|(name, _)| name).filter(|it| !voters.contains(*it));
@@ -181,9 +188,9 @@ pub fn accept_restore(view: &View<'_>) -> Option<Plan> {
         ..view.record.clone()
     };
     let message = format!(
-        "the volumes of all voters ({}) were replaced or restored; the group starts with what they \
-         hold, without any later commits",
-        list(voters).unwrap_or_default()
+        "the volumes of {} were replaced or restored, and no replica has a newer one; the group \
+         starts with what they hold, without any later commits",
+        list(restored).unwrap_or_default()
     );
     Some(Plan::new(Reason::VolumesRestored, message).record(record).announce().recheck_now())
 }

@@ -56,8 +56,8 @@ impl Stage {
             && number(&spec["requiredSynchronizedSecondariesToCommit"]) == 0
     }
 
-    /// Checks that no operator writes anything for a minute. Before that, it waits until the last
-    /// failover is long enough ago for another one.
+    /// Checks that no operator writes anything for a minute, except one note of the log's growth.
+    /// Before that, it waits until the last failover is long enough ago for another one.
     pub async fn rests(&self) {
         let wanted = if self.leaves_failover_to_people() {
             ("False", "TooFewAnswers")
@@ -74,7 +74,8 @@ impl Stage {
         self.pass(REST).await;
         let mut writes = self.plane.api.writes();
         writes.retain(|write| write.at >= from && !write.lease && is_operator(&write.client));
-        self.check(writes.is_empty(), &format!("writes at rest: {writes:#?}"));
+        let is_at_rest = writes.len() <= 2 && writes.iter().all(|write| write.is_progress());
+        self.check(is_at_rest, &format!("writes at rest: {writes:#?}"));
         self.check(self.is_ready(), "not ready any more");
     }
 

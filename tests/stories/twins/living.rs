@@ -53,8 +53,13 @@ async fn two_groups_meet_by_their_cards_alone_and_then_write_nothing_to_kubernet
     let from = east.plane.clock.elapsed();
     east.pass(seconds(60)).await;
     for stage in [east, west] {
-        let writes: Vec<_> =
-            stage.plane.api.writes().into_iter().filter(|it| it.at >= from && !it.lease).collect();
+        let writes: Vec<_> = stage
+            .plane
+            .api
+            .writes()
+            .into_iter()
+            .filter(|it| it.at >= from && !it.lease && !it.is_progress())
+            .collect();
         let writes: Vec<_> = writes.iter().filter(|it| it.client.starts_with("operator")).collect();
         regions.check(writes.is_empty(), &format!("writes at rest: {writes:#?}"));
         let metrics = stage.metrics(&operator(stage));

@@ -668,7 +668,7 @@ reasons! {
         "The election record in the status was missing, or older than the instances' copy.",
         "Restores it from the instances.";
     VolumesRestored: Warning [],
-        "The volumes of all voters are older than the election record, or have new PVCs.",
+        "The group's volumes are older than the election record, or have new PVCs.",
         "Starts the group with what they hold.";
     PrimaryAdopted: Warning [],
         "Quorate adopted a manually promoted primary.",

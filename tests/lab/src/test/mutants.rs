@@ -273,8 +273,8 @@ const MUTANTS: &[Mutant] = &[
     Mutant {
         without: "starting a group whose volumes were all restored",
         file: "src/policy/decide/reverted.rs",
-        from: "voters.is_empty() ||",
-        to: "REMOVED || voters.is_empty() ||",
+        from: "restored.len() <= rest.len()",
+        to: "REMOVED || restored.len() <= rest.len()",
         story: "a_group_whose_volumes_are_all_older_starts_once_all_of_them_answer",
     },
     Mutant {

@@ -22,6 +22,20 @@ pub struct Write {
 }
 
 impl Write {
+    /// Whether it only notes that the primary's log has grown, as happens every five minutes.
+    pub fn is_progress(&self) -> bool {
+        let is_noted = |change: &str| {
+            let field =
+                change.split('=').next().and_then(|it| it.strip_prefix(".status.election."));
+            field.is_some_and(|it| {
+                ["progress.at", "progress.log", "serial"].contains(&it)
+                    || it.starts_with("volumes.") && it.ends_with(".serial")
+            })
+        };
+        let shown = self.what.split(" and ").next().unwrap_or_default();
+        shown.split(' ').all(is_noted)
+    }
+
     pub fn line(&self) -> String {
         let manager =
             if self.manager.is_empty() { String::new() } else { format!(" as {}", self.manager) };
