@@ -9,16 +9,14 @@ use super::{
     election::Leadership,
     maintain::{housekeeping, requirements, setup},
     observation::{Probe, Unasked},
-    record_restore,
     timing::{FIRST_START, POLL, WATCH},
 };
 use crate::model::{ReplicaName, Role};
 
-/// Decides for a group without a record. The record of an existing group is restored or created
+/// Decides for a group of which no instance has stored a record. An existing group gets one
 /// first; otherwise the group is set up from scratch.
 pub fn without_record(observation: &Observation) -> Plan {
-    if let Some(plan) = record_restore::replace_missing(observation).or_else(|| found(observation))
-    {
+    if let Some(plan) = found(observation) {
         return plan;
     }
     let steps = setup::steps(observation);

@@ -27,6 +27,7 @@ mod reverted;
 pub mod role;
 pub mod rollout;
 pub mod saved;
+mod serial;
 pub mod serving;
 pub mod step;
 pub mod timing;
@@ -50,7 +51,7 @@ pub fn decide(observation: &Observation) -> Plan {
         return plan;
     }
     let plan = volumes::guard(observation, hibernation::plan(observation, || awake(observation)));
-    election::serial::number(observation, plan)
+    serial::number(observation, plan)
 }
 
 fn awake(observation: &Observation) -> Plan {
@@ -84,7 +85,9 @@ fn in_own_namespace(observation: &Observation) -> Plan {
 
 fn with_own_volumes(observation: &Observation) -> Plan {
     let Some(record) = &observation.record else {
-        return setup::restore_access(observation, bootstrap::without_record(observation));
+        let restored = record_restore::replace_missing(observation);
+        let plan = restored.unwrap_or_else(|| bootstrap::without_record(observation));
+        return setup::restore_access(observation, plan);
     };
     let view = diagnose::View { observation, record };
     if let Some(plan) = bootstrap::count_members(&view) {

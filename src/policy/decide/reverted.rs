@@ -12,7 +12,7 @@ use super::{
 };
 use crate::model::{
     ReplicaName, Role, claim,
-    election::{Progress, SeenVolume},
+    election::{PrimaryProgress, SeenVolume},
     name::hash,
 };
 use std::time::Duration;
@@ -94,11 +94,11 @@ impl View<'_> {
         record
     }
 
-    fn progress(&self, own: &GroupFacts) -> Progress {
+    fn progress(&self, own: &GroupFacts) -> PrimaryProgress {
         let ends = own.databases.values().filter_map(|database| database.end_of_log.as_deref());
         let log = hash(&list(ends).unwrap_or_default());
-        let now = Progress { number: own.number.0, log, at: self.observation.at / 1_000 };
-        let is_current = |before: &Progress| {
+        let now = PrimaryProgress { number: own.number.0, log, at: self.observation.at / 1_000 };
+        let is_current = |before: &PrimaryProgress| {
             let is_recent = before.at.abs_diff(now.at) < LOG_INTERVAL.as_secs();
             before.number == now.number && (before.log == now.log || is_recent)
         };

@@ -57,7 +57,7 @@ pub struct WrittenElection {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub volumes: BTreeMap<String, SeenVolume>,
     /// How far the primary had got when that was recorded last.
-    pub progress: Option<Progress>,
+    pub progress: Option<PrimaryProgress>,
     /// True until the first election settles.
     #[serde(default)]
     pub bootstrapping: bool,
@@ -141,7 +141,7 @@ pub struct SeenVolume {
 /// The configuration and the log of the primary at one time.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
-pub struct Progress {
+pub struct PrimaryProgress {
     /// Its sequence number.
     pub number: i64,
     /// Hash of the positions at which the logs of its databases end.

@@ -5,7 +5,7 @@
 //! changed since it was read. Its written form is flat ([`WrittenElection`]). A record that
 //! contradicts itself is refused when it is read.
 
-pub(super) mod serial;
+mod order;
 mod times;
 mod wire;
 
@@ -15,7 +15,7 @@ use crate::model::{
     ReplicaName, SequenceNumber,
     clone::Cloned,
     cutover::CutoverRecord,
-    election::{Forced, Process, Progress, SeenVolume, Times, WrittenElection},
+    election::{Forced, PrimaryProgress, Process, SeenVolume, Times, WrittenElection},
     group_role::RoleRecord,
     twin::TwinRecord,
 };
@@ -44,7 +44,7 @@ pub struct Election {
     pub group_id: Option<String>,
     pub volumes: BTreeMap<ReplicaName, SeenVolume>,
     /// It makes the record change as the primary goes on, so that a snapshot has an older one.
-    pub progress: Option<Progress>,
+    pub progress: Option<PrimaryProgress>,
     /// The commit quorum with which elections count. It is never higher than the one that is in
     /// force in SQL Server.
     pub commit_quorum: u32,
