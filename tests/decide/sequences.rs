@@ -136,10 +136,11 @@ impl Run {
     }
 
     /// The other limits there. A secondary's old process has ended by the time that its successor
-    /// votes. Whoever restores every volume gives up what came later, and has stopped the group.
+    /// votes. Whoever restores or deletes every volume gives up what came later, and has stopped
+    /// the group.
     fn keep_limits(&mut self, plan: &Plan) {
         let world = &mut self.world;
-        if plan.reason == Reason::VolumesRestored {
+        if [Reason::VolumesRestored, Reason::CreatingGroup].contains(&plan.reason) {
             world.end_orphans();
             world.acknowledged.clear();
         }
@@ -172,7 +173,7 @@ impl Run {
     }
 
     /// All faults end. The group heals, or has lost volumes and says what a person can do.
-    fn heal(&mut self, has_lost_volumes: bool) -> Result<(), String> {
+    fn heal(&mut self, has_lost_volumes: bool, has_lost_status: bool) -> Result<(), String> {
         self.world.history.push("======== faults stop".into());
         self.world.heal();
         self.passes(REST)?;
@@ -187,7 +188,9 @@ impl Run {
             let plan = self.pass()?;
             let asks =
                 plan.reason.severity() == Severity::Blocked && plan.message.contains("To fix");
-            if plan.reason == Reason::Healthy || asks && has_lost_volumes {
+            // Only the status knows whom an election that was never settled has promoted.
+            let is_forgotten = has_lost_status && plan.reason == Reason::FollowerNotRecorded;
+            if plan.reason == Reason::Healthy || asks && (has_lost_volumes || is_forgotten) {
                 return Ok(());
             }
             if self.world.clock - began > Duration::from_mins(20) {
@@ -233,7 +236,8 @@ impl Player {
                 run.passes(*passes)?;
             }
             run.passes(REST)?;
-            run.heal(sequence.is_manual || sequence.events.iter().any(loses))
+            let has_lost_status = sequence.events.iter().any(|it| it.0 == Event::StatusIsLost);
+            run.heal(sequence.is_manual || sequence.events.iter().any(loses), has_lost_status)
         };
         play().map_err(|broken| (broken, run.world.history.join("\n")))
     }
