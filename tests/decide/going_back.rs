@@ -220,6 +220,7 @@ fn an_election_whose_voter_follows_another_primary_cuts_it_off() {
 fn an_election_ends_although_its_voters_follow_a_primary_that_was_not_recorded() {
     loses_nothing(TWO, &[(Switchover(1), 5), (StatusIsLost, 0)]);
     loses_nothing((5, false, 2), &[(Split(3), 4), (Split(1), 0)]);
+    loses_nothing((3, false, 1), &[(Split(1), 7), (Hide(0), 0), (StatusGoesBack(1), 0)]);
 }
 
 #[test]

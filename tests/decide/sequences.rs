@@ -186,8 +186,8 @@ impl Run {
         let began = self.world.clock;
         loop {
             let plan = self.pass()?;
-            let asks =
-                plan.reason.severity() == Severity::Blocked && plan.message.contains("To fix");
+            let asks = [Severity::Blocked, Severity::Stalled].contains(&plan.reason.severity())
+                && plan.message.contains("To fix");
             // Only the status knows whom an election that was never settled has promoted.
             let is_forgotten = has_lost_status && plan.reason == Reason::FollowerNotRecorded;
             if plan.reason == Reason::Healthy || asks && (has_lost_volumes || is_forgotten) {

@@ -53,11 +53,12 @@ pub fn open(view: &View<'_>, old_primary: OldPrimary) -> Plan {
     let served = view.answering().find(|(name, _, group)| {
         group.connected && !follows_deposed(view, group) && !counted.contains_key(*name)
     });
-    // Only a status that has gone back can have missed a promotion in this epoch.
+    // Only a status that has gone back can have missed a promotion in this epoch. An old primary
+    // goes OFFLINE first, or the next election would be closed for it.
     let other = view.answering().find(|(_, _, group)| {
         group.connected && group.primary.as_ref().is_some_and(|it| *it != last.primary)
     });
-    if let Some((name, ..)) = other.filter(|_| old_primary != OldPrimary::CutOff) {
+    if let Some((name, ..)) = other.filter(|_| old_primary != OldPrimary::CutOff && !hands_over) {
         return elect_again(view, &format!("{name} is connected to another primary"));
     }
     if let Some((name, _, group)) = served.filter(|_| old_primary == OldPrimary::CutOff) {
