@@ -139,9 +139,9 @@ questions! { QUESTIONS;
          others do" => offline_without_data;
     "Do all replicas show the same group_id?" yes,
         "`src/policy/decide/reverted.rs`, `foreign`: else a replica counts as another group's" => same_group_id;
-    "Does a replica that has restarted report the end of its log before it has a role?" yes,
-        "`src/policy/decide/failover/gate.rs`, `may_lack_log`: else mode Manual needs a Failover \
-         after the primary's pod was replaced" => log_end_after_restart;
+    "Does a replica that has restarted report the end of its log before it has a role?" either,
+        "`restarted_replica_shows_log_end`; else mode Manual needs a Failover after the primary's \
+         pod was replaced" => log_end_after_restart;
     "Is the subject of a certificate the text that it was made with?" yes,
         "`src/sql/statement/name.rs`, `rotation_of`: else certificates are re-created in every \
          pass" => subject_of_a_certificate;

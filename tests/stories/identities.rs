@@ -83,6 +83,8 @@ async fn sequence(seed: u64) {
         let mode = if is_manual { "Manual" } else { "Automatic" };
         spec["failover"] = json!({ "minimumIntervalSeconds": 0, "mode": mode });
     });
+    let shows_log_end = Random::new(seed).fork("log end").chance(50);
+    let setup = setup.switch(|it| it.restarted_replica_shows_log_end = shows_log_end);
     let stage = Stage::ready(setup).await;
     let writers = writers(&stage);
     stage.pass(seconds(3)).await;

@@ -51,6 +51,9 @@ pub struct Switches {
     /// A primary that restarts comes back as PRIMARY, as one page of the documentation says.
     /// Otherwise it comes back as RESOLVING.
     pub restarts_as_primary: bool,
+    /// A replica that has restarted shows its `end_of_log_lsn` before it has a role. Otherwise that
+    /// is NULL. The documentation of the view says that values may be unavailable, and not when.
+    pub restarted_replica_shows_log_end: bool,
     /// A configuration-only replica accepts OFFLINE. Seen (E): agent, lab, nocentino. Otherwise it
     /// fails with 41150, which nobody has reported.
     pub configuration_only_accepts_offline: bool,
@@ -430,6 +433,7 @@ const DEFAULTS: Switches = Switches {
     follows_lower_numbers: true,
     returns_by_itself: None,
     restarts_as_primary: false,
+    restarted_replica_shows_log_end: false,
     configuration_only_accepts_offline: true,
     deny_cuts_connections: false,
     checks_outbound: false,

@@ -37,6 +37,8 @@ pub struct GroupMoment {
     pub config: crate::group::Config,
     /// Role of the local replica.
     pub role: Role,
+    /// The role has changed since the instance started.
+    pub has_had_a_role: bool,
     /// `operational_state`. 0: PENDING_FAILOVER, 1: PENDING, 2: ONLINE, 3: OFFLINE.
     pub operational_state: u8,
     /// This replica has just become primary, and its databases are not online yet.
@@ -157,6 +159,7 @@ fn group_moment(shared: &Arc<Shared>, group: &Arc<Group>) -> GroupMoment {
     });
     GroupMoment {
         role: state.role,
+        has_had_a_role: state.reign > 1,
         // PENDING_FAILOVER exists only while the role is RESOLVING (SQL Server docs,
         // "sys.dm_hadr_availability_replica_states").
         operational_state: match state.role {

@@ -109,6 +109,12 @@ fn last_hardened(state: &State, group: &GroupMoment, copy: &CopyMoment, primary:
     if primary && (!synchronous || is_unavailable) { Value::Null } else { flushed(copy.hardened) }
 }
 
+fn end_of_log(state: &State, group: &GroupMoment, copy: &CopyMoment) -> Value {
+    let is_known = group.has_had_a_role
+        || state.server.instance.faults().get().restarted_replica_shows_log_end;
+    if is_known { lsn(copy.hardened) } else { Value::Null }
+}
+
 fn database_states(state: &State, _: &str) -> Rows {
     let mut rows = Rows::new();
     for group in moments(state) {
@@ -212,7 +218,7 @@ fn database_state(
         other(int(i64::try_from(copy.redo_queue()).unwrap_or(0))),
         other(int(0)),
         int(0),
-        lsn(copy.hardened),
+        end_of_log(state, group, copy),
         lsn(copy.redone),
         maybe(copy.committed_at, Value::DateTime),
         int(0),

@@ -401,6 +401,18 @@ async fn a_forwarder_that_restarts_follows_again_when_its_group_is_primary() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_replica_that_has_restarted_shows_the_end_of_its_log_only_when_switched_so() {
+    let shown = "SELECT COUNT(d.end_of_log_lsn) FROM sys.dm_hadr_database_replica_states AS d \
+                 WHERE d.is_local = 1";
+    let mut fleet = Fleet::two().await;
+    fleet.until("p-0", shown, &["1"]).await;
+    fleet.start("p-0").await;
+    fleet.until("p-0", shown, &["0"]).await;
+    fleet.servers["p-0"].instance.faults().set(|it| it.restarted_replica_shows_log_end = true);
+    fleet.until("p-0", shown, &["1"]).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn statements_on_distributed_groups_raise_the_documented_numbers() {
     let mut fleet = Fleet::two().await;
     let both = members("ag1", "ag2", "ASYNCHRONOUS_COMMIT");
