@@ -76,8 +76,13 @@ pub fn known(group: &AvailabilityGroup, target: &str, now: Timestamp) -> Result<
             "{target} holds no data, so it cannot become the primary; choose another replica"
         ));
     }
-    let last =
-        status.election.as_ref().map(|election| election.primary.as_str()).unwrap_or_default();
+    let Some(last) = status.election.as_ref().map(|election| election.primary.as_str()) else {
+        return Err(format!(
+            "the status of {name} has no election record, so its epoch is not known here. To fix: \
+             apply a Forced Failover with the spec.expectedEpoch that kubectl quorate why {name} \
+             -n {namespace} names"
+        ));
+    };
     let mut text = paragraph(group, now).0 + "\n";
     for replica in &status.replicas {
         let was = if replica.name == last { ", the last primary" } else { "" };

@@ -148,11 +148,16 @@ async fn a_failover_is_forced_by_command_when_the_sentence_was_typed() {
         .until("blocked", seconds(120), |stage| stage.condition("FailoverBlocked").is_some())
         .await;
     stage.pass(seconds(60)).await;
-    let group = serde_json::from_value(stage.group().as_ref().clone()).unwrap();
+    let group: quorate::api::AvailabilityGroup =
+        serde_json::from_value(stage.group().as_ref().clone()).unwrap();
     let text = known(&group, "orders-2", stage.plane.clock.now()).unwrap();
     fits(&stage, &text);
     stage.check(text.contains("  orders-0, the last primary: unreachable since "), &text);
     stage.check(text.contains("  orders-2: sequence number "), &text);
+    let mut without_record = group.clone();
+    without_record.status.as_mut().unwrap().election = None;
+    let unknown = known(&without_record, "orders-2", stage.plane.clock.now()).unwrap_err();
+    stage.check(unknown.contains("spec.expectedEpoch"), &unknown);
     let refused = force(|_| "yes".into()).await.unwrap_err();
     stage.check(refused.starts_with("the phrase does not match"), &refused);
     stage.check(stage.plane.api.all("failovers", "shop").is_empty(), "nothing was asked for");
