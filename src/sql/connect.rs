@@ -337,7 +337,8 @@ impl Session {
         let query = "SELECT CAST(SERVERPROPERTY('ServerName') AS nvarchar(128)) AS server_name;";
         let answer = self.run(query).await.map_err(|error| Error::Retry(error.to_string()))?;
         let row = answer.iter().flatten().next().map(Cells);
-        let name = row.and_then(|row| row.text("server_name").ok()?).unwrap_or_default();
+        let name = row.and_then(|row| row.text("server_name").ok()?);
+        let name = name.ok_or_else(|| Error::Retry("the instance did not say its name".into()))?;
         match siblings.iter().find(|sibling| name.eq_ignore_ascii_case(sibling)) {
             Some(sibling) => Err(Error::Retry(format!("{sibling} responded instead"))),
             None => Ok(()),
