@@ -227,7 +227,7 @@ impl<'a> GeoPair<'a> {
         {
             return vec![];
         }
-        let trusts = [prepare::trusts(source, copy), prepare::trusts(copy, source)].concat();
+        let trusts = prepare::trusts(source, copy);
         if !trusts.is_empty() {
             return trusts;
         }

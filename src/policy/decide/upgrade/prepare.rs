@@ -50,7 +50,7 @@ pub fn link(view: &UpgradeView<'_>) -> Plan {
     let (Some(own), Some(_)) = (production.primary_facts(), stage.primary()) else {
         return view.unreachable("the production or stage primary is unreachable");
     };
-    let trusts = [trusts(production, stage), trusts(stage, production)].concat();
+    let trusts = trusts(production, stage);
     if !trusts.is_empty() {
         return waits("exchanging certificates between the groups").wave(trusts).recheck(SOON);
     }
@@ -99,9 +99,13 @@ fn claims(view: &UpgradeView<'_>) -> Vec<Action> {
     production.into_iter().chain(view.claim_stage(None)).collect()
 }
 
-/// Imports the certificates of one group on the replicas of the other group that answer and lack
+/// Imports the certificates of each group on the replicas of the other group that answer and lack
 /// them.
-pub fn trusts(here: &Participant, there: &Participant) -> Vec<Action> {
+pub fn trusts(one: &Participant, other: &Participant) -> Vec<Action> {
+    [imports(one, other), imports(other, one)].concat()
+}
+
+fn imports(here: &Participant, there: &Participant) -> Vec<Action> {
     let mut steps = Vec::new();
     for (name, facts) in &here.facts {
         for (partner, its) in &there.facts {
@@ -124,10 +128,9 @@ pub fn trusts(here: &Participant, there: &Participant) -> Vec<Action> {
 /// The same while the link is needed. A replica gets another certificate with a new volume, and in
 /// place of a former primary.
 pub fn renewed_trusts(view: &UpgradeView<'_>) -> Vec<Action> {
-    let is_linked =
-        (UpgradeStep::Seeding..=UpgradeStep::ReadyForUpgrade).contains(&view.record.step);
+    let is_linked = (UpgradeStep::Seeding..=UpgradeStep::Synchronizing).contains(&view.record.step);
     match is_linked {
-        true => [trusts(view.production, view.stage), trusts(view.stage, view.production)].concat(),
+        true => trusts(view.production, view.stage),
         false => vec![],
     }
 }
