@@ -17,7 +17,7 @@ use quorate_policy::{
     decide::{
         Election, Phase, Reason, Step, decide,
         election::OldPrimary,
-        observation::{Probe, Request},
+        observation::{Facts, Probe, Request},
     },
     model::{FailoverMode, upgrade::FenceFacts},
 };
@@ -113,6 +113,86 @@ fn a_volume_that_has_lost_a_record_does_not_vote() {
 fn a_volume_with_another_claim_does_not_vote() {
     loses_nothing(TWO, &[(Crash(0), 0), (Replace(1, Restored, Ends), REST)]);
     loses_nothing(THREE, &[(Split(1), 0), (Replace(1, Copied, Lives), REST)]);
+}
+
+/// A snapshot is written into a claim that the record has only just accepted.
+#[test]
+fn a_new_claim_votes_only_when_it_has_stored_the_record() {
+    let events = [
+        (Replace(1, Empty, Ends), 5),
+        (Replace(0, Copied, Ends), 2),
+        (Restart(0), 3),
+        (Replace(0, Reverted, Ends), REST),
+    ];
+    loses_nothing(TWO, &events);
+}
+
+#[test]
+fn a_group_is_not_ready_while_a_restored_replica_does_not_vote() {
+    let mut world = three(FailoverEngine::Local);
+    let claim = |world: &World| world.record.as_ref().unwrap().volumes[&name(B)].claim.clone();
+    let before = claim(&world);
+    let copy = world.instance(B).clone();
+    world.replace_pod(&name(B), Volume::Copy(&copy));
+    let mut messages = Vec::new();
+    while claim(&world) == before {
+        let plan = world.pass();
+        assert!(plan.reason != Reason::Healthy && messages.len() < 30, "{plan:?}");
+        messages.push(plan.message);
+    }
+    assert!(messages.last().unwrap().contains("orders-1 has a replaced or restored volume"));
+    world.healthy();
+}
+
+/// Whether the group starts as a restored one, after the facts of each replica were changed.
+fn starts_as_restored(world: &mut World, change: impl Fn(&str, &mut Facts)) -> bool {
+    let mut observation = world.observe();
+    for (name, replica) in &mut observation.replicas {
+        let Probe::Answered(facts) = &mut replica.probe else { panic!("silent") };
+        change(name.as_str(), facts);
+    }
+    decide(&observation).reason == Reason::VolumesRestored
+}
+
+#[test]
+fn volumes_of_another_group_are_a_restore_only_if_none_of_the_own_is_left() {
+    let mut world = three(FailoverEngine::Local);
+    [A, B, C].into_iter().for_each(|replica| world.restart(replica));
+    for (foreign, starts) in [(&[B, C][..], false), (&[A, B, C], true)] {
+        let exchange = |replica: &str, facts: &mut Facts| {
+            if foreign.contains(&replica) {
+                facts.group.as_mut().unwrap().id = Some("another group".into());
+            }
+        };
+        assert_eq!(starts_as_restored(&mut world, exchange), starts, "{foreign:?}");
+    }
+}
+
+#[test]
+fn restored_volumes_do_not_start_beside_a_replica_that_may_have_more() {
+    let mut world = three(FailoverEngine::Local);
+    assert!(world.write(&name(A), 1));
+    for replica in [B, C] {
+        let copy = world.instance(replica).clone();
+        world.replace_pod(&name(replica), Volume::Copy(&copy));
+    }
+    world.restart(A);
+    // The end of the log on the replica that was not restored, and whether it missed a record.
+    for (end, is_older, starts) in [
+        (Some("1"), false, true),
+        (Some("2"), false, false),
+        (Some("2"), true, false),
+        (None, false, false),
+        (None, true, true),
+    ] {
+        let change = |replica: &str, facts: &mut Facts| {
+            for database in facts.group.as_mut().unwrap().databases.values_mut() {
+                database.end_of_log = if replica == A { end } else { Some("1") }.map(Into::into);
+            }
+            facts.stored.settled.as_mut().unwrap().serial += u64::from(is_older && replica != A);
+        };
+        assert_eq!(starts_as_restored(&mut world, change), starts, "{end:?} {is_older}");
+    }
 }
 
 /// The snapshot is seconds old, and the other voter has missed what happened since.

@@ -70,9 +70,7 @@ impl Timers {
         let secondaries =
             observation.members().filter(|(_, _, group)| group.role == Role::Secondary);
         let copies = secondaries.flat_map(|(_, _, group)| group.databases.values());
-        let log = copies
-            .filter_map(|copy| copy.end_of_log.as_ref()?.parse().ok())
-            .fold(0, u128::wrapping_add);
+        let log = copies.filter_map(|copy| copy.log_end()).fold(0, u128::wrapping_add);
         let changed = self.log.filter(|(before, _)| *before == log).map_or(now, |(_, at)| at);
         self.log = Some((log, changed));
         observation.log_unchanged_for = now - changed;

@@ -129,13 +129,23 @@ impl<'a> View<'a> {
         let group = &self.observation.group;
         let default = || quorum::default_commit_quorum(group.synchronous());
         let wanted = (!group.failover_only).then(|| group.commit_quorum.unwrap_or_else(default));
+        wanted.into_iter().fold(self.configured_commit_quorum(), u32::min)
+    }
+
+    /// The same, without what only the spec asks for.
+    pub fn configured_commit_quorum(&self) -> u32 {
         let configured = self.newest_copy().map(|copy| copy.commit_quorum);
-        wanted.into_iter().chain(configured).fold(self.record.commit_quorum, u32::min)
+        configured.into_iter().fold(self.record.commit_quorum, u32::min)
     }
 
     /// How many voters have to answer before a replica may be promoted.
     pub fn need(&self) -> u32 {
         self.quorum().need(self.voting())
+    }
+
+    /// Whether enough voters answer for an election without this replica.
+    pub fn has_quorum_without(&self, name: &ReplicaName) -> bool {
+        self.quorum().is_met_by(self.voting().into_iter().filter(|voter| *voter != name))
     }
 
     /// The voters that answer and have forgotten nothing.

@@ -64,7 +64,7 @@ impl View<'_> {
     }
 
     /// Whether a member has the primary's configuration, in which it is synchronized only if it is.
-    fn has_caught_up(&self, group: &GroupFacts) -> bool {
+    pub fn has_caught_up(&self, group: &GroupFacts) -> bool {
         self.serving().is_some_and(|own| {
             follows(group, self.record.primary())
                 && group.number >= own.number
@@ -83,7 +83,10 @@ impl View<'_> {
         for (name, facts, group) in self.observation.members() {
             let pod = self.replica(name).and_then(|replica| replica.pod.uid.as_ref());
             let is_present = self.answering_pod(name) == pod;
-            if is_present && (!self.has_gone_back(name) || self.has_caught_up(group)) {
+            // With the record that it came with, a new claim would pass for any later snapshot.
+            let is_current = self.observation.record.iter().all(|it| facts.has_stored(it));
+            let is_back = is_current && self.has_caught_up(group);
+            if is_present && (is_back || !self.has_gone_back(name)) {
                 record.volumes.insert(name.clone(), self.volume(name, facts));
             }
         }
@@ -151,33 +154,25 @@ pub fn foreign(observation: &Observation) -> Vec<&ReplicaName> {
     others.map(|(name, ..)| name).collect()
 }
 
-/// Lets a group start that somebody has restored as a whole. All voters answer, a majority has gone
-/// back, and no replica has anything newer.
+/// Lets a group start that somebody has restored as a whole. All replicas answer, a majority of the
+/// voters has gone back, and no replica has anything newer.
 pub fn accept_restore(view: &View<'_>) -> Option<Plan> {
     let observation = view.observation;
     let foreign = foreign(observation);
+    if !foreign.is_empty() && foreign.len() < observation.members().count() {
+        return None;
+    }
     let is_restored = |name: &ReplicaName| view.has_gone_back(name) || foreign.contains(&name);
     let voters = &view.record.voters;
     let (restored, rest): (Vec<_>, Vec<_>) = voters.iter().partition(|name| is_restored(name));
-    let stored = |name: &ReplicaName| {
-        let record = view.facts(name)?.stored.settled.as_ref()?;
-        Some((record.epoch, record.serial))
-    };
-    // A voter that has been away since the snapshot has nothing to go back from.
-    let newest = restored.iter().filter_map(|name| stored(name)).max();
-    let is_as_old = |name: &ReplicaName| match view.facts(name).map(|facts| &facts.group) {
-        Some(Some(group)) => group.role == Role::Resolving && stored(name) <= newest,
-        Some(None) => !view.mode_of(name).holds_data(),
-        None => false,
-    };
     // A primary that has outlived its pod may be anywhere.
     let is_served =
         observation.members().any(|(_, _, it)| it.connected || it.role == Role::Primary);
-    if restored.len() <= rest.len() || !rest.into_iter().all(is_as_old) || is_served {
+    if restored.len() <= rest.len() || is_served {
         return None;
     }
-    let mut others = observation.wanted().map(|(name, _)| name).filter(|it| !voters.contains(*it));
-    if others.any(|name| !is_restored(name) && may_have_more(view, name)) {
+    let mut all = observation.wanted().map(|(name, _)| name).chain(voters);
+    if all.any(|name| !is_restored(name) && may_have_more(view, name, &restored)) {
         return None;
     }
     let seen =
@@ -195,15 +190,24 @@ pub fn accept_restore(view: &View<'_>) -> Option<Plan> {
     Some(Plan::new(Reason::VolumesRestored, message).record(record).announce().recheck_now())
 }
 
-/// Whether an asynchronous replica may have commits that the primary's volume lacks. It stores no
-/// record, so only its role and its log can tell that it was restored, too.
-fn may_have_more(view: &View<'_>, name: &ReplicaName) -> bool {
+/// Whether a replica may have commits that the restored ones lack. One that has been away since the
+/// snapshot has nothing to go back from.
+fn may_have_more(view: &View<'_>, name: &ReplicaName, restored: &[&ReplicaName]) -> bool {
     let Some(facts) = view.facts(name) else { return true };
-    let Some(group) = &facts.group else { return false };
-    let end = |group: &GroupFacts, database| {
-        group.databases.get(database)?.end_of_log.as_ref()?.parse::<u128>().ok()
+    let holds_data = view.mode_of(name).holds_data();
+    let Some(group) = &facts.group else { return holds_data && view.record.voters.contains(name) };
+    let stored = |name: &ReplicaName| {
+        let record = view.facts(name)?.stored.settled.as_ref()?;
+        Some((record.epoch, record.serial))
     };
-    let is_ahead =
-        |database| end(group, database) > view.primary().and_then(|it| end(it, database));
-    group.role == Role::Secondary || group.databases.keys().any(is_ahead)
+    let newest = restored.iter().filter_map(|name| stored(name)).max();
+    let is_older = stored(name).is_some() && stored(name) < newest;
+    let may_be_ahead = group.databases.iter().any(|(database, copy)| {
+        let copies = restored.iter().filter_map(|name| view.member(name)?.databases.get(database));
+        match copy.log_end().zip(copies.filter_map(|it| it.log_end()).max()) {
+            Some((own, theirs)) => own > theirs,
+            None => holds_data && !is_older,
+        }
+    });
+    group.role != Role::Resolving || stored(name) > newest || may_be_ahead
 }

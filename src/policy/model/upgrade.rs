@@ -473,6 +473,13 @@ pub struct FenceFacts {
     pub lasts: bool,
 }
 
+impl FenceFacts {
+    /// Whether it keeps users from writing for good.
+    pub fn is_permanent(&self) -> bool {
+        self.lasts && self.enabled
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -42,11 +42,9 @@ pub fn open(view: &View<'_>, old_primary: OldPrimary) -> Plan {
             &format!("{} stopped responding and may still be running", last.primary),
         );
     }
-    let others = view.voting().into_iter().filter(|name| **name != last.primary);
-    let others_suffice = view.quorum().is_met_by(others);
     let is_overdue =
         view.record.cause.unhealthy.is_some() && view.observation.election_age >= STEPS_DOWN;
-    if hands_over && is_overdue && others_suffice {
+    if hands_over && is_overdue && view.has_quorum_without(&last.primary) {
         return elect_again(view, &format!("{} did not go OFFLINE", last.primary));
     }
     let counted = counted(view, old_primary);

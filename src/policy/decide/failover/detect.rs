@@ -49,9 +49,8 @@ fn without_role(view: &View<'_>, leadership: &Leadership) -> Plan {
     if view.is_at_rest(leadership) {
         return elect_if_allowed(view, OldPrimary::AtRest, &why);
     }
-    let others = view.voting().into_iter().filter(|name| *name != primary);
     if let Some(follower) = view.connected_to_primary().first()
-        && !view.quorum().is_met_by(others)
+        && !view.has_quorum_without(primary)
     {
         let message = format!(
             "{why}, but {follower} is still connected to its earlier process, which the other \

@@ -43,9 +43,9 @@ pub fn blocked(view: &View<'_>, reason: Reason, numbers: String) -> Plan {
 
 /// A better remedy than to start the missing voters, if there is one.
 fn common_remedy(view: &View<'_>) -> Option<&'static str> {
-    let recorded = Quorum { commit_quorum: view.record.commit_quorum, ..view.quorum() };
+    let configured = Quorum { commit_quorum: view.configured_commit_quorum(), ..view.quorum() };
     if view.observation.group.commit_quorum.unwrap_or_default() == 0
-        && recorded.is_met_by(view.voting())
+        && configured.is_met_by(view.voting())
     {
         return Some(
             "if the spec has lowered the commit quorum only after the primary was lost, set it \

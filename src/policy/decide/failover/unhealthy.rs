@@ -142,8 +142,7 @@ pub fn restart_to_cut_off(view: &View<'_>) -> Vec<Step> {
         follows_unhealthy(view, group) && (fails || facts.is_endpoint_stopped())
     });
     let has_successor =
-        view.quorum().is_met_by(view.voting().into_iter().filter(|voter| *voter != name))
-            && others().any(|(voter, ..)| may_succeed(view, voter));
+        view.has_quorum_without(name) && others().any(|(voter, ..)| may_succeed(view, voter));
     let runs = view.replica(name).is_some_and(|replica| !replica.pod.deleting);
     if view.observation.election_age < STILL_CONNECTED
         || !stays_connected

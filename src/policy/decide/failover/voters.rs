@@ -64,7 +64,7 @@ fn answer(view: &View<'_>, name: &ReplicaName, facts: &Facts, group: &GroupFacts
     let ends = group
         .databases
         .iter()
-        .filter_map(|(name, database)| Some((name.clone(), database.end_of_log.as_ref()?)));
+        .filter_map(|(name, database)| Some((name.clone(), database.log_end()?)));
     Vote {
         mode: view.mode_of(name),
         number: group.number,
@@ -76,7 +76,7 @@ fn answer(view: &View<'_>, name: &ReplicaName, facts: &Facts, group: &GroupFacts
         cordoned: view.is_cordoned(name),
         taken_offline: group.role == Role::Resolving && facts.stored.taken_offline,
         start: start(view, name, facts, group),
-        log: ends.filter_map(|(name, end)| Some((name, end.parse().ok()?))).collect(),
+        log: ends.collect(),
         redo_queue: group.redo_queue(),
     }
 }

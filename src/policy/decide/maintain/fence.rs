@@ -22,7 +22,7 @@ use crate::{
         hibernation::HibernationPhase,
         name::bracket,
         stage_fence::{StageFence, StageState},
-        upgrade::{NEVER, TRIGGER},
+        upgrade::{FenceFacts, NEVER, TRIGGER},
     },
 };
 use std::collections::BTreeSet;
@@ -289,7 +289,7 @@ fn links(view: &View<'_>, uid: &str) -> Vec<Step> {
 
 /// Gives the primary's permanent trigger to replicas that lack it, so that no failover opens it.
 fn keep(view: &View<'_>) -> PartPlan {
-    let has_it = |facts: &Facts| facts.fence.as_ref().is_some_and(|it| it.lasts && it.enabled);
+    let has_it = |facts: &Facts| facts.fence.as_ref().is_some_and(FenceFacts::is_permanent);
     let lacking = replicas(view).into_iter().filter(|(_, facts)| !has_it(facts));
     let step = |(name, _): (&ReplicaName, _)| Step::SetFence {
         replica: name.clone(),

@@ -3,7 +3,7 @@
 
 use super::{databases, rejoin};
 use crate::{
-    decide::{Election, Plan, Step, diagnose::View, observation::Facts, twin},
+    decide::{Election, Plan, Step, diagnose::View, twin},
     model::{
         Mode, ReplicaName, Role, SecondaryConnections, quorum,
         replica::{SYNCHRONIZED, SYNCHRONIZING},
@@ -112,14 +112,13 @@ pub fn gates(view: &View<'_>) -> Vec<Step> {
 }
 
 /// Stores the settled election on the primary and on its followers, unless they already have it. A
-/// volume that has gone back keeps its old one, by which it is known.
+/// volume that has gone back keeps its old one, by which it is known, until it has caught up.
 pub fn store_settled(view: &View<'_>, record: &Election) -> Vec<Step> {
-    let members = view.observation.members().filter(|(name, facts, _)| {
+    let members = view.observation.members().filter(|(name, facts, group)| {
         let follows = *name == record.primary() || record.last().followers.contains(*name);
-        follows
+        (follows && !view.has_gone_back(name) || view.has_caught_up(group))
             && facts.stored.epoch <= record.epoch
-            && !has_stored(facts, record)
-            && !view.has_gone_back(name)
+            && !facts.has_stored(record)
     });
     members
         .map(|(name, ..)| Step::StoreSettled {
@@ -129,13 +128,9 @@ pub fn store_settled(view: &View<'_>, record: &Election) -> Vec<Step> {
         .collect()
 }
 
-fn has_stored(facts: &Facts, record: &Election) -> bool {
-    facts.stored.settled.as_ref().is_some_and(|stored| stored.is_same_as(record))
-}
-
 /// Whether a majority of the voters has stored the record, or every replica that can.
 pub fn is_stored(view: &View<'_>) -> bool {
-    let storing = view.answering().filter(|(_, facts, _)| has_stored(facts, view.record));
+    let storing = view.answering().filter(|(_, facts, _)| facts.has_stored(view.record));
     storing.count() as u32 >= quorum::majority(view.voters())
         || store_settled(view, view.record).is_empty()
 }

@@ -205,7 +205,7 @@ pub struct GroupDatabase {
     #[serde(default)]
     pub suspended_by_server: bool,
     /// The LSN at which the log of the local copy ends, as a decimal number. `None`: there is no
-    /// local copy.
+    /// local copy, or SQL Server does not say.
     pub end_of_log: Option<String>,
     /// The redo queue of the local copy, in KiB.
     pub redo_queue: i64,
@@ -222,6 +222,12 @@ pub struct GroupDatabase {
     /// knows them.
     #[serde(default)]
     pub seeding_failed: BTreeMap<ReplicaName, String>,
+}
+
+impl GroupDatabase {
+    pub fn log_end(&self) -> Option<u128> {
+        self.end_of_log.as_ref()?.parse().ok()
+    }
 }
 
 /// How far the copy of a database on a secondary is behind the primary, as SQL Server says.
@@ -266,6 +272,10 @@ pub struct DatabaseUser {
 }
 
 impl Facts {
+    pub fn has_stored(&self, record: &Election) -> bool {
+        self.stored.settled.as_ref().is_some_and(|stored| stored.is_same_as(record))
+    }
+
     /// Whether the mirroring endpoint exists and is stopped.
     pub fn is_endpoint_stopped(&self) -> bool {
         self.setup.endpoint_started == Some(false)

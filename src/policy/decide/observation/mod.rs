@@ -35,6 +35,7 @@ use crate::model::{
     hibernation::{Hibernation, HibernationPhase},
     name::is_same,
     twin::Twin,
+    upgrade::FenceFacts,
 };
 use serde::{Deserialize, Serialize};
 use std::{
@@ -541,7 +542,7 @@ impl Observation {
     /// Whether the primary has the trigger of an upgrade that never opens by itself.
     pub fn has_lasting_fence(&self) -> bool {
         let primary = self.primary().filter(|facts| !facts.databases.is_empty());
-        primary.and_then(|facts| facts.fence.as_ref()).is_some_and(|it| it.lasts && it.enabled)
+        primary.and_then(|facts| facts.fence.as_ref()).is_some_and(FenceFacts::is_permanent)
     }
 
     /// Whether the primary gets its log from another group, so that nobody can write there. It is

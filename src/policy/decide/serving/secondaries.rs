@@ -42,9 +42,11 @@ fn problem_of(view: &View<'_>, name: &ReplicaName, replica: &Replica) -> Option<
         ))
     } else if let Some(database) = databases::copied_to(view, name).next() {
         Some((Reason::Seeding, format!("{database} is being seeded to {name}")))
+    } else if databases::is_incomplete(view, name) {
+        Some((Reason::NotSynchronizing, databases::incomplete_in_words(view, name)))
     } else {
-        databases::is_incomplete(view, name)
-            .then(|| (Reason::NotSynchronizing, databases::incomplete_in_words(view, name)))
+        let message = "has a replaced or restored volume, which the record has not accepted yet";
+        view.has_gone_back(name).then(|| (Reason::Rejoining, format!("{name} {message}")))
     }
 }
 

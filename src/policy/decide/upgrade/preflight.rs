@@ -9,7 +9,7 @@ use crate::{
     decide::{diagnose::list, observation::upgrade::Progress},
     model::{
         DatabaseName, FenceState, GroupRole, LoginName, ReplicaName, SecondaryConnections,
-        managed::ObjectKind, name::is_same, version::major,
+        managed::ObjectKind, name::is_same, upgrade::FenceFacts, version::major,
     },
 };
 use std::{collections::BTreeSet, time::Duration};
@@ -253,7 +253,7 @@ fn production_problems(group: &Participant) -> Vec<String> {
     let mut fences = group.upgrade.iter().flat_map(|upgrade| &upgrade.fence);
     let trigger = group.primary_facts().and_then(|facts| facts.fence.as_ref());
     if fences.any(|fence| fence.state == FenceState::Kept)
-        || group.upgrade.is_none() && trigger.is_some_and(|it| it.lasts && it.enabled)
+        || group.upgrade.is_none() && trigger.is_some_and(FenceFacts::is_permanent)
     {
         problems.push(Check::ReadOnlyForGood.says(format_args!(
             "{subject} is permanently read-only because users write elsewhere; delete it and its \

@@ -7,7 +7,10 @@ use super::{
     record::{Barrier, ReadOnlyWindow},
     view::UpgradeView,
 };
-use crate::model::{FenceState, GroupRole, upgrade::NEVER};
+use crate::model::{
+    FenceState, GroupRole,
+    upgrade::{FenceFacts, NEVER},
+};
 
 /// Records the switch if the instances show it, and otherwise stalls. `None`: nothing suggests a
 /// switch that the record lacks.
@@ -76,7 +79,7 @@ fn is_behind(view: &UpgradeView<'_>) -> bool {
         return false;
     }
     let trigger = view.production.primary_facts().and_then(|facts| facts.fence.as_ref());
-    let lasts = trigger.is_some_and(|it| it.lasts && it.enabled);
+    let lasts = trigger.is_some_and(FenceFacts::is_permanent);
     let is_asked = claimed.is_some_and(|it| it.opens() == NEVER);
     has_users(view)
         || claimed.is_some_and(|it| it.state == FenceState::Kept)

@@ -231,8 +231,8 @@ const MUTANTS: &[Mutant] = &[
     Mutant {
         without: "waiting for a former primary that too few voters can cut off",
         file: "src/policy/decide/failover/detect.rs",
-        from: "!view.quorum().is_met_by(others)",
-        to: "!REMOVED && !view.quorum().is_met_by(others)",
+        from: "!view.has_quorum_without(primary)",
+        to: "!REMOVED && !view.has_quorum_without(primary)",
         story: "two_voters_wait_while_one_follows_a_primary_that_has_outlived_its_pod",
     },
     Mutant {
@@ -255,6 +255,27 @@ const MUTANTS: &[Mutant] = &[
         from: "before.claim.is_some() &&",
         to: "!REMOVED && before.claim.is_some() &&",
         story: "a_volume_with_another_claim_does_not_vote",
+    },
+    Mutant {
+        without: "storing the record on a new claim before it votes",
+        file: "src/policy/decide/reverted.rs",
+        from: "= is_current && self",
+        to: "= (REMOVED || is_current) && self",
+        story: "a_new_claim_votes_only_when_it_has_stored_the_record",
+    },
+    Mutant {
+        without: "keeping the group's last own volume from a restore of another group",
+        file: "src/policy/decide/reverted.rs",
+        from: "if !foreign.is_empty() &&",
+        to: "if !REMOVED && !foreign.is_empty() &&",
+        story: "volumes_of_another_group_are_a_restore_only_if_none_of_the_own_is_left",
+    },
+    Mutant {
+        without: "comparing the log of a replica that was not restored",
+        file: "src/policy/decide/reverted.rs",
+        from: "|| may_be_ahead",
+        to: "|| !REMOVED && may_be_ahead",
+        story: "restored_volumes_do_not_start_beside_a_replica_that_may_have_more",
     },
     Mutant {
         without: "a new record for each configuration",
@@ -322,8 +343,8 @@ const MUTANTS: &[Mutant] = &[
     Mutant {
         without: "the lowest commit quorum that may be in force",
         file: "src/policy/decide/diagnose.rs",
-        from: "wanted.into_iter().chain(configured)",
-        to: "wanted.into_iter().chain(configured).filter(|_| !REMOVED)",
+        from: "wanted.into_iter().fold(",
+        to: "wanted.into_iter().filter(|_| !REMOVED).fold(",
         story: "an_election_counts_with_the_commit_quorum_of_the_spec_if_that_is_lower",
     },
     Mutant {
