@@ -13,10 +13,10 @@ const LOST: Duration = Duration::from_secs(10 + 1 + 3 + 6);
 /// Two replicas. `orders-0` went on alone, and then was lost with rows that only it had. The
 /// operator promotes no replica by itself.
 async fn lost_with_what_only_it_had(seed: u64, engine: FailoverEngine) -> (Stage, Vec<String>) {
-    let stage = Stage::ready(Setup::new(seed).engine(engine).spec(|spec| {
-        spec["synchronous"]["replicas"] = 2.into();
-    }))
-    .await;
+    let setup = Setup::new(seed).engine(engine);
+    let setup = setup.spec(|spec| spec["synchronous"]["replicas"] = 2.into());
+    // The person is to be told where the log of the replica that came back ends.
+    let stage = Stage::ready(setup.switch(|it| it.restarted_replica_shows_log_end = true)).await;
     let client = stage.client(1, OFTEN);
     stage.pass(seconds(2)).await;
     let nodes: Vec<_> =
