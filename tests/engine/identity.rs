@@ -2,7 +2,7 @@
 
 use crate::{
     instances::Instances,
-    questions::{Found, yes_or_no},
+    questions::{Found, answer, yes_or_no},
 };
 use std::{collections::BTreeSet, time::Duration};
 use tokio::time::sleep;
@@ -25,5 +25,6 @@ pub async fn log_end_after_restart(instances: &Instances) -> Found {
     let sql = "SELECT CAST(ds.end_of_log_lsn AS nvarchar(30)) FROM \
                sys.dm_hadr_database_replica_states AS ds WHERE ds.is_local = 1;";
     let end = instances.text(2, sql).await?;
-    yes_or_no(end.is_some(), format!("{end:?} while {}", instances.state(2).await?.role))
+    let shown = if end.is_some() { "yes" } else { "no" };
+    answer(true, format!("{shown}, {end:?} while {}", instances.state(2).await?.role))
 }
