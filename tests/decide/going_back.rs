@@ -195,6 +195,32 @@ fn restored_volumes_do_not_start_beside_a_replica_that_may_have_more() {
     }
 }
 
+#[test]
+fn a_replica_that_cannot_be_told_from_restored_ones_is_the_only_candidate() {
+    for (kept, restored) in [(A, [B, C]), (B, [A, C]), (C, [A, B])] {
+        let mut world = three(FailoverEngine::Local);
+        // The primary is first, so that it changes no configuration.
+        [A, B, C].into_iter().for_each(|replica| world.kill(replica));
+        for replica in restored {
+            let copy = world.instance(replica).clone();
+            world.replace_pod(&name(replica), Volume::Copy(&copy));
+        }
+        world.restart(kept);
+        let mut observation = world.observe();
+        for replica in observation.replicas.values_mut() {
+            let Probe::Answered(facts) = &mut replica.probe else { panic!("silent") };
+            let databases = facts.group.as_mut().unwrap().databases.values_mut();
+            databases.for_each(|database| database.end_of_log = None);
+        }
+        let plan = decide(&observation);
+        assert_eq!(plan.reason, Reason::VolumesRestored, "{kept}");
+        world.carry_out(&plan, world.version, |_| Fate::Lands);
+        world.healthy();
+        assert_eq!(world.record.as_ref().unwrap().primary(), &name(kept));
+        assert!(world.write(&name(kept), 1), "{kept}");
+    }
+}
+
 /// The snapshot is seconds old, and the other voter has missed what happened since.
 #[test]
 fn a_change_of_the_configuration_outdates_earlier_snapshots_at_once() {

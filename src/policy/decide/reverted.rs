@@ -11,11 +11,11 @@ use super::{
     observation::{Facts, GroupFacts},
 };
 use crate::model::{
-    ReplicaName, Role, claim,
+    Mode, ReplicaName, Role, claim,
     election::{PrimaryProgress, SeenVolume},
     name::hash,
 };
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 /// While only the log grows, the record changes this often. Each time costs two writes of the
 /// status.
@@ -171,17 +171,22 @@ pub fn accept_restore(view: &View<'_>) -> Option<Plan> {
     if restored.len() <= rest.len() || is_served {
         return None;
     }
-    let mut all = observation.wanted().map(|(name, _)| name).chain(voters);
-    if all.any(|name| !is_restored(name) && may_have_more(view, name, &restored)) {
+    let all = observation.wanted().map(|(name, _)| name).chain(voters);
+    let doubtful: BTreeSet<_> =
+        all.filter(|name| !is_restored(name) && may_have_more(view, name, &restored)).collect();
+    if !doubtful.iter().all(|name| looks_restored(view, name, &restored)) {
         return None;
     }
     let seen =
         observation.members().map(|(name, facts, _)| (name.clone(), view.volume(name, facts)));
-    let record = Election {
+    let mut record = Election {
         volumes: seen.collect(),
         group_id: view.primary().and_then(|own| own.id.clone()),
         ..view.record.clone()
     };
+    if !doubtful.is_empty() {
+        record = with_candidates(record, view.record, &doubtful)?;
+    }
     let message = format!(
         "the volumes of {} were replaced or restored, and no replica has a newer one; the group \
          starts with what they hold, without any later commits",
@@ -190,16 +195,50 @@ pub fn accept_restore(view: &View<'_>) -> Option<Plan> {
     Some(Plan::new(Reason::VolumesRestored, message).record(record).announce().recheck_now())
 }
 
+/// Whether nothing tells a synchronous voter from the restored ones: it has their record and their
+/// configuration, and they do not know the end of a log. It has their commits, and maybe later ones.
+fn looks_restored(view: &View<'_>, name: &ReplicaName, restored: &[&ReplicaName]) -> bool {
+    let Some(own) = view.member(name) else { return false };
+    let others = || restored.iter().filter_map(|name| view.member(name));
+    let newest = restored.iter().filter_map(|name| stored_record(view, name)).max();
+    view.record.voters.contains(name)
+        && view.mode_of(name) == Mode::Synchronous
+        && own.role == Role::Resolving
+        && newest.is_some_and(|newest| stored_record(view, name) == Some(newest))
+        && others().map(|other| other.number).max() == Some(own.number)
+        && others().flat_map(|other| other.databases.values()).all(|it| it.log_end().is_none())
+}
+
+/// Lets only these replicas be elected. The last primary is always a candidate, so unless it is one
+/// of them it goes on counting as gone back. `None`: an unsettled election has added a candidate.
+fn with_candidates(
+    mut record: Election,
+    before: &Election,
+    candidates: &BTreeSet<&ReplicaName>,
+) -> Option<Election> {
+    let primary = &before.last().primary;
+    if !candidates.contains(primary) {
+        record.volumes.remove(primary);
+        record.volumes.extend(before.volumes.get(primary).map(|it| (primary.clone(), it.clone())));
+    }
+    let followers = candidates.iter().filter(|name| **name != primary);
+    record.last_mut().followers = followers.map(|name| (*name).clone()).collect();
+    (before.primary() == primary).then_some(record)
+}
+
+/// Epoch and serial of the record that a replica has stored.
+fn stored_record(view: &View<'_>, name: &ReplicaName) -> Option<(u64, u64)> {
+    let record = view.facts(name)?.stored.settled.as_ref()?;
+    Some((record.epoch, record.serial))
+}
+
 /// Whether a replica may have commits that the restored ones lack. One that has been away since the
 /// snapshot has nothing to go back from.
 fn may_have_more(view: &View<'_>, name: &ReplicaName, restored: &[&ReplicaName]) -> bool {
     let Some(facts) = view.facts(name) else { return true };
     let holds_data = view.mode_of(name).holds_data();
     let Some(group) = &facts.group else { return holds_data && view.record.voters.contains(name) };
-    let stored = |name: &ReplicaName| {
-        let record = view.facts(name)?.stored.settled.as_ref()?;
-        Some((record.epoch, record.serial))
-    };
+    let stored = |name: &ReplicaName| stored_record(view, name);
     let newest = restored.iter().filter_map(|name| stored(name)).max();
     let is_older = stored(name).is_some() && stored(name) < newest;
     let may_be_ahead = group.databases.iter().any(|(database, copy)| {

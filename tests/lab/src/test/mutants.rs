@@ -278,6 +278,13 @@ const MUTANTS: &[Mutant] = &[
         story: "restored_volumes_do_not_start_beside_a_replica_that_may_have_more",
     },
     Mutant {
+        without: "electing the replica that may not have been restored",
+        file: "src/policy/decide/reverted.rs",
+        from: "if !doubtful.is_empty() {",
+        to: "if !REMOVED && !doubtful.is_empty() {",
+        story: "a_replica_that_cannot_be_told_from_restored_ones_is_the_only_candidate",
+    },
+    Mutant {
         without: "a new record for each configuration",
         file: "src/policy/decide/reverted.rs",
         from: "before.number == now.number",
