@@ -1,12 +1,15 @@
-//! Questions about the commits that SQL Server makes by itself.
+//! Questions about commits: those that SQL Server makes by itself, and those that it gives up.
 
 use crate::{
     backups::fail_over,
-    instances::{Instances, SHOP, said},
-    questions::{Found, answer},
+    instances::{Instances, SHOP, replica, said},
+    questions::{Found, answer, restart},
 };
 use quorate::{
-    decide::distributed::{LogFacts, Writes},
+    decide::{
+        Step,
+        distributed::{LogFacts, Writes},
+    },
     model::{DatabaseName, Lsn},
     sql::{
         distributed::log,
@@ -123,4 +126,36 @@ pub async fn basic_commit_quorum(instances: &Instances) -> Found {
             answer(error.number().is_some_and(|it| COMMIT_QUORUM.contains(&it)), said(error))
         }
     }
+}
+
+/// What a client receives that does nothing but commit, and so mostly waits for a secondary.
+async fn interrupted_commit(
+    instances: &Instances,
+    interrupt: impl Future<Output = Result<(), String>>,
+) -> Found {
+    let table = format!("{SHOP}.dbo.interrupted");
+    instances.person(0, &format!("CREATE TABLE {table} (id int);")).await.map_err(said)?;
+    let commits = format!("SET NOCOUNT ON; WHILE 1 = 1 INSERT INTO {table} VALUES (1);");
+    let soon = async {
+        sleep(Duration::from_millis(500)).await;
+        interrupt.await
+    };
+    let (ended, interrupted) = tokio::join!(instances.aside(0, &commits), soon);
+    interrupted?;
+    match ended {
+        Err(error) => {
+            let has_error = if error.number().is_some() { "yes" } else { "no" };
+            answer(true, format!("{has_error}, {error:?}"))
+        }
+        Ok(_) => Err("a batch without an end was confirmed".into()),
+    }
+}
+
+pub async fn commit_at_offline(instances: &Instances) -> Found {
+    let offline = instances.step(Step::Offline { replica: replica(0), epoch: 2 });
+    interrupted_commit(instances, offline).await
+}
+
+pub async fn commit_at_shutdown(instances: &Instances) -> Found {
+    interrupted_commit(instances, restart(instances, 0)).await
 }

@@ -2,7 +2,10 @@
 
 use crate::{
     admission::{denied_only, denied_partner},
-    commits::{basic_commit_quorum, idle_commits, truncated_start, write_is_found},
+    commits::{
+        basic_commit_quorum, commit_at_offline, commit_at_shutdown, idle_commits, truncated_start,
+        write_is_found,
+    },
     databases::{copies_show_their_position, seeding_begins_again},
     identity::{log_end_after_restart, same_group_id},
     instances::{Instances, State, replica, said},
@@ -100,6 +103,10 @@ questions! { QUESTIONS;
      over, as SQL Server's own?" yes,
         "`commits_by_itself`; `src/sql/distributed/log.rs`: else upgrades go back with \
          `LateCommit`" => idle_commits;
+    "Does a client get an error for a commit that OFFLINE interrupts?" either,
+        "`commit_ending`; `docs/guides/clients.md`: only a positive answer counts" => commit_at_offline;
+    "Does a client get an error for a commit that SHUTDOWN interrupts?" either,
+        "`commit_ending`; `docs/guides/clients.md`: only a positive answer counts" => commit_at_shutdown;
     "Does the log of a new primary show an earlier last commit with its time, and a client's \
      write after it?" yes,
         "`src/sql/distributed/log.rs`: a write past the fence; `src/policy/decide/twin/lag.rs`: what \

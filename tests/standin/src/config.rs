@@ -3,7 +3,7 @@
 //! `STANDIN_*` variables for tests.
 
 use standin::{
-    faults::{FailoverEngine, Faults, Switches},
+    faults::{CommitEnding, FailoverEngine, Faults, Switches},
     instance,
 };
 use std::{
@@ -120,9 +120,23 @@ fn engine(name: &str) -> Result<FailoverEngine, String> {
     }
 }
 
+fn commit_ending(name: &str) -> Result<CommitEnding, String> {
+    match name {
+        "warning-then-kill" => Ok(CommitEnding::WarningThenKill),
+        "warning-alone" => Ok(CommitEnding::WarningAlone),
+        "shutdown-then-kill" => Ok(CommitEnding::ShutdownThenKill),
+        "error-then-kill" => Ok(CommitEnding::ErrorThenKill),
+        _ => Err(format!(
+            "STANDIN_COMMIT_ENDING: '{name}' is not warning-then-kill, warning-alone, \
+             shutdown-then-kill or error-then-kill"
+        )),
+    }
+}
+
 /// The switches that are on or off, by their variable.
-fn on_or_off(switches: &mut Switches) -> [(&'static str, &mut bool); 75] {
+fn on_or_off(switches: &mut Switches) -> [(&'static str, &mut bool); 76] {
     [
+        ("STANDIN_RESTARTED_REPLICA_SHOWS_LOG_END", &mut switches.restarted_replica_shows_log_end),
         ("STANDIN_BASIC_GROUPS_TAKE_COMMIT_QUORUM", &mut switches.basic_groups_take_commit_quorum),
         ("STANDIN_READS_FROM_TRUNCATED_LOG", &mut switches.reads_from_truncated_log),
         ("STANDIN_REFUSES_FAILOVER", &mut switches.refuses_failover),
@@ -214,6 +228,9 @@ pub fn faults(variable: impl Fn(&str) -> Option<String>) -> Result<Faults, Strin
     let mut switches = Switches::default();
     if let Some(name) = variable("STANDIN_FAILOVER") {
         switches.failover = engine(&name)?;
+    }
+    if let Some(name) = variable("STANDIN_COMMIT_ENDING") {
+        switches.commit_ending = commit_ending(&name)?;
     }
     for (name, switch) in on_or_off(&mut switches) {
         turn(&variable, name, switch)?;

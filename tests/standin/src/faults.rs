@@ -38,10 +38,34 @@ impl FailoverEngine {
         [Self::Local, Self::MajorityBeforeAcknowledging, Self::MajorityBeforePromotion];
 }
 
+/// What a client receives when its commit waits for a secondary, and SQL Server gives it up. The
+/// session ends each time, and the commit may or may not last.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum CommitEnding {
+    /// Warning 3303, then error 596. Seen (N, 2025) after a session timeout, lab.
+    #[default]
+    WarningThenKill,
+    /// Warning 3303, then a DONE token with its error bit, which some drivers take for a success
+    /// (Microsoft's KB 3014867; microsoft/mssql-jdbc issue 1505).
+    WarningAlone,
+    /// Error 6005 with class 14, then error 596. This is a guess for a shutdown.
+    ShutdownThenKill,
+    /// 3303 as an error with class 16, then error 596. The class is a guess for trace flag 3923.
+    ErrorThenKill,
+}
+
+impl CommitEnding {
+    pub const ALL: [Self; 4] =
+        [Self::WarningThenKill, Self::WarningAlone, Self::ShutdownThenKill, Self::ErrorThenKill];
+}
+
 #[derive(Clone, Debug)]
 pub struct Switches {
     /// How FAILOVER works inside SQL Server. This is not documented.
     pub failover: FailoverEngine,
+    /// What a client receives for a commit that is given up. Nobody is known to have traced that
+    /// for a failover or a shutdown.
+    pub commit_ending: CommitEnding,
     /// A secondary follows any primary that it can reach, even one with a lower sequence number.
     /// Otherwise it follows only a primary whose number is not lower than its own.
     pub follows_lower_numbers: bool,
@@ -430,6 +454,7 @@ pub struct Switches {
 
 const DEFAULTS: Switches = Switches {
     failover: FailoverEngine::Local,
+    commit_ending: CommitEnding::WarningThenKill,
     follows_lower_numbers: true,
     returns_by_itself: None,
     restarts_as_primary: false,

@@ -95,4 +95,6 @@ pub enum Output {
     ReturnStatus(i32),
     /// An output parameter of a procedure.
     ReturnValue(Parameter),
+    /// The session ends without an error message. Only the last DONE tells of a failure.
+    Severed,
 }

@@ -219,7 +219,7 @@ fn is_acknowledged(state: &State, me: &str, database: &str, lsn: u64) -> bool {
     everybody && enough >= state.committed.commit_quorum.max(proposed)
 }
 
-/// Error 3303. The client gets error 596 after it, and its session ends.
+/// Error 3303, which ends the session. `CommitEnding` says how the client learns of it.
 fn given_up(database: &str) -> Message {
     Message::new(
         GIVEN_UP,

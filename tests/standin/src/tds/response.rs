@@ -103,6 +103,10 @@ impl Response {
                 self.database = name;
             }
             Output::ReturnStatus(status) => self.return_status(status),
+            Output::Severed => {
+                self.unreported = true;
+                self.fatal = true;
+            }
             Output::ReturnValue(parameter) => {
                 let ordinal = u16::try_from(self.values.len()).unwrap_or(u16::MAX);
                 self.values.push((ordinal, parameter));

@@ -14,8 +14,10 @@ use super::{
 use crate::{
     catalog::On,
     errors::{Message, SqlResult},
+    faults::CommitEnding,
     instance::Transaction,
     server::{Presence, Server, SessionEntry},
+    store::transaction::GIVEN_UP,
     tds::{LoginRequest, SqlSession},
     value::{Output, Parameter, SqlType, Value},
 };
@@ -316,11 +318,7 @@ impl Session {
             return Ok(());
         }
         self.roll_back();
-        Err(Message::new(
-            596,
-            21,
-            "Cannot continue the execution because the session is in the kill state.",
-        ))
+        Err(killed())
     }
 
     /// Begins a batch, whose parameters become its variables. Returns the variables from before.
@@ -354,6 +352,9 @@ impl Session {
     /// Sends a message. As in SQL Server, message 297 follows 300, and 5069 follows errors of ALTER
     /// DATABASE.
     pub(super) fn show(&self, mut message: Message, out: Out<'_>) {
+        if message.number == GIVEN_UP {
+            return self.give_up(message, out);
+        }
         let line = message.line;
         // The client receives severity 10 as 0 (SQL Server docs, "Database Engine error
         // severities").
@@ -361,12 +362,6 @@ impl Session {
             message.class = 0;
         }
         let second = match message.number {
-            3303 => {
-                message.class = 0;
-                let text =
-                    "Cannot continue the execution because the session is in the kill state.";
-                Some(Message::new(596, 21, text))
-            }
             300 => Some(Message::new(
                 297,
                 16,
@@ -383,6 +378,24 @@ impl Session {
             second.line = line;
             out(Output::Message(second));
         }
+    }
+
+    /// Ends the session of a commit that SQL Server has given up.
+    fn give_up(&self, message: Message, out: Out<'_>) {
+        let line = message.line;
+        let ending = self.server.instance.faults().get().commit_ending;
+        let first = match ending {
+            CommitEnding::WarningThenKill | CommitEnding::WarningAlone => {
+                Message { class: 0, ..message }
+            }
+            CommitEnding::ShutdownThenKill => Message::new(6005, 14, "SHUTDOWN is in progress."),
+            CommitEnding::ErrorThenKill => Message { class: 16, ..message },
+        };
+        out(Output::Message(Message { line, ..first }));
+        out(match ending {
+            CommitEnding::WarningAlone => Output::Severed,
+            _ => Output::Message(Message { line, ..killed() }),
+        });
     }
 
     /// Forgets everything but the login.
@@ -413,6 +426,10 @@ impl Session {
         convert::convert(lite, to, convert::Strictness::Explicit)
             .map(|lite| convert::from_lite(lite, to))
     }
+}
+
+fn killed() -> Message {
+    Message::new(596, 21, "Cannot continue the execution because the session is in the kill state.")
 }
 
 impl SqlSession for Session {
