@@ -11,6 +11,7 @@ use super::{
     cells::Cells,
     error,
     limits::{AnswerSize, Budget, Limited, SharedStream},
+    statement::SCRIPT_PROGRAM,
 };
 use futures::{FutureExt, TryStreamExt, future::BoxFuture};
 use parking_lot::Mutex;
@@ -77,6 +78,9 @@ const MOST_COLUMNS: usize = 64;
 const MOST_CELLS: usize = 100_000;
 /// Bytes that a cell takes in memory, whatever its size on the wire.
 const CELL: usize = 50;
+/// Its row shows that a batch ran to its end. SQL Server may give up a commit and end the session
+/// without an error message, which the driver takes for a success (Microsoft's KB 3014867).
+const CONFIRM: &str = "SELECT 1 AS quorate_confirmed";
 
 /// The instance to connect to, and the login to use.
 #[derive(Clone, Debug)]
@@ -363,7 +367,19 @@ impl Session {
         Ok(())
     }
 
+    /// Runs a batch, and succeeds only if the instance confirms its end.
     pub(super) async fn run(&mut self, batch: &str) -> Result<Vec<Vec<Row>>, Error> {
+        // The body of a trigger or a procedure goes to the end of its batch, and a user's script
+        // may return early.
+        if batch.starts_with("CREATE ") || self.target.program == SCRIPT_PROGRAM {
+            let sets = self.answer(batch).await?;
+            let confirmed = self.answer(CONFIRM).await.and_then(without_confirmation);
+            return confirmed.map(|_| sets).map_err(|error| Error::Lost(error.to_string()));
+        }
+        self.answer(&format!("{batch}\n{CONFIRM}")).await.and_then(without_confirmation)
+    }
+
+    async fn answer(&mut self, batch: &str) -> Result<Vec<Vec<Row>>, Error> {
         self.wire.lock().left = LARGEST_ANSWER;
         let answer = self.read(batch).await;
         self.wire.lock().held.iter_mut().for_each(AnswerSize::end);
@@ -391,6 +407,16 @@ impl Session {
             }
         }
         Ok(sets)
+    }
+}
+
+/// The result sets before the one of [`CONFIRM`], if that has arrived.
+fn without_confirmation(mut sets: Vec<Vec<Row>>) -> Result<Vec<Vec<Row>>, Error> {
+    let last = sets.pop().unwrap_or_default();
+    let column = last.first().and_then(|row| row.columns().first());
+    match column.is_some_and(|column| column.name() == "quorate_confirmed") {
+        true => Ok(sets),
+        false => Err(Error::Lost("the answer ended before the batch did".into())),
     }
 }
 

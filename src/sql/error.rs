@@ -94,10 +94,12 @@ const TRANSIENT: &[i32] =
 /// or lacks its commit quorum.
 const NOT_ACCESSIBLE: &[i32] = &[976, 978, 982, 983, 988];
 
-/// Errors after which the configuration may have changed all the same (sql-server-ha sources and
+/// Errors after which a statement may have had its effect all the same (sql-server-ha sources and
 /// `sys.messages`). 41131: bringing online timed out. 41149: cancelled or timed out. 41159: join
 /// not rolled back. 41160, 41181: did not become primary. 41189: updated, but not applied.
-const DOUBTFUL: &[i32] = &[41_131, 41_149, 41_159, 41_160, 41_181, 41_189];
+/// 3303, 6005: a commit was given up, or the instance shuts down. The driver reports only this first
+/// error, and not the one that then ends the session.
+const DOUBTFUL: &[i32] = &[3303, 6005, 41_131, 41_149, 41_159, 41_160, 41_181, 41_189];
 
 impl Error {
     /// Number of the instance's error. `None`: the instance did not return one.

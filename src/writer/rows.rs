@@ -186,11 +186,9 @@ impl RowWriter {
             };
             id += 1;
             file.write_all(sent(id, now()).as_bytes()).map_err(|error| self.of_ledger(&error))?;
-            let answer = self
-                .server
-                .batch(open, format!("INSERT INTO dbo.{} (id) VALUES ({id})", self.table))
-                .await;
-            let (outcome, text) = judge(answer.map(drop));
+            let insert = format!("INSERT INTO dbo.{} (id) VALUES ({id}); SELECT 1", self.table);
+            let answer = self.server.batch(open, insert).await;
+            let (outcome, text) = judge(answer.map(|rows| rows.len()));
             file.write_all(answered(id, outcome, now(), &text).as_bytes())
                 .map_err(|error| self.of_ledger(&error))?;
             tally.count(outcome, text, self.outage, began);
@@ -288,16 +286,25 @@ fn stamp(microseconds: i64) -> Timestamp {
     Timestamp::from_microsecond(microseconds).unwrap_or_default()
 }
 
-/// If the server itself sends an error, the row was refused. After any other error, the result is
-/// unknown.
-fn judge(answer: Result<(), tiberius::error::Error>) -> (RowOutcome, String) {
-    match answer {
-        Ok(()) => (RowOutcome::Acknowledged, String::new()),
-        Err(tiberius::error::Error::Server(error)) if error.class() < 20 => {
-            (RowOutcome::Refused, format!("{} {}", error.code(), error.message()))
+/// Errors that SQL Server raises before it writes anything. 208, 229: no such table, or no right to
+/// it. 976, 978, 988: the database cannot be used on this replica. 3906: it is read-only.
+const BEFORE_ANY_WRITE: [u32; 6] = [208, 229, 976, 978, 988, 3906];
+
+/// Only the row that is selected after the commit acknowledges it. The driver takes an answer that
+/// ends without an error message for a success, and of several errors it reports only the first.
+fn judge(rows: Result<usize, tiberius::error::Error>) -> (RowOutcome, String) {
+    match rows {
+        Ok(0) => (RowOutcome::Unknown, "the answer ended before the commit".to_owned()),
+        Ok(_) => (RowOutcome::Acknowledged, String::new()),
+        Err(tiberius::error::Error::Server(error)) => {
+            (outcome_of(error.code()), format!("{} {}", error.code(), error.message()))
         }
         Err(error) => (RowOutcome::Unknown, error.to_string()),
     }
+}
+
+fn outcome_of(error: u32) -> RowOutcome {
+    if BEFORE_ANY_WRITE.contains(&error) { RowOutcome::Refused } else { RowOutcome::Unknown }
 }
 
 impl Tally {
@@ -385,6 +392,13 @@ mod tests {
             message: "gone".to_owned(),
         };
         assert_eq!(judge(Err(broken)).0, RowOutcome::Unknown);
-        assert_eq!(judge(Ok(())).0, RowOutcome::Acknowledged);
+    }
+
+    #[test]
+    fn only_a_row_acknowledges_and_only_an_error_before_the_write_refuses() {
+        assert_eq!(judge(Ok(1)).0, RowOutcome::Acknowledged);
+        assert_eq!(judge(Ok(0)).0, RowOutcome::Unknown);
+        assert_eq!([976, 3906].map(outcome_of), [RowOutcome::Refused; 2]);
+        assert_eq!([596, 983, 3303, 6005].map(outcome_of), [RowOutcome::Unknown; 4]);
     }
 }

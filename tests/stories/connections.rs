@@ -3,8 +3,9 @@
 use crate::stage::{
     Setup, Stage,
     clients::{Connection, direct},
-    seconds,
+    in_a_world_of_its_own, seconds,
 };
+use standin::faults::CommitEnding;
 
 /// One byte on the wire can stand for eight cells. Each cell takes 50 bytes of the memory that all
 /// groups share.
@@ -49,6 +50,27 @@ async fn a_kept_connection_that_the_instance_ended_carries_no_batch() {
     stage.becomes_ready().await;
     let answer = kept.run("SELECT 1 AS one").await;
     stage.check(answer.is_ok(), &format!("{:?}", answer.err()));
+}
+
+async fn given_up(ending: CommitEnding, batch: &str) {
+    let stage = Stage::ready(Setup::new(95).switch(|it| it.commit_ending = ending)).await;
+    stage.writes_rows(1).await;
+    stage.stop("operator").await;
+    let person = stage.connection("person", &direct("orders-0"));
+    session(&person).await;
+    stage.freeze("orders-1");
+    stage.freeze("orders-2");
+    let answer = person.run_within(seconds(60), batch).await;
+    let is_doubtful = answer.as_ref().is_err_and(quorate::sql::Error::is_doubtful);
+    stage.check(is_doubtful, &format!("{ending:?}: {answer:?}"));
+}
+
+#[test]
+fn a_commit_that_is_given_up_is_neither_a_success_nor_a_refusal_however_it_ends() {
+    for ending in CommitEnding::ALL {
+        in_a_world_of_its_own(given_up(ending, "INSERT INTO dbo.ledger (id) VALUES (1);"));
+    }
+    in_a_world_of_its_own(given_up(CommitEnding::WarningAlone, "CREATE TABLE dbo.t (id int);"));
 }
 
 async fn session(person: &Connection) -> i32 {

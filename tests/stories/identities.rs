@@ -15,7 +15,7 @@ use crate::{
     world::random::Random,
 };
 use serde_json::json;
-use standin::faults::FailoverEngine;
+use standin::faults::{CommitEnding, FailoverEngine};
 use std::{panic::catch_unwind, time::Duration};
 
 const OFTEN: Duration = Duration::from_millis(500);
@@ -84,7 +84,11 @@ async fn sequence(seed: u64) {
         spec["failover"] = json!({ "minimumIntervalSeconds": 0, "mode": mode });
     });
     let shows_log_end = Random::new(seed).fork("log end").chance(50);
-    let setup = setup.switch(|it| it.restarted_replica_shows_log_end = shows_log_end);
+    let commit_ending = *Random::new(seed).fork("commits").pick(&CommitEnding::ALL);
+    let setup = setup.switch(|it| {
+        it.restarted_replica_shows_log_end = shows_log_end;
+        it.commit_ending = commit_ending;
+    });
     let stage = Stage::ready(setup).await;
     let writers = writers(&stage);
     stage.pass(seconds(3)).await;

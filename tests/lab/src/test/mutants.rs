@@ -285,6 +285,13 @@ const MUTANTS: &[Mutant] = &[
         story: "a_replica_that_cannot_be_told_from_restored_ones_is_the_only_candidate",
     },
     Mutant {
+        without: "a row that confirms the end of a batch",
+        file: "src/sql/connect.rs",
+        from: "false => Err(Error::Lost(\"the answer ended",
+        to: "false if REMOVED => Ok(sets), false => Err(Error::Lost(\"the answer ended",
+        story: "a_commit_that_is_given_up_is_neither_a_success_nor_a_refusal_however_it_ends",
+    },
+    Mutant {
         without: "a new record for each configuration",
         file: "src/policy/decide/reverted.rs",
         from: "before.number == now.number",
