@@ -370,7 +370,7 @@ pub(super) fn server(group: &Group, mode: Mode, settings: &PodSettings) -> Value
         vec![json!({ "name": "data", "mountPath": "/var/opt/mssql" }), mount("tls", TLS)];
     let mut env = vec![
         json!({ "name": "ACCEPT_EULA", "value": "Y" }),
-        json!({ "name": "MSSQL_PID", "value": edition }),
+        json!({ "name": "MSSQL_PID", "value": product_id(edition) }),
         json!({ "name": "MSSQL_ENABLE_HADR", "value": "1" }),
         json!({ "name": "MSSQL_COLLATION", "value": pods.collation }),
         json!({ "name": "MSSQL_MEMORY_LIMIT_MB", "value": settings.server_memory_mib().to_string() }),
@@ -407,4 +407,10 @@ pub(super) fn server(group: &Group, mode: Mode, settings: &PodSettings) -> Value
         "volumeMounts": mounts,
     });
     merged(container, pod_fields(settings, &["envFrom"]))
+}
+
+/// Containers know Enterprise Developer as `Developer` (MicrosoftDocs/sql-docs pull request 10232).
+/// The revision keeps the name of the spec, so that no pod restarts for it.
+fn product_id(edition: &str) -> &str {
+    if edition == "EnterpriseDeveloper" { "Developer" } else { edition }
 }

@@ -101,7 +101,8 @@ impl Scratch {
         });
         let mut spec = merged(defaults, self.chosen.clone());
         if spec.get("resources").is_none() {
-            let memory = "2500Mi";
+            // Agent and backups take memory beside the engine's own limit.
+            let memory = if self.is_full { "3Gi" } else { "2500Mi" };
             let requests = json!({ "cpu": "250m", "memory": memory });
             // Many quotas demand a limit for CPU.
             let limits = json!({ "cpu": "2", "memory": memory });

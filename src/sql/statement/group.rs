@@ -58,18 +58,16 @@ pub(super) fn create_for(
     databases.iter().map(database::chain).chain(create(&members, databases, context)).collect()
 }
 
-/// JOIN, then GRANT CREATE ANY DATABASE if the replica holds data.
+/// JOIN as an administrator, as in Microsoft's guides for Linux. Then the rights on the group, with
+/// CREATE ANY DATABASE if the replica holds data.
 pub(super) fn join(holds_data: bool, context: &Context<'_>) -> Vec<Batch> {
     let join = format!(
         "IF NOT EXISTS (SELECT 1 FROM sys.availability_groups AS g WHERE g.name = {})\n{}",
         context.group.name.literal(),
         alter("JOIN WITH (CLUSTER_TYPE = EXTERNAL)", context)
     );
-    let mut batches = vec![Batch::new(RunAs::Act, join).within(60)];
-    if holds_data {
-        batches.push(grant_create_any_database(context));
-    }
-    batches
+    let grant = if holds_data { grant_create_any_database(context) } else { grant_control() };
+    vec![Batch::new(RunAs::Admin, join).within(60), grant]
 }
 
 /// Lets automatic seeding create databases on this instance. It runs as the administrator.
