@@ -1,7 +1,7 @@
 # Backups to a volume, for sites without a bucket: versitygw serves it as S3 (SQL Server 2022 or later).
 # Put the volume on storage that outlives the cluster, such as an NFS share. Tested with a build of
 # this version, not with the image. First make a key and a certificate, and keep a copy of them:
-#   openssl req -x509 -newkey rsa:2048 -nodes -days 3650 -keyout tls.key -out ca.crt -subj /CN=gateway -addext subjectAltName=DNS:gateway.shop.svc -addext basicConstraints=CA:FALSE
+#   openssl req -x509 -newkey rsa:2048 -nodes -days 3650 -keyout tls.key -out ca.crt -subj /CN=gateway -addext subjectAltName=DNS:gateway.shop.svc
 #   kubectl create secret tls gateway-tls -n shop --cert=ca.crt --key=tls.key
 #   openssl rand -hex 24 | tr -d '\n' > secretAccessKey
 #   kubectl create secret generic gateway-key -n shop --from-literal=accessKeyId=quorate --from-file=secretAccessKey --from-file=ca.crt

@@ -52,8 +52,11 @@ impl Error {
 
     /// Only the name of the fault is taken. Its details have the time of day.
     pub(super) fn of_certificate(why: &rustls::CertificateError) -> Self {
-        let name: String =
-            format!("{why:?}").chars().take_while(char::is_ascii_alphabetic).collect();
+        let text = match why {
+            rustls::CertificateError::Other(cause) => format!("{:?}", cause.0),
+            _ => format!("{why:?}"),
+        };
+        let name: String = text.chars().take_while(char::is_ascii_alphabetic).collect();
         Self::NotTrusted(name.trim_end_matches("Context").into())
     }
 }

@@ -2,7 +2,7 @@
 //! with the request's future. There are a few requests a minute: the backups themselves go from SQL
 //! Server to the store.
 
-use super::{Error, names::NameElement};
+use super::{Error, names::NameElement, trust::StoreVerifier};
 use crate::sql::Dial;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use http::{HeaderValue, Method, header};
@@ -15,15 +15,8 @@ use object_store::{
         HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
     },
 };
-use rustls::{
-    ClientConfig, RootCertStore,
-    pki_types::{CertificateDer, ServerName, pem::PemObject},
-};
-use std::{
-    fmt,
-    sync::{Arc, LazyLock},
-    time::Duration,
-};
+use rustls::{ClientConfig, pki_types::ServerName};
+use std::{fmt, sync::Arc, time::Duration};
 use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsConnector;
 
@@ -36,14 +29,6 @@ const PAUSES: [Duration; 2] = [Duration::from_millis(200), Duration::from_secs(1
 const MORE_FOR_PAGES: [Duration; 12] = [Duration::from_secs(5); 12];
 /// A page of a listing has about half a megabyte.
 const LARGEST_ANSWER: usize = 8 << 20;
-
-/// The public authorities are built in, because the image has no files but the program. Those of a
-/// system count, too.
-static SYSTEM: LazyLock<RootCertStore> = LazyLock::new(|| {
-    let mut roots = RootCertStore { roots: webpki_roots::TLS_SERVER_ROOTS.to_vec() };
-    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    roots
-});
 
 #[derive(Clone)]
 pub(super) struct Https {
@@ -62,17 +47,14 @@ fn away(why: impl fmt::Display) -> Error {
 }
 
 impl Https {
-    /// Trusts the authorities of the system, and those in a PEM text.
+    /// Trusts the authorities of the system, and the certificates in a PEM text.
     pub(super) fn new(dialer: Arc<dyn Dial>, authorities: &[u8]) -> Result<Self, Error> {
-        let mut roots = SYSTEM.clone();
-        roots.add_parsable_certificates(CertificateDer::pem_slice_iter(authorities).flatten());
+        let verifier = Arc::new(StoreVerifier::new(authorities).map_err(away)?);
         let builder =
             ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
         let builder = builder.with_safe_default_protocol_versions().map_err(away)?;
-        Ok(Self {
-            dialer,
-            tls: Arc::new(builder.with_root_certificates(roots).with_no_client_auth()).into(),
-        })
+        let builder = builder.dangerous().with_custom_certificate_verifier(verifier);
+        Ok(Self { dialer, tls: Arc::new(builder.with_no_client_auth()).into() })
     }
 
     async fn send(&self, mut request: HttpRequest) -> Result<HttpResponse, Error> {

@@ -7,6 +7,7 @@ mod error;
 mod http;
 mod names;
 mod sas;
+mod trust;
 
 pub use credentials::StoreCredentials;
 pub use error::Error;

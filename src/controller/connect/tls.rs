@@ -96,6 +96,9 @@ fn rejected(error: &rustls::Error, host: &str) -> String {
         InvalidCertificate(UnknownIssuer | BadSignature) => {
             format!("{CHAIN} is not signed by {CA}")
         }
+        InvalidCertificate(Other(cause)) if format!("{cause:?}").contains("CaUsedAsEndEntity") => {
+            format!("{CHAIN} is a CA certificate; issue it with basicConstraints=CA:FALSE")
+        }
         other => format!("{CHAIN} is not valid for a server ({other})"),
     }
 }

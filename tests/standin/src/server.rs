@@ -2,7 +2,7 @@
 
 use crate::{
     agent::{self, Agent},
-    backup::{history::History, https},
+    backup::{history::History, trust::Authorities},
     catalog::{Catalog, First},
     clock::Clock,
     errors::Message,
@@ -14,7 +14,6 @@ use crate::{
     tsql::session::Session,
     version,
 };
-use rustls::RootCertStore;
 use std::{
     collections::BTreeMap,
     io,
@@ -118,7 +117,7 @@ pub struct Inner {
     pub catalog: Arc<Catalog>,
     pub history: History,
     pub agent: Agent,
-    authorities: OnceLock<Arc<RootCertStore>>,
+    authorities: OnceLock<Arc<Authorities>>,
     /// Start of the server on tokio's clock.
     pub started: Instant,
     /// Start of the server, in microseconds since 1970.
@@ -267,7 +266,7 @@ impl Inner {
     /// because SQL Server reads them when it starts (SQL Server docs, "Back up to URL for
     /// S3-compatible object storage": Linux support).
     pub fn trust(&self, pem: &[u8]) {
-        self.authorities.get_or_init(|| https::authorities(pem));
+        self.authorities.get_or_init(|| Arc::new(Authorities::of(pem)));
     }
 
     /// Takes the value of `TZ`, such as `Europe/Berlin` (SQL Server docs, "Configure and customize
@@ -276,8 +275,8 @@ impl Inner {
         self.instance.shared().clock.set_zone(name);
     }
 
-    pub fn authorities(&self) -> Arc<RootCertStore> {
-        self.authorities.get_or_init(|| https::authorities(&[])).clone()
+    pub fn authorities(&self) -> Arc<Authorities> {
+        self.authorities.get_or_init(|| Arc::new(Authorities::of(&[]))).clone()
     }
 
     /// `sys.dm_os_sys_info.ms_ticks`

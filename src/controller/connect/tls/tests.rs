@@ -59,12 +59,18 @@ fn a_secret_that_would_break_a_pod_is_refused_with_its_cause() {
         params.self_signed(key).unwrap().pem()
     };
     let good = made("sql", &key, 2099);
+    let authority = params("sql", IsCa::Ca(BasicConstraints::Unconstrained)).self_signed(&key);
     for (entry, value, cause) in [
         (CA, good.clone(), ""),
         (CHAIN, format!("Bag Attributes\r\n{}", good.replace('\n', "\r\n")), ""),
         (CHAIN, "oops".into(), "tls.crt is not a PEM certificate"),
         (CHAIN, made("other", &key, 2099), "tls.crt is not valid for sql"),
         (CHAIN, made("sql", &key, 2020), "tls.crt has expired"),
+        (
+            CHAIN,
+            authority.unwrap().pem(),
+            "tls.crt is a CA certificate; issue it with basicConstraints=CA:FALSE",
+        ),
         (KEY, String::new(), "tls.key is not an unencrypted PEM key"),
         (KEY, other_key.serialize_pem(), "tls.key does not match tls.crt"),
         (CA, "oops".into(), "ca.crt is not a PEM certificate"),

@@ -1,6 +1,7 @@
 //! HTTPS over the network of the instance. SQL Server uses WinHTTP, on Linux too, and failures have
 //! its numbers.
 
+use super::trust::Authorities;
 use crate::net::SharedNetwork;
 use http::{HeaderValue, header::HOST};
 use http_body_util::BodyExt;
@@ -13,10 +14,7 @@ use object_store::{
         HttpResponse, HttpService,
     },
 };
-use rustls::{
-    ClientConfig, RootCertStore,
-    pki_types::{CertificateDer, ServerName, pem::PemObject},
-};
+use rustls::{ClientConfig, pki_types::ServerName};
 use std::{
     fmt, io,
     sync::{
@@ -75,18 +73,11 @@ impl fmt::Display for OsError {
 
 impl std::error::Error for OsError {}
 
-/// The certificate authorities in a PEM text.
-pub fn authorities(pem: &[u8]) -> Arc<RootCertStore> {
-    let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(CertificateDer::pem_slice_iter(pem).flatten());
-    Arc::new(roots)
-}
-
 /// A client for one host. It keeps its connection between requests.
 #[derive(Clone)]
 pub struct Https {
     network: SharedNetwork,
-    roots: Arc<RootCertStore>,
+    roots: Arc<Authorities>,
     idle: Arc<Mutex<Option<SendRequest<HttpRequestBody>>>>,
     failure: Arc<AtomicU32>,
 }
@@ -98,7 +89,7 @@ impl fmt::Debug for Https {
 }
 
 impl Https {
-    pub fn new(network: SharedNetwork, roots: Arc<RootCertStore>) -> Self {
+    pub fn new(network: SharedNetwork, roots: Arc<Authorities>) -> Self {
         Self {
             network,
             roots,
@@ -126,7 +117,8 @@ impl Https {
             ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
                 .with_safe_default_protocol_versions()
                 .map_err(|_| OsError::NOT_TRUSTED)?
-                .with_root_certificates(self.roots.clone())
+                .dangerous()
+                .with_custom_certificate_verifier(self.roots.clone())
                 .with_no_client_auth();
         let stream =
             TlsConnector::from(Arc::new(config)).connect(name, stream).await.map_err(|error| {

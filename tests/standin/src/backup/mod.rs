@@ -8,3 +8,4 @@ pub mod history;
 pub mod https;
 pub mod records;
 pub mod s3;
+pub mod trust;
