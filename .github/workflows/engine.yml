@@ -68,9 +68,13 @@ jobs:
           - {version: "2025", older: 2025-CU3-ubuntu-24.04}
     steps:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+      - name: room for the images of SQL Server on three nodes
+        run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet
       - run: rustup toolchain install --no-self-update
       - name: the commands of the quickstart
-        run: bash -ex <(sed -n '/^```sh/,/^```$/{/^```/!p}' docs/guides/quickstart.md)
+        run: |
+          # shellcheck disable=SC2016 # The backticks are those of Markdown.
+          bash -ex <(sed -n '/^```sh/,/^```$/{/^```/!p}' docs/guides/quickstart.md)
       - name: sqlcmd in the pods, through the plugin
         run: |
           release/kubectl-quorate sql orders --namespace shop "SELECT @@SERVERNAME"

@@ -60,7 +60,7 @@ jobs:
           version=${TAG#v} image=${IMAGE,,}
           echo "$GH_TOKEN" | skopeo login ghcr.io --username "$GITHUB_ACTOR" --password-stdin
           skopeo copy --preserve-digests "oci-archive:release/quorate-$version.oci.tar:$version" "docker://$image:$version"
-          export PATH="$PATH:$(go env GOPATH)/bin"
+          PATH="$PATH:$(go env GOPATH)/bin"
           # GitHub makes the package of a first release private.
           skopeo inspect --no-creds "docker://$image:$version" > /dev/null || { echo "make the package $image public, then run this again"; exit 1; }
           go install github.com/sigstore/cosign/v3/cmd/cosign@v3.1.6

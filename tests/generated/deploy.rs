@@ -130,7 +130,7 @@ fn the_operator_runs_confined_and_knows_its_own_image() {
 fn a_workflow_runs_the_commands_of_the_quickstart() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let workflow = fs::read_to_string(root.join(".github/workflows/engine.yml")).unwrap();
-    let (_, script) = workflow.split_once("run: bash -ex <(").unwrap();
+    let (_, script) = workflow.split_once("bash -ex <(").unwrap();
     let (cut, _) = script.split_once(")\n").unwrap();
     let output = Command::new("sh").args(["-c", cut]).current_dir(root).output().unwrap();
     let lines = String::from_utf8(output.stdout).unwrap();

@@ -42,6 +42,9 @@ pub(crate) fn run(progress: Progress) -> Result<()> {
     format.args(["fmt", "--all", "--check"]).current_dir(&tree);
     shell::long_job(&mut format, &cache.join("lint.log"), "checking the format", progress)?;
     let mut workflows = Command::new(binaries::packaged(progress)?.program("actionlint"));
+    // It would take these two from the PATH, so that the result depended on the machine.
+    let shellcheck = packages::program("shellcheck", "shellcheck", progress)?;
+    workflows.arg("-shellcheck").arg(&shellcheck).arg("-pyflakes=");
     workflows.args(files.lines().filter(|file| file.starts_with(".github/workflows/")));
     workflows.current_dir(&tree);
     shell::long_job(&mut workflows, &cache.join("lint.log"), "linting the workflows", progress)?;
@@ -78,9 +81,7 @@ pub(crate) fn run(progress: Progress) -> Result<()> {
                     ],
                 )?;
             }
-            Some(Language::Shell) => {
-                check(packages::program("shellcheck", "shellcheck", progress)?, &[])?;
-            }
+            Some(Language::Shell) => check(shellcheck.clone(), &[])?,
             None => {}
         }
     }
