@@ -4,7 +4,7 @@
 use super::scratch::Scratch;
 use crate::{
     model::backup::Store,
-    resources::{OWN_IMAGE, PASSWORD, confined, merged},
+    resources::{OWN_IMAGE, PASSWORD, confined, merged, upgrade::stays},
 };
 use serde_json::{Value, json};
 
@@ -26,16 +26,15 @@ pub fn password_file() -> String {
 }
 
 /// `template` is that of the group's pods. It says where pods may run, and as which user.
-pub fn writer(scratch: &Scratch, template: &Value, order: &str) -> Value {
+pub fn writer(scratch: &Scratch, template: &Value, order: &str, owner: &Value) -> Value {
     let volumes = json!([
         { "name": "ledgers", "emptyDir": {} },
         { "name": "secret", "secret": { "secretName": scratch.named("-admin") } },
         { "name": "authority", "configMap": { "name": scratch.named("-ca") } },
     ]);
     let mounts = [("ledgers", LEDGERS), ("secret", SECRET), ("authority", AUTHORITY)];
-    let annotations = json!({ "cluster-autoscaler.kubernetes.io/safe-to-evict": "false" });
     let fields = json!({
-        "metadata": { "annotations": annotations },
+        "metadata": { "annotations": stays(), "ownerReferences": [owner] },
         "spec": pod(template, order, volumes, &mounts),
     });
     scratch.object("v1", "Pod", &scratch.named(WRITER), fields)

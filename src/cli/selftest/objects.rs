@@ -78,6 +78,13 @@ pub async fn mark(session: &KubeSession, scratch: &Scratch) -> Result<(), String
     Ok(())
 }
 
+/// A reference to the ConfigMap of a run, for a pod that would have no owner otherwise.
+pub async fn owner(session: &KubeSession, scratch: &Scratch) -> Result<Value, String> {
+    let name = scratch.named(MARKER);
+    let uid = session.find::<ConfigMap>(&name).await?.uid();
+    Ok(json!({ "apiVersion": "v1", "kind": "ConfigMap", "name": name, "uid": uid }))
+}
+
 /// Removes what is left of runs that have ended. Another one that goes on is left alone.
 pub async fn remove_earlier(session: &KubeSession) -> Result<(), String> {
     let markers = async || {

@@ -25,7 +25,7 @@ use kube::{
 use serde_json::{Value, json};
 
 /// Verb, API group, resource and subresource. The roles `edit` and `admin` have them all.
-const RIGHTS: [[&str; 4]; 11] = [
+const RIGHTS: [[&str; 4]; 12] = [
     ["create", "quorate.dev", "availabilitygroups", ""],
     ["delete", "quorate.dev", "availabilitygroups", ""],
     ["create", "quorate.dev", "failovers", ""],
@@ -37,6 +37,7 @@ const RIGHTS: [[&str; 4]; 11] = [
     ["list", "", "secrets", ""],
     ["delete", "", "secrets", ""],
     ["create", "batch", "jobs", ""],
+    ["create", "apps", "statefulsets", ""],
 ];
 
 /// The group as the operator will see it. Quorate's own image is not known yet.
@@ -180,11 +181,20 @@ async fn pod_security(session: &KubeSession, scratch: &Scratch, mut group: Group
     for cluster_chooses_user in [false, true] {
         group.pods.cluster_chooses_user = cluster_chooses_user;
         let set = stateful_sets(&group).into_iter().next().unwrap_or_default();
-        let pod = pod_of(&set, &format!("{}-0", scratch.name));
-        match create(session, pod, true).await {
+        match try_pod(session, set, &format!("{}-0", scratch.name)).await {
             Ok(_) => return (CheckLevel::Ok, "a pod of SQL Server is admitted".into()),
             Err(why) => refusal = refusal.or(Some(why)),
         }
     }
     (CheckLevel::Failed, refusal.unwrap_or_default())
+}
+
+/// The dry run of the StatefulSet gives it a UID, by which it owns the pod. The group that would own
+/// it in turn does not exist yet.
+async fn try_pod(session: &KubeSession, mut set: Value, name: &str) -> Result<Value, String> {
+    if let Some(metadata) = set.get_mut("metadata").and_then(Value::as_object_mut) {
+        metadata.remove("ownerReferences");
+    }
+    let set = create(session, set, true).await?;
+    create(session, pod_of(&set, name), true).await
 }

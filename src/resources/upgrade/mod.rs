@@ -251,9 +251,9 @@ fn own_container(stage: &Group, name: &str, arguments: &[String], mounts: &[Valu
     })
 }
 
-/// Annotations that keep Karpenter and Cluster Autoscaler from moving the pod to save nodes.
-/// Production is read-only while the pod runs, and the script is only tried once.
-pub(super) fn stays() -> BTreeMap<String, String> {
+/// Annotations that keep Karpenter and Cluster Autoscaler from moving the pod to save nodes. They
+/// are for pods whose work cannot be repeated, such as a script.
+pub fn stays() -> BTreeMap<String, String> {
     [
         ("karpenter.sh/do-not-disrupt", "true"),
         ("cluster-autoscaler.kubernetes.io/safe-to-evict", "false"),

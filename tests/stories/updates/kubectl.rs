@@ -88,6 +88,20 @@ async fn no_pod_is_deleted_while_its_successor_would_be_refused_or_nobody_can_te
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_policy_against_pods_without_an_owner_holds_up_no_update() {
+    let stage = Stage::ready(Setup::new(9_145)).await;
+    let before = uids(&stage);
+    let is_bare = |request: &Request| {
+        is_dry_run(request) && request.body["metadata"]["ownerReferences"][0]["uid"].is_null()
+    };
+    stage.link("operator").expect(u32::MAX, Act::Answer(403), is_bare);
+    stage.change(|spec| spec["update"]["restart"] = "now".into());
+    let has_begun = |stage: &Stage| stage.message("Updated").contains("1/3");
+    stage.until("a pod is replaced", seconds(120), has_begun).await;
+    assert_ne!(uids(&stage), before);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_pod_that_does_not_exist_is_not_counted_as_updated() {
     let stage = Stage::ready(Setup::new(9_143)).await;
     stage.change(|spec| spec["update"]["restart"] = "now".into());

@@ -4,6 +4,7 @@ use crate::{
     api::{condition::find, v1alpha1::AvailabilityGroupStatus},
     cli::selftest::{
         exec::PodCommand,
+        objects,
         preflight::parsed,
         running::{RunningTest, StepEnd, Stepped, done_if, holds, refused},
         terminal,
@@ -41,7 +42,8 @@ pub async fn bring_up(test: &mut RunningTest<'_>) -> Stepped {
         test.create(pods::cleaner(&scratch, store, &template, &order)).await?;
     }
     let order = json!(PodCommand::Write(test.writer(DATABASE))).to_string();
-    test.create(pods::writer(&scratch, &template, &order)).await?;
+    let owner = objects::owner(&test.session, &scratch).await?;
+    test.create(pods::writer(&scratch, &template, &order, &owner)).await?;
     test.healthy().await?;
     test.wait_for(&scratch.named(WRITER), |pod: &Pod| {
         let status = pod.status.clone().unwrap_or_default();

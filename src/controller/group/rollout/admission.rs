@@ -42,12 +42,19 @@ impl Reader for Admission {
         if !one_of_each.is_empty() && !has_passed && is_steady && !group.paused {
             let ask = || {
                 let sets = group.pods.by_mode.keys().zip(resources::stateful_sets(group));
-                let pod =
-                    |(mode, set)| Some(resources::pod_of(&set, one_of_each.get(mode)?.as_str()));
-                let pods: Vec<_> = sets.filter_map(pod).collect();
+                let sets = sets.filter_map(|(mode, set)| {
+                    Some((group.name.stateful_set(*mode), set, (*one_of_each.get(mode)?).clone()))
+                });
+                let sets: Vec<_> = sets.collect();
                 let kube = shared.kube.clone();
+                let namespace = group.namespace.clone();
                 async move {
-                    for pod in pods {
+                    for (name, wanted, replica) in sets {
+                        // The real pod will have an owner, and policies may ask for one.
+                        let present = kube.get::<StatefulSet>(&namespace, &name).await.ok()??;
+                        let uid = json!({ "metadata": { "uid": present.metadata.uid } });
+                        let set = resources::merged(wanted, uid);
+                        let pod = resources::pod_of(&set, replica.as_str());
                         // The step that deletes the pod reports an error.
                         if let Some(why) = kube.refusal_of(&pod).await.ok()? {
                             return Some(Some(why));

@@ -292,6 +292,13 @@ const MUTANTS: &[Mutant] = &[
         story: "a_commit_that_is_given_up_is_neither_a_success_nor_a_refusal_however_it_ends",
     },
     Mutant {
+        without: "an owner for the pod of a dry run",
+        file: "src/controller/group/rollout/admission.rs",
+        from: "resources::merged(wanted, uid)",
+        to: "if REMOVED { wanted } else { resources::merged(wanted, uid) }",
+        story: "a_policy_against_pods_without_an_owner_holds_up_no_update",
+    },
+    Mutant {
         without: "a new record for each configuration",
         file: "src/policy/decide/reverted.rs",
         from: "before.number == now.number",
