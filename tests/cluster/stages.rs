@@ -20,7 +20,7 @@ fn with_own_job(image: &str) -> String {
     });
     let pod = json!({
         "serviceAccountName": "default", "restartPolicy": "Never", "containers": [container],
-        "securityContext": {"runAsNonRoot": true, "fsGroup": 10001, "seccompProfile": {"type": "RuntimeDefault"}},
+        "securityContext": {"runAsNonRoot": true, "seccompProfile": {"type": "RuntimeDefault"}},
     });
     let job = json!({"job": {"template": {"template": {"spec": pod}}}});
     let upgrade = upgrade().replace("{configMap: {name: shop-v2-sql}}", &job.to_string());

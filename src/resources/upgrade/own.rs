@@ -55,7 +55,7 @@ pub fn job(
     complete(&mut spec, "/template/metadata", "annotations", &stays());
     if let Some(pod) = spec.pointer_mut("/template/spec").and_then(Value::as_object_mut) {
         pod.insert("restartPolicy".into(), json!("Never"));
-        add(pod, "volumes", [credentials(run), authorities(run.stage)]);
+        add(pod, "volumes", [credentials(run), authorities(run.stage)].map(readable));
         for container in
             pod.get_mut("containers").and_then(Value::as_array_mut).into_iter().flatten()
         {
@@ -74,6 +74,12 @@ pub fn job(
         }
     }
     run.job(spec, run.desired.script_time.as_secs())
+}
+
+/// Lets every user in the pod read a Secret (mode 444). An image has a user and a group of its own,
+/// and the template may have no `fsGroup`.
+fn readable(volume: Value) -> Value {
+    merged(volume, json!({ "secret": { "defaultMode": 292 } }))
 }
 
 /// Adds items to a list of a template, and creates the list if it is missing.
@@ -109,21 +115,11 @@ fn add_waiting(pod: &mut Map<String, Value>, run: &ScriptRun<'_>, id: &str) {
         format!("--authorities={AUTHORITIES}/ca.crt"),
         format!("--password-file={CREDENTIALS}/{PASSWORD}"),
     ];
-    let mounts =
-        [mount("quorate-credentials", CREDENTIALS), mount("quorate-authorities", AUTHORITIES)];
+    let mounts = [mount("credentials", CREDENTIALS), mount("authorities", AUTHORITIES)];
     inits.push(container(run, WAIT_CONTAINER, &wait, &mounts));
     inits.extend(their_inits);
     pod.insert("initContainers".into(), inits.into());
-    // The pod may have no `fsGroup` by which Quorate's user could read the usual volumes.
-    let readable = |volume, name: &str| {
-        merged(volume, json!({ "name": name, "secret": { "defaultMode": 292 } }))
-    };
-    let volumes = [
-        json!({ "name": "quorate-program", "emptyDir": {} }),
-        readable(credentials(run), "quorate-credentials"),
-        readable(authorities(run.stage), "quorate-authorities"),
-    ];
-    add(pod, "volumes", volumes);
+    add(pod, "volumes", [json!({ "name": "quorate-program", "emptyDir": {} })]);
 }
 
 /// The service account whose pull Secrets the Job's pod needs. Kubernetes adds them only to a pod
