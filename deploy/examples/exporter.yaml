@@ -20,7 +20,7 @@ data:
         interval: 15s
         connections:
           - "sqlserver://exporter:{{PASSWORD}}@localhost:1433?encrypt=true\
-            &certificate=/ca/ca.crt&hostNameInCertificate=orders-rw.shop.svc"
+            &certificate=/ca/ca.pem&hostNameInCertificate=orders-rw.shop.svc"
         queries:
           - name: database_online
             help: Whether a database is online on this instance.
@@ -72,7 +72,8 @@ spec:
   pod:
     volumes:
       - {name: exporter-config, configMap: {name: orders-exporter}}
-      - {name: exporter-ca, configMap: {name: orders-ca}}
+      # Its driver reads only files whose names end in .pem or .der.
+      - {name: exporter-ca, configMap: {name: orders-ca, items: [{key: ca.crt, path: ca.pem}]}}
     sidecars:
       # It has no readiness probe, because a pod that is not ready leaves Service orders-ro.
       - name: exporter

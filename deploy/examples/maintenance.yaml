@@ -22,7 +22,7 @@ spec:
           containers:
             - name: sqlcmd
               image: mcr.microsoft.com/mssql/server:2022-CU22-ubuntu-22.04
-              command: [/opt/mssql-tools18/bin/sqlcmd, -b, -S, "orders-$(REPLICA).orders-replicas.shop.svc", -d, orders, -U, maintenance, -Q]
+              command: [/opt/mssql-tools18/bin/sqlcmd, -b, -I, -S, "orders-$(REPLICA).orders-replicas.shop.svc", -d, orders, -U, maintenance, -Q]
               args:
                 - |
                   DBCC CHECKDB WITH NO_INFOMSGS, ALL_ERRORMSGS;

@@ -44,6 +44,7 @@ spec:
             serviceAccountName: migrations
             containers:
               - name: liquibase
+                # Since 5.0 its image has no drivers. Build yours with: RUN lpm add mssql --global
                 image: registry.example.com/shop-liquibase:2
                 command: [/bin/sh, -ec]
                 args:
@@ -101,7 +102,7 @@ spec:
                   - |
                     # grate takes its connection string only as an argument. The login lasts for one attempt.
                     export SSL_CERT_FILE="$QUORATE_AUTHORITIES_FILE"
-                    grate --silent --files=/migrations --environment=PROD --createdatabase=false --output=/tmp/grate \
+                    /app/grate --silent --files=/migrations --environment=PROD --createdatabase=false --output=/tmp/grate \
                       --connectionstring="Server=$QUORATE_SERVER;Database=$QUORATE_DATABASE;Encrypt=True;User Id=$QUORATE_LOGIN;Password=$(cat "$QUORATE_PASSWORD_FILE")"
 ---
 apiVersion: quorate.dev/v1alpha1
