@@ -73,6 +73,12 @@ spec:
           labels: {severity: warning}
           annotations:
             summary: Replica {{ $labels.namespace }}/{{ $labels.replica }} is disconnected from its primary.
+        - alert: QuorateReplicasNotSpread
+          expr: max by (namespace, group) (quorate_group_condition{type="Spread", reason=~"SharedNode|SharedZone"} == 0)
+          for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: Replicas of group {{ $labels.namespace }}/{{ $labels.group }} share a node or a zone, and would fail together.
         - alert: QuorateReplicaLags
           expr: max by (namespace, group, replica, database) (quorate_database_lag_seconds) > 60
           for: 10m

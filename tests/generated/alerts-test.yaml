@@ -82,6 +82,17 @@ tests:
     alert_rule_test:
       - {eval_time: 15m, alertname: QuorateGroupUnavailable}
       - {eval_time: 15m, alertname: QuorateFailoverNotReady}
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_group_condition{namespace="shop", group="close", type="Spread", reason="SharedNode"}', values: '0x12'}
+      - {series: 'quorate_group_condition{namespace="shop", group="apart", type="Spread", reason="Spread"}', values: '1x12'}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: QuorateReplicasNotSpread}
+      - eval_time: 11m
+        alertname: QuorateReplicasNotSpread
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: shop, group: close}
+            exp_annotations: {summary: "Replicas of group shop/close share a node or a zone, and would fail together."}
   # The operator refuses the spec of one group, and does not get to the other one any more.
   - interval: 15s
     input_series:
