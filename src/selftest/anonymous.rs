@@ -6,10 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Fields of Kubernetes' objects whose keys and values, or whose texts, a user or their cluster
 /// has chosen.
-const NAMING: [&str; 24] = [
+const NAMING: [&str; 25] = [
     "affinity",
     "annotations",
     "bucket",
+    "configuration",
     "dnsConfig",
     "endpoint",
     "env",

@@ -6,6 +6,7 @@ pub mod junit;
 pub mod pods;
 pub mod result;
 pub mod scratch;
+mod step;
 
 #[cfg(test)]
 mod tests;

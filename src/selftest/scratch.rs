@@ -1,5 +1,6 @@
 //! The groups of a self-test, and what they take from a user's group.
 
+use super::step::TestStep;
 use crate::{
     api::AvailabilityGroup,
     model::{backup::Store, quantity},
@@ -54,6 +55,8 @@ pub struct Scratch {
     /// The run's own folder.
     pub store: Option<Store>,
     pub is_full: bool,
+    /// The steps whose feature the original uses. They fail if SQL Server does not support it.
+    pub relied_on: Vec<TestStep>,
 }
 
 impl Scratch {
@@ -180,6 +183,14 @@ pub fn copy_of(group: &AvailabilityGroup) -> Value {
         copy = merged(copy, pick(&spec, &["requiredSynchronizedSecondariesToCommit"]));
     }
     copy
+}
+
+/// The steps of unverified features that a group uses.
+pub fn relied_on(group: &AvailabilityGroup) -> Vec<TestStep> {
+    let spec = &group.spec;
+    let has_keys = spec.encryption.as_ref().is_some_and(|it| !it.certificates.is_empty());
+    let routing = spec.read_only_routing.is_some().then_some(TestStep::Routing);
+    routing.into_iter().chain(has_keys.then_some(TestStep::EncryptedSeeding)).collect()
 }
 
 /// Adds `fields` to a spec, and to each block of a mode that replaces one of them.

@@ -181,16 +181,17 @@ fn only_nodes_on_which_sql_server_can_run_count() {
 fn a_users_names_and_addresses_are_replaced_and_quorates_own_stay() {
     let mut names = UserNames::default();
     names.add_objects(&production());
+    names.add_objects(&json!({ "configuration": { "sqlagent.databasemailprofile": "hush" } }));
     names.add_objects(&json!({ "items": [{
         "metadata": { "namespace": "shop", "labels": { "acme/team": "payments" } },
         "spec": { "nodeName": "node-7.acme.example" },
     }] }));
     let mut remove = names.remover();
     let cleaned = remove(
-        "selftest-abc-0.shop.svc pod_shop (10.1.2.3, fd00:10::5) on node-7.acme.example of acme, payments: \
+        "selftest-abc-0.shop.svc pod_shop (10.1.2.3, fd00:10::5) on node-7.acme.example of acme, payments hush: \
          s3://s3.acme.example/vault\\nshop, registry.acme.example/sql:2022-CU22; primary 16.0.4225.2",
     );
-    for name in ["shop", "10.1", "fd00", "node-7", "acme", "payments", "vault"] {
+    for name in ["shop", "10.1", "fd00", "node-7", "acme", "payments", "vault", "hush"] {
         assert!(!cleaned.contains(name), "{name}: {cleaned}");
     }
     assert!(cleaned.starts_with("selftest-abc-0.") && cleaned.ends_with("primary 16.0.4225.2"));
@@ -225,4 +226,17 @@ fn junit_counts_each_verdict_and_keeps_messages_as_text() {
     let xml = junit(&SelftestResult { steps, interrupted: true, ..SelftestResult::default() });
     assert!(xml.contains(r#"tests="4" failures="1" errors="1" skipped="1""#), "{xml}");
     assert!(xml.contains(r#"<failure message="FAILED &lt;a&gt; &amp; &quot;b&quot;"/>"#), "{xml}");
+}
+
+#[test]
+fn an_unverified_feature_has_to_work_only_if_the_original_uses_it() {
+    let keys = json!({ "certificates": [{ "secretName": "tde" }] });
+    for (more, steps) in [
+        (json!({}), vec![]),
+        (json!({ "readOnlyRouting": {} }), vec![TestStep::Routing]),
+        (json!({ "encryption": keys }), vec![TestStep::EncryptedSeeding]),
+    ] {
+        let spec = serde_json::from_value(crate::resources::merged(production(), more)).unwrap();
+        assert_eq!(super::scratch::relied_on(&api::AvailabilityGroup::new("orders", spec)), steps);
+    }
 }

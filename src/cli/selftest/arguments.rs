@@ -5,7 +5,7 @@ use crate::{
     assess::BackupLocation,
     cli::{KubeSession, cluster::time_limit, session::without_kind},
     resources::merged,
-    selftest::scratch::{DEFAULT_IMAGE, PREFIX, Scratch, copy_of, for_every_mode},
+    selftest::scratch::{DEFAULT_IMAGE, PREFIX, Scratch, copy_of, for_every_mode, relied_on},
 };
 use jiff::Timestamp;
 use serde_json::json;
@@ -117,6 +117,7 @@ impl SelftestArguments {
             chosen,
             store: store.transpose().map_err(|errors| errors.to_string())?,
             is_full: self.full,
+            relied_on: like.as_ref().map(relied_on).unwrap_or_default(),
         };
         Ok((scratch, (first != image).then_some(image)))
     }

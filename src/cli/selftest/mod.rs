@@ -195,6 +195,10 @@ fn finished(test: &RunningTest<'_>, end: Option<StepEnd>, began: Instant) -> Ste
     let (verdict, cause, message) = match end {
         None => return record,
         Some(StepEnd::Failed(cause, message)) => (StepVerdict::Failed, Some(cause), message),
+        Some(StepEnd::Unsupported(message)) if test.scratch.relied_on.contains(&record.step) => {
+            let message = format!("the group of --like uses this, but {message}");
+            (StepVerdict::Failed, Some(FailureCause::Refused), message)
+        }
         Some(StepEnd::Unsupported(message)) => (StepVerdict::Unsupported, None, message),
         Some(StepEnd::Skipped(message)) => (StepVerdict::Skipped, None, message),
         Some(StepEnd::Error(message)) => (StepVerdict::Error, None, message),

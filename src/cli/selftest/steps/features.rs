@@ -40,7 +40,8 @@ pub async fn login_and_job(test: &mut RunningTest<'_>) -> Stepped {
     for batch in [made.as_str(), JOB] {
         test.sql(DATABASE, batch).await?;
     }
-    test.wait_for_sql(test.server(DATABASE), RAN_HERE, "1", "the job has not run").await?;
+    let not_run = "the job has not run; /var/opt/mssql/log/sqlagent.out on the primary may say why";
+    test.wait_for_sql(test.server(DATABASE), RAN_HERE, "1", not_run).await?;
     let copied = "SELECT (SELECT COUNT(*) FROM msdb.dbo.sysjobs WHERE name = N'tick') + (SELECT \
                   COUNT(*) FROM sys.sql_logins WHERE name IN (N'clerk', N'keeper'))";
     for replica in test.healthy().await?.replicas {
