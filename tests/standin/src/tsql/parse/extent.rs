@@ -39,6 +39,9 @@ impl Cursor {
                     cases -= 1;
                 } else if belongs {
                     verbs = verbs.get(1..).unwrap_or_default();
+                } else if word == "VALUES" && verbs == ["SELECT"] {
+                    // The INSERT has its rows, so a SELECT begins the next statement.
+                    verbs = &[];
                 } else if cases == 0
                     && STARTS.contains(&word.as_str())
                     && !self.continues(at, &word)
