@@ -125,6 +125,23 @@ fn a_new_claim_votes_only_when_it_has_stored_the_record() {
         (Replace(0, Reverted, Ends), REST),
     ];
     loses_nothing(TWO, &events);
+
+    for has_stored in [true, false] {
+        let mut observation = three(FailoverEngine::Local).observe();
+        let earlier = Some("an earlier claim".to_owned());
+        let volumes = &mut observation.record.as_mut().unwrap().volumes;
+        volumes.get_mut(&name(B)).unwrap().claim.clone_from(&earlier);
+        let replica = observation.replicas.get_mut(&name(B)).unwrap();
+        let Probe::Answered(facts) = &mut replica.probe else { panic!("silent") };
+        if has_stored {
+            facts.stored.settled.clone_from(&observation.record);
+        }
+        let accepts = |step: &Step| match step {
+            Step::Record(record) => record.volumes[&name(B)].claim != earlier,
+            _ => false,
+        };
+        assert_eq!(decide(&observation).waves.iter().flatten().any(accepts), has_stored);
+    }
 }
 
 #[test]
