@@ -231,6 +231,7 @@ fn a_replica_that_cannot_be_told_from_restored_ones_is_the_only_candidate() {
         }
         let plan = decide(&observation);
         assert_eq!(plan.reason, Reason::VolumesRestored, "{kept}");
+        assert!(plan.message.contains(&format!("only {kept} can")), "{}", plan.message);
         world.carry_out(&plan, world.version, |_| Fate::Lands);
         world.healthy();
         assert_eq!(world.record.as_ref().unwrap().primary(), &name(kept));

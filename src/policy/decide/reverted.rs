@@ -187,11 +187,17 @@ pub fn accept_restore(view: &View<'_>) -> Option<Plan> {
     if !doubtful.is_empty() {
         record = with_candidates(record, view.record, &doubtful)?;
     }
-    let message = format!(
-        "the volumes of {} were replaced or restored, and no replica has a newer one; the group \
-         starts with what they hold, without any later commits",
-        list(restored).unwrap_or_default()
-    );
+    let restored = list(restored).unwrap_or_default();
+    let message = match list(doubtful) {
+        None => format!(
+            "the volumes of {restored} were replaced or restored, and no replica has a newer one; \
+             the group starts with what they hold, without any later commits"
+        ),
+        Some(candidates) => format!(
+            "the volumes of {restored} were replaced or restored; only {candidates} can become \
+             primary, with the same commits or later ones, and any others are lost"
+        ),
+    };
     Some(Plan::new(Reason::VolumesRestored, message).record(record).announce().recheck_now())
 }
 
