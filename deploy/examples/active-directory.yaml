@@ -22,6 +22,7 @@ spec:
     network.privilegedadaccount: sqluser
   serverObjects: {logins: Synchronize}
   pod:
+    requireSpread: true
     volumes:
       - {name: keytab, secret: {secretName: orders-keytab, defaultMode: 288}}
       - {name: kerberos, configMap: {name: orders-kerberos}}

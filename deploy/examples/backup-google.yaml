@@ -8,6 +8,7 @@ spec:
   acceptEula: true
   image: mcr.microsoft.com/mssql/server:2022-CU22-ubuntu-22.04
   synchronous: {replicas: 3}
+  pod: {requireSpread: true}
   databases: [{name: orders}]
   storage: {size: 20Gi}
   resources: {requests: {cpu: "2"}, limits: {cpu: "2", memory: 4Gi}}

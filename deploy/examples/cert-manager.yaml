@@ -58,6 +58,7 @@ spec:
   image: mcr.microsoft.com/mssql/server:2022-CU22-ubuntu-22.04
   edition: Developer
   synchronous: {replicas: 3}
+  pod: {requireSpread: true}
   databases: [{name: orders}]
   tls: {secretName: orders-server-tls}
   storage: {size: 20Gi}

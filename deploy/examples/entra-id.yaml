@@ -21,5 +21,6 @@ spec:
     network.aadprimarytenant: 00000000-0000-0000-0000-000000000002
   serverObjects: {logins: Synchronize}
   pod:
+    requireSpread: true
     volumes: [{name: entra, secret: {secretName: orders-entra, defaultMode: 288}}]
     volumeMounts: [{name: entra, mountPath: /var/opt/mssql-entra, readOnly: true}]

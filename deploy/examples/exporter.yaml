@@ -70,6 +70,7 @@ spec:
   serverObjects:
     scripts: [{name: exporter, secretName: orders-exporter-rights, key: grant.sql}]
   pod:
+    requireSpread: true
     volumes:
       - {name: exporter-config, configMap: {name: orders-exporter}}
       # Its driver reads only files whose names end in .pem or .der.

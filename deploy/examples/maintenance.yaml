@@ -59,6 +59,7 @@ spec:
   image: mcr.microsoft.com/mssql/server:2022-CU22-ubuntu-22.04
   edition: Developer
   synchronous: {replicas: 3}
+  pod: {requireSpread: true}
   databases: [{name: orders}]
   storage: {size: 20Gi}
   resources: {requests: {cpu: "2", memory: 4Gi}, limits: {cpu: "2", memory: 4Gi}}

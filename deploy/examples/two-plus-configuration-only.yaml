@@ -8,6 +8,7 @@ spec:
   edition: Developer
   synchronous: {replicas: 2}
   configurationOnly: {replicas: 1, edition: Express}
+  pod: {requireSpread: true}
   databases: [{name: orders}]
   storage: {size: 20Gi}
   resources: {requests: {cpu: "2", memory: 4Gi}, limits: {cpu: "2", memory: 4Gi}}

@@ -54,6 +54,8 @@ pub(crate) fn manifest() -> String {
          [{{name: orders, roles: [db_datareader]}}]}}]"
     );
     let group = with_the_stand_in(include_str!("../../deploy/examples/three-synchronous.yaml"));
+    // Tests add replicas and drain nodes, and the lab has only three.
+    let group = group.replace("  pod: {requireSpread: true}\n", "");
     // By default a failover has to wait until the previous one is a minute ago. A test does not
     // wait for that of the test before.
     let failover = "  failover: {minimumIntervalSeconds: 0}";
