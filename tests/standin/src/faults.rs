@@ -43,10 +43,10 @@ impl FailoverEngine {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum CommitEnding {
     /// Warning 3303, then error 596. Seen (N, 2025) after a session timeout, lab.
-    #[default]
     WarningThenKill,
     /// Warning 3303, then a DONE token with its error bit, which some drivers take for a success
     /// (Microsoft's KB 3014867; microsoft/mssql-jdbc issue 1505).
+    #[default]
     WarningAlone,
     /// Error 6005 with class 14, then error 596. This is a guess for a shutdown.
     ShutdownThenKill,
@@ -454,7 +454,7 @@ pub struct Switches {
 
 const DEFAULTS: Switches = Switches {
     failover: FailoverEngine::Local,
-    commit_ending: CommitEnding::WarningThenKill,
+    commit_ending: CommitEnding::WarningAlone,
     follows_lower_numbers: true,
     returns_by_itself: None,
     restarts_as_primary: false,

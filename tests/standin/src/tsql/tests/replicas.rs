@@ -389,3 +389,26 @@ async fn a_dropped_endpoint_ends_the_sessions_of_its_replica_until_there_is_anot
     replicas.fine(0, ENDPOINT).await;
     replicas.until(0, READY, &["sql-0", "sql-1", "sql-2"]).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_commit_that_is_given_up_ends_in_each_of_four_ways() {
+    use crate::faults::CommitEnding;
+    let quorum =
+        "ALTER AVAILABILITY GROUP [ag] SET (REQUIRED_SYNCHRONIZED_SECONDARIES_TO_COMMIT = 1)";
+    for (ending, warnings, errors) in [
+        (CommitEnding::WarningAlone, &[3303][..], &[][..]),
+        (CommitEnding::WarningThenKill, &[3303], &[596]),
+        (CommitEnding::ShutdownThenKill, &[], &[6005, 596]),
+        (CommitEnding::ErrorThenKill, &[], &[3303, 596]),
+    ] {
+        let mut replicas = Replicas::with_shop().await;
+        replicas.servers[0].instance.faults().set(|switches| switches.commit_ending = ending);
+        replicas.fine(0, quorum).await;
+        replicas.net.isolate("sql-0");
+        let batch = "INSERT INTO shop.dbo.t VALUES (1); SELECT 1";
+        let answer = run(&mut replicas.sessions[0], batch).await;
+        let infos: Vec<_> = answer.infos.iter().map(|message| message.number).collect();
+        assert_eq!((&infos[..], &answer.numbers()[..]), (warnings, errors), "{ending:?}");
+        assert!(answer.sets.is_empty(), "{ending:?}: the batch went on");
+    }
+}
