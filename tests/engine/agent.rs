@@ -9,6 +9,8 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 questions! { ABOUT_AGENT;
+    "Does Agent run a job although encryption is forced, with a private certificate for another name than its host's?" yes,
+        "`src/resources/workload.rs`: every pod forces encryption" => with_forced_encryption;
     "Does Agent log in as NT AUTHORITY\\NETWORK SERVICE or NT AUTHORITY\\SYSTEM?" yes,
         "`agent_is_system`; `src/sql/statement/fence.rs`: whom a fence lets in" => login;
     "Does Agent still run a job whose deletion was rolled back?" yes,
@@ -80,6 +82,14 @@ async fn end(instances: &Instances) -> Result<(bool, String), String> {
 async fn goes_on(instances: &Instances) -> Found {
     let (runs, shown) = end(instances).await?;
     answer(true, yes_or_no(runs, shown)?.text)
+}
+
+/// `mssql.conf` beside this file forces encryption, as Quorate does.
+async fn with_forced_encryption(instances: &Instances) -> Found {
+    let began = begin(instances).await;
+    let (runs, shown) = end(instances).await?;
+    let hint = began.err().map(|why| format!("; {why}: read /var/opt/mssql/log/sqlagent.out"));
+    yes_or_no(runs, format!("{shown}{}", hint.unwrap_or_default()))
 }
 
 async fn login(instances: &Instances) -> Found {
