@@ -151,3 +151,15 @@ fn a_large_log_is_reported_with_what_it_waits_for() {
         }
     }
 }
+
+#[test]
+fn a_folder_on_a_nodes_disk_does_not_grow_with_what_others_store_there() {
+    for (total, expected, warning) in
+        [(21, "0:29Gi 1:29Gi 2:29Gi", None), (200, "", Some(Reason::VolumeShared))]
+    {
+        let mut observation = observed([20, 20, 20], Some(17));
+        observation.space.totals.insert("data-orders-0".into(), total * GIB);
+        assert_eq!(due(&observation), expected, "{total}");
+        assert_eq!(reasons(&observation), Vec::from_iter(warning), "{total}");
+    }
+}

@@ -79,10 +79,10 @@ impl Reader for FreeSpace {
             }
             let Some(space) = reader.get() else { continue };
             for (volume, found) in [(claim::DATA, space.system), (claim::LOG, space.log)] {
-                let used = found.and_then(|it| u64::try_from(it.size.checked_sub(it.free)?).ok());
-                let entry =
-                    used.filter(|_| grows(volume)).map(|it| (claim::name(volume, name), it));
-                observation.space.used.extend(entry);
+                let Some(found) = found.filter(|_| grows(volume)) else { continue };
+                let entry = |bytes| Some((claim::name(volume, name), u64::try_from(bytes).ok()?));
+                observation.space.used.extend(found.size.checked_sub(found.free).and_then(entry));
+                observation.space.totals.extend(entry(found.size));
             }
             if awaits_image(replica) {
                 observation.update.volumes.extend(space.system.map(|it| (name.clone(), it)));

@@ -95,9 +95,19 @@ fn used(observation: &Observation, claim: &Claim<'_>, all: &[Claim<'_>]) -> u64 
     let holds_data = claim.mode.holds_data();
     let copies =
         all.iter().filter(|it| it.volume == claim.volume && it.mode.holds_data() == holds_data);
-    let measured = copies.filter_map(|it| observation.space.used.get(&it.name).copied());
-    let restored = for_restores(observation, claim.volume).filter(|_| holds_data);
+    let own = copies.filter(|it| !is_on_shared_disk(observation, it));
+    let measured = own.filter_map(|it| observation.space.used.get(&it.name).copied());
+    let counts = holds_data && !is_on_shared_disk(observation, claim);
+    let restored = for_restores(observation, claim.volume).filter(|_| counts);
     measured.chain(restored).max().unwrap_or_default()
+}
+
+/// Whether the volume is a folder on a larger disk, as those of kind and k3s are. What is used there
+/// says nothing about it. Until an expansion shows in its status, a claim has what it requests.
+fn is_on_shared_disk(observation: &Observation, claim: &Claim<'_>) -> bool {
+    let size = facts(observation, claim).and_then(|it| it.capacity.max(it.requested));
+    let total = observation.space.totals.get(&claim.name);
+    size.zip(total).is_some_and(|(size, total)| *total > size.saturating_add(size / 4))
 }
 
 /// What restores and imports that have found too little room need.
@@ -149,6 +159,7 @@ pub fn warnings(observation: &Observation) -> Vec<(Reason, String)> {
     let logs = observation.space.large_logs.iter().find_map(|log| stuck(observation, log));
     let found = [
         (Reason::VolumeNearMaximum, near_maximum(observation, &all)),
+        (Reason::VolumeShared, shared(observation, &all)),
         (Reason::VolumePending, pending(observation, &all)),
         (Reason::VolumeLargerThanSpec, larger(observation, &all)),
         (Reason::LogNotTruncated, logs),
@@ -168,6 +179,16 @@ fn near_maximum(observation: &Observation, all: &[Claim<'_>]) -> Option<String> 
         "PVC {} needs more than {NEAR_MAXIMUM} % of its maximum of {}, and writes stop when that is \
          full. To fix: raise {field}, or free space",
         claim.name, claim.max_size?
+    ))
+}
+
+fn shared(observation: &Observation, all: &[Claim<'_>]) -> Option<String> {
+    let claim = all.iter().find(|claim| is_on_shared_disk(observation, claim))?;
+    Some(format!(
+        "PVC {} is on a disk that is much larger than the claim and may hold other data, so it \
+         does not grow by itself. To fix: remove maxSize and watch the disk, or use a storage class \
+         with one disk for each volume",
+        claim.name
     ))
 }
 

@@ -33,6 +33,9 @@ pub struct ClaimFacts {
 pub struct SpaceFacts {
     /// The used bytes of volumes that may grow by themselves, by the name of the claim.
     pub used: BTreeMap<String, u64>,
+    /// The size of their file systems.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub totals: BTreeMap<String, u64>,
     /// For a stage, the claims of the group that it replaces.
     pub of_production: Claims,
     /// The primary's logs that take more than a tenth of their volume.

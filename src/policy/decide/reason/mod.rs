@@ -293,6 +293,9 @@ reasons! {
         "A database exists on one instance only, and the spec does not list it.",
         "Nothing. It does not fail over and is not backed up.",
         "List it in `spec.databases`, with `management: Ignore` if this is intended.";
+    StatementRefused: Note [],
+        "SQL Server has refused a statement. The event has the statement, without its values.",
+        "Goes on as the conditions say. They also report a refusal that lasts.";
     CopyDropped: Note [],
         "An obsolete database copy blocks a new one.",
         "Drops it. The event says why that is safe.";
@@ -489,6 +492,10 @@ reasons! {
     VolumeExpanding: Note [],
         "A volume is 80% full, or smaller than the spec or those of the other replicas.",
         "Requests a larger size, up to `maxSize`.";
+    VolumeShared: Warning [],
+        "A volume with a `maxSize` is a folder on a larger disk, as with `local-path`.",
+        "Does not expand it, because the used space is that of the whole disk.",
+        "Remove `maxSize` and watch the disk, or use a storage class with one disk for each volume.";
     VolumeNearMaximum: Warning [],
         "A volume needs more than 75% of its `maxSize`.",
         "Expands it no further than that.",
