@@ -369,6 +369,16 @@ impl Session {
 
     /// Runs a batch, and succeeds only if the instance confirms its end.
     pub(super) async fn run(&mut self, batch: &str) -> Result<Vec<Vec<Row>>, Error> {
+        let mut answer = self.confirmed(batch).await;
+        if let Err(Error::Refused(refusal)) = &mut answer {
+            // A user's script may have a password anywhere.
+            let is_own = self.target.program != SCRIPT_PROGRAM;
+            refusal.statement = is_own.then(|| super::excerpt(batch));
+        }
+        answer
+    }
+
+    async fn confirmed(&mut self, batch: &str) -> Result<Vec<Vec<Row>>, Error> {
         // The body of a trigger or a procedure goes to the end of its batch, and a user's script
         // may return early.
         if batch.starts_with("CREATE ") || self.target.program == SCRIPT_PROGRAM {

@@ -27,6 +27,8 @@ pub struct Refusal {
     /// Severity. SQL Server ends the connection from 20 on.
     pub class: u8,
     pub message: String,
+    /// An [`excerpt`](super::excerpt) of the batch. `None`: it was a login, or a user's script.
+    pub statement: Option<String>,
 }
 
 /// Longest message of an instance that is reported, in characters.
@@ -108,6 +110,14 @@ impl Error {
             Self::Refused(refusal) => Some(refusal.number),
             Self::Retry(_) | Self::Lost(_) => None,
         }
+    }
+
+    /// The statement that SQL Server has refused. `None`: it was not SQL Server, but a condition in
+    /// the batch, or the same batch may pass a moment later.
+    pub fn refused_statement(&self) -> Option<&str> {
+        let Self::Refused(refusal) = self else { return None };
+        let is_guard = (guard::NEWER_EPOCH..=guard::NEWER_FORMAT).contains(&refusal.number);
+        refusal.statement.as_deref().filter(|_| !is_guard && !self.is_transient())
     }
 
     /// Whether the instance refused the login.
@@ -203,6 +213,7 @@ pub(super) fn while_connecting(error: tiberius::error::Error) -> Error {
 
 fn refusal(token: &tiberius::error::TokenError) -> Refusal {
     Refusal {
+        statement: None,
         number: i32::try_from(token.code()).unwrap_or(i32::MAX),
         class: token.class(),
         message: message_of(token).chars().take(LONGEST_MESSAGE).collect(),
@@ -236,7 +247,7 @@ mod tests {
     use super::*;
 
     fn refused(number: i32, class: u8) -> Error {
-        Error::Refused(Refusal { number, class, message: String::new() })
+        Error::Refused(Refusal { number, class, message: String::new(), statement: None })
     }
 
     #[test]

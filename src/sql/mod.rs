@@ -9,6 +9,7 @@ mod cells;
 pub mod connect;
 pub mod distributed;
 pub mod error;
+mod excerpt;
 mod facts;
 mod limits;
 pub mod managed;
@@ -24,6 +25,7 @@ pub mod watchdog;
 
 pub use connect::{Dial, Servers, Target, Tcp};
 pub use error::Error;
+pub use excerpt::excerpt;
 pub use limits::{Duplex, Stream};
 pub use secret::{Secret, password_on};
 pub use statement::{Batch, Context, RunAs};

@@ -120,6 +120,9 @@ pub async fn execute(
         None => actor.take_steps(plan).await,
     };
     let routed = actor.routed;
+    for message in state.refusals.drain(..) {
+        writes.announce(Reason::StatementRefused, &message);
+    }
     if !plan.reason.has(Effect::Electing)
         && let Some(message) =
             state.expansion.run(&shared.kube, &observation, &mut state.failures).await

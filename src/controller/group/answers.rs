@@ -28,6 +28,7 @@ pub async fn collect(shared: &Shared, state: &mut State) {
 
 /// Stores the answer of an instance.
 pub fn answered(step: &Step, answer: Result<(), Error>, state: &mut State) -> Ended {
+    state.refusals.extend(state.failures.new_refusal(step, &answer));
     if let Step::Managed { replica, change, .. } = step {
         state.readers.managed.answered(replica, change, &answer);
         let why = answer.as_ref().err().map(|error| managed::redacted(change, error));

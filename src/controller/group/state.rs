@@ -36,6 +36,8 @@ pub struct State {
     pub update: Rollout,
     pub in_flight: InFlight,
     pub failures: Failures,
+    /// Messages about refused statements that have no event yet.
+    pub refusals: Vec<String>,
 
     // What was reported.
     pub last_status: LastStatus,

@@ -1,7 +1,10 @@
 //! Work that fails again and again. It is listed here until it succeeds or is no longer needed.
 
 use super::{backoff::Tries, step::Executable};
-use crate::decide::observation::{Failing, Work};
+use crate::{
+    decide::observation::{Failing, Work},
+    sql,
+};
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
@@ -82,6 +85,21 @@ impl Failures {
     /// Whether the last attempt of a step has failed.
     pub fn has(&self, step: &impl Executable) -> bool {
         self.all.contains_key(&self.key(step))
+    }
+
+    /// The message of the event about a statement that SQL Server has refused. `None`: it is another
+    /// answer, or the last attempt had the same. It has to be asked before the answer is stored.
+    pub fn new_refusal(
+        &self,
+        step: &impl Executable,
+        answer: &Result<(), sql::Error>,
+    ) -> Option<String> {
+        let error = answer.as_ref().err()?;
+        let statement = error.refused_statement()?;
+        let last = self.all.get(&self.key(step)).and_then(|failure| failure.number);
+        let (replica, title) = self.key(step);
+        (last != error.number())
+            .then(|| format!("{title} on {replica}: {error} Statement: {statement}"))
     }
 
     /// Whether a step has failed for so long that its next attempt is not due yet.

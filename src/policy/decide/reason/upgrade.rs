@@ -197,6 +197,9 @@ super::reasons! {
         "Keeps the stage's databases.",
         "Save what you need from the stage. Then set `spec.discardStageWrites` or re-create the \
          stage, as the message says.";
+    StatementRefused: Note [],
+        "SQL Server has refused a statement. The event has the statement, without its values.",
+        "Goes on as the conditions say. They also report a refusal that lasts.";
     CopyDropped: Note [],
         "A database copy on the stage is superseded.",
         "Drops it. The event says why that is safe.";
