@@ -3630,6 +3630,12 @@ spec:
                       rule: >-
                         self.all(peer, has(peer.ipBlock) != (has(peer.podSelector) ||
                         has(peer.namespaceSelector)))
+                  fullHostNames:
+                    description: |-
+                      Whether the hosts that clients are given end in `.svc.cluster.local`, as Windows pods need:
+                      in connection Secrets, read-only routing and upgrade scripts. A certificate of your own needs
+                      those names. Default: false, so they end in `.svc`, which works in any cluster domain.
+                    type: boolean
                   readOnly:
                     description: >-
                       Settings for Service `<name>-ro`, which routes to synchronized, readable

@@ -340,6 +340,16 @@ spec:
                     minLength: 1
                     pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
                     type: string
+                  extraSelector:
+                    additionalProperties:
+                      maxLength: 1024
+                      x-kubernetes-preserve-unknown-fields: true
+                    description: |-
+                      Labels that are added to the selector of `service`, for clusters that refuse two Services
+                      with the same selector. The pods of both versions need them, and the endpoints must not
+                      select by all of them. Default: none.
+                    maxProperties: 8
+                    type: object
                   oldPods:
                     description: |-
                       What happens to the application pods that users have left, after the switch and after going

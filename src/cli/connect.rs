@@ -24,7 +24,7 @@ pub async fn connect(session: KubeSession, name: &str) -> Result<String, String>
     let name = group.database_name().filter(|_| is_online).unwrap_or(&group.name);
     let [service, read_only] = name.client_services();
     let port = group.pods.read_write.port();
-    let host = format!("{service}.{namespace}.svc");
+    let host = group.for_clients(&format!("{service}.{namespace}.svc"));
     let database =
         object.spec.databases.first().map_or("DATABASE", |database| database.name.as_str());
     let mut text = strings(&host, port, database, None);
@@ -39,7 +39,8 @@ pub async fn connect(session: KubeSession, name: &str) -> Result<String, String>
             strings(&address, port, database, Some(&host))
         );
     }
-    let readers = format!("{read_only}.{namespace}.svc, port {}", group.pods.read_only.port());
+    let read_only = group.for_clients(&format!("{read_only}.{namespace}.svc"));
+    let readers = format!("{read_only}, port {}", group.pods.read_only.port());
     text += &match api::effective(&group).secondary_connections.as_str() {
         "No" => String::new(),
         "ReadIntentOnly" => {

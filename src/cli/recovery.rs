@@ -282,6 +282,7 @@ fn manifest(group: AvailabilityGroup, name: &str, from: RestoreFrom) -> Result<S
             read_only: None,
             twin: None,
             allow_from: old.allow_from,
+            full_host_names: old.full_host_names,
         }),
         import_from: None,
         stage_of: None,

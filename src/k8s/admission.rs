@@ -7,6 +7,34 @@ use kube::api::PostParams;
 use serde_json::{Value, json};
 
 impl Kube {
+    /// Creates a Job in a dry run, and then the pod that its controller would create. A Job of that
+    /// name is an earlier one, which is deleted before this one is created.
+    pub async fn try_job(&self, job: &Value) -> Result<(), Error> {
+        let object = self.of_manifest(job);
+        let params = PostParams { dry_run: true, ..PostParams::default() };
+        let manifest = serde_json::from_value(job.clone())?;
+        let created = async {
+            match object.api.create(&params, &manifest).await {
+                Err(kube::Error::Api(status)) if status.reason == "AlreadyExists" => Ok(None),
+                answer => answer.map(Some),
+            }
+        };
+        let Some(job) = object.write(created).await? else { return Ok(()) };
+        let owner = json!({
+            "apiVersion": "batch/v1", "kind": "Job", "name": object.name, "uid": job.metadata.uid,
+            "controller": true,
+        });
+        let part = |pointer: &str| job.data.pointer(&format!("/spec/template/{pointer}"));
+        let metadata = json!({
+            "name": object.name, "namespace": job.metadata.namespace, "ownerReferences": [owner],
+            "labels": part("metadata/labels"), "annotations": part("metadata/annotations"),
+        });
+        let pod = json!({ "apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": part("spec") });
+        let refusal = self.refusal_of(&pod).await?;
+        refusal
+            .map_or(Ok(()), |why| Err(Error::Refused(format!("the pod of {}: {why}", object.what))))
+    }
+
     /// Creates a pod in a dry run. Returns why it is refused, and an error if there is no verdict.
     pub async fn refusal_of(&self, pod: &Value) -> Result<Option<String>, Error> {
         let object = self.of_manifest(pod);

@@ -20,6 +20,7 @@ const STAMP: &str = "/metadata/annotations/quorate.dev~1applied";
 
 const GROUP: &str = "/metadata/labels/quorate.dev~1group";
 const INSTANCE: &str = "app.kubernetes.io/instance";
+const SELECTOR: &str = "/spec/selector";
 const VERSION: &str = "/metadata/resourceVersion";
 
 impl Kube {
@@ -35,27 +36,51 @@ impl Kube {
         wanted: &Value,
         undone: &mut Vec<String>,
     ) -> Result<(), Error> {
+        self.apply_object(wanted, None, undone).await
+    }
+
+    /// The same for a Service. If `wanted` has no selector, it keeps its own, or begins with this one.
+    pub async fn apply_service(
+        &self,
+        wanted: &Value,
+        first_selector: &Value,
+        undone: &mut Vec<String>,
+    ) -> Result<(), Error> {
+        self.apply_object(wanted, Some(first_selector), undone).await
+    }
+
+    async fn apply_object(
+        &self,
+        wanted: &Value,
+        first_selector: Option<&Value>,
+        undone: &mut Vec<String>,
+    ) -> Result<(), Error> {
         let object = self.of_manifest(wanted);
         let mut was_edited = false;
         let mut stamped = stamp(wanted);
-        let mut guarded = None;
-        if let Some(live) = object.json().await? {
-            ours(wanted, &live, &object.what)?;
+        let live = object.json().await?;
+        if let Some(live) = &live {
+            ours(wanted, live, &object.what)?;
             if text(wanted, "/kind") == Some("StatefulSet") {
-                if makes_other_claims(wanted, &live) {
-                    replace(&object, wanted, &live).await?;
+                if makes_other_claims(wanted, live) {
+                    replace(&object, wanted, live).await?;
                 }
-                stamped = stamp(&fitted(wanted, &live));
+                stamped = stamp(&fitted(wanted, live));
             }
-            if contains(&live, &stamped) {
+            if contains(live, &stamped) {
                 return Ok(());
             }
             was_edited = live.pointer(STAMP) == stamped.pointer(STAMP);
-            // An upgrade may be giving it to another group.
-            let is_service = text(wanted, "/kind") == Some("Service");
-            guarded = is_service.then(|| unless_changed(stamped.clone(), &live));
         }
-        object.apply(manager::OBJECTS, guarded.as_ref().unwrap_or(&stamped)).await?;
+        let sent = match &live {
+            // An upgrade may be giving it to another group, and a failover may be routing it.
+            Some(live) if text(wanted, "/kind") == Some("Service") => {
+                let selector = live.pointer(SELECTOR).or(first_selector);
+                unless_changed(with_selector(stamped.clone(), selector), live)
+            }
+            _ => with_selector(stamped.clone(), first_selector),
+        };
+        object.apply(manager::OBJECTS, &sent).await?;
         // What a webhook changes is there again after the write.
         if was_edited && object.json().await?.is_some_and(|now| contains(&now, &stamped)) {
             undone.push(object.what);
@@ -105,9 +130,13 @@ impl Kube {
     pub async fn hand_over(&self, wanted: &Value, patch: Value, from: &str) -> Result<(), Error> {
         let object = self.of_manifest(wanted);
         if object.json().await?.is_none() {
-            self.apply(wanted).await?;
+            let labels = patch.pointer(SELECTOR).and_then(Value::as_object).into_iter().flatten();
+            let labels = labels.filter(|(_, value)| !value.is_null());
+            let selector = labels.map(|(key, value)| (key.as_str(), value.clone())).collect();
+            self.apply_service(wanted, &selector, &mut Vec::new()).await?;
         }
-        let live = object.json().await?.unwrap_or_default();
+        // A dry run has created nothing.
+        let Some(live) = object.json().await? else { return Ok(()) };
         if text(&live, GROUP) != Some(from) {
             ours(wanted, &live, &object.what)?;
         }
@@ -275,6 +304,15 @@ fn ours(wanted: &Value, live: &Value, what: &str) -> Result<(), Error> {
 /// Whether this is a Service of a `spec.traffic.database`, which passes from group to group.
 fn is_shared(service: &Value) -> bool {
     service.pointer("/metadata/labels/quorate.dev~1database").is_some()
+}
+
+/// Gives a Service this selector, unless it has one.
+pub fn with_selector(mut service: Value, selector: Option<&Value>) -> Value {
+    let spec = service.get_mut("spec").and_then(Value::as_object_mut);
+    if let Some((spec, selector)) = spec.zip(selector) {
+        spec.entry("selector").or_insert_with(|| selector.clone());
+    }
+    service
 }
 
 /// Makes the API server refuse a write if the object has changed since it was read.

@@ -13,6 +13,7 @@ mod report;
 mod sets;
 pub mod upgrade;
 
+pub use apply::with_selector;
 pub use error::Error;
 pub use read::{Data, text};
 pub use sets::{is_workload, sizes};
@@ -56,12 +57,19 @@ pub struct Kube {
     client: Client,
     permits: Permits,
     call_limit: Arc<CallLimit>,
+    is_dry_run: bool,
 }
 
 impl Kube {
     /// A client that only writes while this process leads.
     pub fn new(client: Client, permits: Permits) -> Self {
-        Self { client, permits, call_limit: Arc::new(CallLimit::new()) }
+        Self { client, permits, call_limit: Arc::new(CallLimit::new()), is_dry_run: false }
+    }
+
+    /// A client that applies, patches and creates objects only as far as admission. It is not for
+    /// deletions and statuses.
+    pub fn dry_run(&self) -> Self {
+        Self { is_dry_run: true, ..self.clone() }
     }
 
     /// Waits until one more call may be open.

@@ -88,9 +88,8 @@ impl<K: Resource + Clone + Debug + DeserializeOwned> Object<'_, K> {
 
     /// Server-side apply, which takes fields from other managers.
     pub async fn apply(&self, manager: &str, fields: &Value) -> Result<(), Error> {
-        self.write(self.api.patch(&self.name, &strict(manager), &Patch::Apply(fields)))
-            .await
-            .map(drop)
+        let params = PatchParams { dry_run: self.kube.is_dry_run, ..strict(manager) };
+        self.write(self.api.patch(&self.name, &params, &Patch::Apply(fields))).await.map(drop)
     }
 
     /// The same for the status. Returns the new object. That it was deleted meanwhile is no refusal.
@@ -105,9 +104,8 @@ impl<K: Resource + Clone + Debug + DeserializeOwned> Object<'_, K> {
     }
 
     pub async fn merge(&self, patch: &Value) -> Result<(), Error> {
-        self.write(self.api.patch(&self.name, &PatchParams::default(), &Patch::Merge(patch)))
-            .await
-            .map(drop)
+        let params = PatchParams { dry_run: self.kube.is_dry_run, ..PatchParams::default() };
+        self.write(self.api.patch(&self.name, &params, &Patch::Merge(patch))).await.map(drop)
     }
 
     /// The UID makes sure that it is the object that was read.
@@ -124,7 +122,9 @@ impl Object<'_> {
     }
 
     pub async fn create(&self, params: &PostParams, manifest: Value) -> Result<(), Error> {
-        self.write(self.api.create(params, &serde_json::from_value(manifest)?)).await.map(drop)
+        let dry_run = params.dry_run || self.kube.is_dry_run;
+        let params = PostParams { dry_run, ..params.clone() };
+        self.write(self.api.create(&params, &serde_json::from_value(manifest)?)).await.map(drop)
     }
 }
 

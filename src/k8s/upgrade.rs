@@ -198,6 +198,14 @@ impl Kube {
         Ok((view, job.annotations().clone()))
     }
 
+    /// The names of all pods that this selector selects.
+    pub async fn pod_names(&self, namespace: &str, labels: &str) -> Result<Vec<String>, Error> {
+        let params = ListParams::default().labels(labels);
+        let what = format!("pods with {labels} in {namespace}");
+        let pods = self.list::<Pod>(namespace, &what, &params).await?;
+        Ok(pods.iter().map(Pod::name_any).collect())
+    }
+
     /// Some pods with these labels.
     pub async fn pods_with(&self, namespace: &str, labels: &str) -> Result<Vec<Pod>, Error> {
         let params = ListParams::default().labels(labels).limit(50);

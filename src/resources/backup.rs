@@ -85,8 +85,8 @@ pub fn unwanted_deployment(group: &Group) -> Value {
     object(group, "apps/v1", "Deployment", &format!("{}-backup", group.name), true)
 }
 
-/// The Deployment of the pod that takes backups. It has no probes: no client waits for it, and the
-/// operator reports a pod that has fallen silent.
+/// The Deployment of the pod that takes backups. Its probes decide nothing: no client waits for it,
+/// and the operator reports a pod that has fallen silent.
 pub fn deployment(group: &Group, backup: &Backup, runs: bool) -> Value {
     let spec = json!({
         "replicas": u8::from(runs),
@@ -262,6 +262,11 @@ fn template(group: &Group, component: &str, store: &Store, task: &PodTask) -> Va
         let metrics =
             json!({ "name": "metrics", "containerPort": METRICS_PORT, "protocol": "TCP" });
         container = with(container, "ports", json!([metrics]));
+        // That is cheaper than a command, and the pod is Ready within seconds.
+        let readiness = json!({ "tcpSocket": { "port": "metrics" }, "periodSeconds": 10, "timeoutSeconds": 10 });
+        container = with(super::with_own_probes(container), "readinessProbe", readiness);
+    } else {
+        container = super::with_own_probes(container);
     }
     let leaves = ["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"]
         .map(|key| json!({ "key": key, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": LOST_NODE }));
@@ -290,7 +295,7 @@ fn with_server(group: &Group, bytes: u64, mut template: Value) -> Value {
         with(server(&group, Mode::Synchronous, &settings), "restartPolicy", json!("Always"));
     if let Some(map) = server.as_object_mut() {
         map.retain(|field, _| {
-            !["ports", "readinessProbe", "startupProbe", "lifecycle"].contains(&field.as_str())
+            !["ports", "lifecycle"].contains(&field.as_str()) && !field.ends_with("Probe")
         });
     }
     // A quarter more for the work of DBCC CHECKDB in tempdb, and 1 GiB for the system databases.

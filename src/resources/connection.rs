@@ -106,8 +106,9 @@ pub fn secret(
     password: &str,
     authorities: &str,
 ) -> Value {
-    let [host, read_only] =
-        services.client_services().map(|it| format!("{it}.{}.svc", group.namespace));
+    let [host, read_only] = services
+        .client_services()
+        .map(|it| group.for_clients(&format!("{it}.{}.svc", group.namespace)));
     let address = Address {
         host: &host,
         port: group.pods.read_write.port(),
@@ -126,6 +127,7 @@ pub fn secret(
         ("username", login.to_string()),
         (PASSWORD, password.into()),
         ("ca.crt", authorities.into()),
+        ("certificates", authorities.into()),
         ("uri", address.uri()),
         ("jdbc-url", address.jdbc()),
         ("dotnet", address.dotnet()),

@@ -1,7 +1,9 @@
 //! The Jobs that try an image or a placement before a pod of the group restarts with it.
 
 use super::{
-    CONTAINER, merged, node_affinity, node_selector, object, with,
+    CONTAINER, merged, node_affinity, node_selector, object,
+    probes::with_probes,
+    with,
     workload::{LAST_WORDS, SERVER, confined_server, pod_fields, pod_spec},
 };
 use crate::model::{Group, GroupName, Mode, group::PodSettings, name::hash};
@@ -83,6 +85,7 @@ fn check(
         "terminationMessagePolicy": LAST_WORDS,
         "securityContext": confined_server(),
     });
+    let container = with_probes(container, &["/bin/sh", "-c", "exit 0"]);
     let pod = merged(json!({ "restartPolicy": "Never", "containers": [container] }), place);
     let pod = pod_spec(group, settings, merged(pod, pod_fields(settings, &KEPT_FIELDS)));
     // The pod has no label of the group: Services, the disruption budget and the NetworkPolicy

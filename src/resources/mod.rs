@@ -12,6 +12,7 @@ pub mod format_1;
 mod image;
 mod names;
 mod network_policy;
+mod probes;
 mod revision;
 mod secrets;
 mod services;
@@ -28,10 +29,12 @@ pub use image::{
 };
 pub use names::*;
 pub use network_policy::{network_policy, unwanted_network_policy};
+pub use probes::with_own_probes;
 pub use revision::revision;
 pub use secrets::{admin_secret, card, operator_history, operator_secret, own_secret, password};
 pub use services::{
-    client_services, hand_over, route, route_traffic, services, unwanted_twin_service,
+    client_services, first_selector, hand_over, route, route_writers, services,
+    unwanted_twin_service,
 };
 pub use workload::{
     confined, disruption_budget, former, node_affinity, node_selector, pod_metadata, pod_of,

@@ -38,14 +38,14 @@ pub const PASSWORD: &str = "password";
 /// Name of the container that runs SQL Server.
 pub const CONTAINER: &str = "mssql";
 
+/// Two labels, with their values, that every pod of a replica has had in every release.
+pub const COMMON_LABELS: [(&str, &str); 2] =
+    [("app.kubernetes.io/name", "mssql"), ("app.kubernetes.io/managed-by", "quorate")];
+
 /// Labels of an object of the group.
 pub fn labels(group: &Group) -> Map<String, Value> {
-    let ours = [
-        ("app.kubernetes.io/name", "mssql"),
-        (INSTANCE, group.name.as_str()),
-        ("app.kubernetes.io/managed-by", "quorate"),
-        (GROUP, group.name.as_str()),
-    ];
+    let [name, managed_by] = COMMON_LABELS;
+    let ours = [name, (INSTANCE, group.name.as_str()), managed_by, (GROUP, group.name.as_str())];
     let theirs = group.pods.labels.iter().map(|(key, value)| (key.as_str(), value.as_str()));
     theirs.chain(ours).map(|(key, value)| (key.to_string(), json!(value))).collect()
 }

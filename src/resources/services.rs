@@ -1,8 +1,11 @@
 //! Services. `-rw` and `-primary` select one pod by name. [`route`] sets their selectors, not the
 //! apply of these objects.
+//!
+//! Several Services lead to the same pods, but Gatekeeper and AKS's safeguards refuse a Service with
+//! the selector of another one. So each also selects by other [`COMMON_LABELS`], which narrow nothing.
 
 use super::{
-    DATABASE, GROUP, INSTANCE, NOBODY, POD_NAME, READABLE, manifest, merged, object,
+    COMMON_LABELS, DATABASE, GROUP, INSTANCE, NOBODY, POD_NAME, READABLE, manifest, merged, object,
     read_write_service, replicas_service, twin_service, unless_empty, with,
 };
 use crate::model::{
@@ -11,6 +14,49 @@ use crate::model::{
     service::{SQL_PORT, ServiceSettings},
 };
 use serde_json::{Value, json};
+
+/// The Services whose selector changes, or could be that of another one.
+#[derive(Clone, Copy)]
+enum Purpose {
+    ReadWrite,
+    ReadOnly,
+    Primary,
+    Twin,
+    TrafficReadWrite,
+    TrafficReadOnly,
+}
+
+impl Purpose {
+    /// Of `-rw` and `-ro` with this name.
+    fn of_clients(group: &Group, name: &GroupName) -> [Self; 2] {
+        if *name == group.name {
+            [Self::ReadWrite, Self::ReadOnly]
+        } else {
+            [Self::TrafficReadWrite, Self::TrafficReadOnly]
+        }
+    }
+
+    /// Selects the group's pods that have this label. Two Services with the same common labels never
+    /// get the same `label`: one selects a pod by name, and the other the readable ones.
+    fn selector(self, group: &Group, label: (&str, &str)) -> Value {
+        let [name, managed_by] = COMMON_LABELS;
+        let common: &[_] = match self {
+            Self::Primary | Self::ReadOnly => &[],
+            Self::ReadWrite => &[name],
+            Self::TrafficReadWrite => &[managed_by],
+            Self::Twin | Self::TrafficReadOnly => &[name, managed_by],
+        };
+        [(GROUP, group.name.as_str()), label].iter().chain(common).copied().collect()
+    }
+}
+
+/// No template has this label. The operator gives it to the pods of synchronized, readable
+/// secondaries.
+const READERS: (&str, &str) = (READABLE, "true");
+
+fn pod_label(pod: Option<&ReplicaName>) -> (&'static str, &str) {
+    (POD_NAME, pod.map_or(NOBODY, ReplicaName::as_str))
+}
 
 /// All Services. `-rw` and `-primary` have no selector here, because [`route`] sets it.
 pub fn services(group: &Group) -> Vec<Value> {
@@ -56,24 +102,23 @@ pub fn client_services(group: &Group, name: &GroupName) -> [Value; 2] {
         configured(merged(service, label), if has_settings { settings } else { &plain }, ours)
     };
     let [read_write, read_only] = name.client_services();
+    let [_, of_readers] = Purpose::of_clients(group, name);
+    let readers = of_readers.selector(group, READERS);
     [
         service(read_write, &group.pods.read_write, json!({ "publishNotReadyAddresses": true })),
-        service(read_only, &group.pods.read_only, json!({ "selector": readers(group) })),
+        service(read_only, &group.pods.read_only, json!({ "selector": readers })),
     ]
-}
-
-/// No template has this label. The operator gives it to the pods of synchronized, readable
-/// secondaries.
-fn readers(group: &Group) -> Value {
-    json!({ GROUP: group.name, READABLE: "true" })
 }
 
 /// The merge patches that give the Services of a `spec.traffic.database` to this group, and route
 /// writers to this pod. The group's own loop does the rest.
 pub fn hand_over(group: &Group, name: &GroupName, to: Option<&ReplicaName>) -> [Value; 2] {
     let labels = json!({ GROUP: group.name, DATABASE: name, INSTANCE: null });
-    let pod = to.map_or(NOBODY, ReplicaName::as_str);
-    [json!({ GROUP: group.name, POD_NAME: pod, READABLE: null }), readers(group)].map(|selector| {
+    let [of_writers, of_readers] = Purpose::of_clients(group, name);
+    let [(first, _), (second, _)] = COMMON_LABELS;
+    let removed = json!({ POD_NAME: null, READABLE: null, first: null, second: null });
+    [of_writers.selector(group, pod_label(to)), of_readers.selector(group, READERS)].map(|selector| {
+        let selector = merged(removed.clone(), selector);
         json!({ "metadata": { "labels": labels, "ownerReferences": null }, "spec": { "selector": selector } })
     })
 }
@@ -86,26 +131,47 @@ pub fn unwanted_twin_service(group: &Group) -> Value {
 /// The selectors of `-rw`, `-primary` and `-twin`. They select one pod, or none. `writers` may make
 /// `-rw` select others.
 pub fn route(group: &Group, to: Option<&ReplicaName>, writers: Writers) -> [Value; 3] {
-    let pod = to.map_or(NOBODY, ReplicaName::as_str);
-    let name = group.name.as_str();
-    let primary = json!({ GROUP: name, POD_NAME: pod });
-    let read_write = match writers {
-        Writers::Primary => primary.clone(),
-        Writers::Readers => readers(group),
-        Writers::Nobody => json!({ GROUP: name, POD_NAME: NOBODY }),
-    };
-    let bare = |name: String, selector: Value| {
-        with(
-            manifest("v1", "Service", &group.namespace, &name, json!({})),
-            "spec",
-            json!({ "selector": selector }),
-        )
-    };
+    let primary = Purpose::Primary.selector(group, pod_label(to));
     [
-        bare(read_write_service(group), read_write),
-        bare(group.name.primary_service(), primary.clone()),
-        bare(twin_service(group), primary),
+        route_writers(group, &group.name, to, writers),
+        only_selector(group, &group.name.primary_service(), primary),
+        only_selector(group, &twin_service(group), Purpose::Twin.selector(group, pod_label(to))),
     ]
+}
+
+/// The selector of `-rw` of the group's own name, or of a `spec.traffic.database`.
+pub fn route_writers(
+    group: &Group,
+    name: &GroupName,
+    to: Option<&ReplicaName>,
+    writers: Writers,
+) -> Value {
+    let label = match writers {
+        Writers::Primary => pod_label(to),
+        Writers::Readers => READERS,
+        Writers::Nobody => pod_label(None),
+    };
+    let [service, _] = name.client_services();
+    let [purpose, _] = Purpose::of_clients(group, name);
+    only_selector(group, &service, purpose.selector(group, label))
+}
+
+/// The selector with which a Service is created that has none in [`services`] or
+/// [`client_services`]. Some policies take two Services without a selector for the same.
+pub fn first_selector(group: &Group, service: &Value) -> Value {
+    let name = service.pointer("/metadata/name").and_then(Value::as_str).unwrap_or_default();
+    let purpose = match name {
+        _ if name == read_write_service(group) => Purpose::ReadWrite,
+        _ if name == group.name.primary_service() => Purpose::Primary,
+        _ if name == twin_service(group) => Purpose::Twin,
+        _ => Purpose::TrafficReadWrite,
+    };
+    purpose.selector(group, pod_label(None))
+}
+
+fn only_selector(group: &Group, name: &str, selector: Value) -> Value {
+    let service = manifest("v1", "Service", &group.namespace, name, json!({}));
+    with(service, "spec", json!({ "selector": selector }))
 }
 
 /// A port of a Service. Without `appProtocol`, service meshes would guess the protocol from the
@@ -121,10 +187,4 @@ fn configured(service: Value, settings: &ServiceSettings, ours: Value) -> Value 
     let spec = merged(json!({ "type": kind, "ports": [port] }), json!(settings.more));
     let metadata = json!({ "annotations": unless_empty(&settings.annotations) });
     merged(service, json!({ "metadata": metadata, "spec": merged(spec, ours) }))
-}
-
-/// The selector of `read_write` for the `-rw` of a `spec.traffic.database`.
-pub fn route_traffic(read_write: &Value, name: &GroupName) -> Value {
-    let [service, _] = name.client_services();
-    merged(read_write.clone(), json!({ "metadata": { "name": service } }))
 }

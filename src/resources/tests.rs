@@ -51,7 +51,7 @@ fn kubernetes_restarts_no_pod_for_a_changed_template() {
 fn the_server_runs_confined_and_has_no_liveness_probe() {
     let set = &stateful_sets(&group())[0];
     let server = &set["spec"]["template"]["spec"]["containers"][0];
-    assert!(server.get("livenessProbe").is_none(), "it kills recoveries");
+    assert_eq!(server["livenessProbe"]["failureThreshold"], i32::MAX, "it would kill recoveries");
     assert_eq!(
         server["securityContext"]["capabilities"],
         json!({ "drop": ["ALL"], "add": ["NET_BIND_SERVICE"] })
@@ -128,7 +128,8 @@ fn the_selectors_of_the_writers_service_belong_to_the_router_alone() {
     let [nobody, ..] = super::route(&group(), None, crate::model::Writers::Primary);
     assert_eq!(nobody["spec"]["selector"][POD_NAME], "nobody");
     let [readers, primary, _] = super::route(&group(), Some(&to), crate::model::Writers::Readers);
-    assert_eq!(readers["spec"]["selector"], json!({ GROUP: "orders", READABLE: "true" }));
+    let selector = json!({ GROUP: "orders", READABLE: "true", "app.kubernetes.io/name": "mssql" });
+    assert_eq!(readers["spec"]["selector"], selector);
     assert_eq!(primary["spec"]["selector"][POD_NAME], "orders-1");
 }
 
@@ -318,4 +319,39 @@ fn objects_of_an_upgrade_have_the_labels_of_every_object_of_production_and_their
         json!({ "metadata": wanted, "spec": { "template": { "metadata": wanted } } })
     );
     assert_eq!(upgrade::as_of(&group(), json!({ "metadata": {} })), json!({ "metadata": {} }));
+}
+
+#[test]
+fn no_two_services_have_the_same_selector_wherever_they_lead() {
+    use crate::model::{GroupName, ReplicaName, Writers};
+    let group = group();
+    let traffic_name = GroupName::new("shop").unwrap();
+    let primary = ReplicaName::new("orders-1").unwrap();
+    for to in [Some(&primary), None] {
+        for writers in [Writers::Primary, Writers::Readers, Writers::Nobody] {
+            let mut all = services(&group);
+            all.extend(super::client_services(&group, &traffic_name));
+            all.extend(super::route(&group, to, writers));
+            all.push(super::route_writers(&group, &traffic_name, to, writers));
+            let selectors = all.iter().filter_map(|service| service["spec"].get("selector"));
+            let different: std::collections::BTreeSet<_> =
+                selectors.map(|it| it.to_string()).collect();
+            assert_eq!(different.len(), 7, "{to:?} {writers:?}");
+        }
+    }
+}
+
+#[test]
+fn windows_pods_get_whole_host_names() {
+    let mut group = group();
+    let login = crate::model::LoginName::new("shop").unwrap();
+    let wanted = crate::model::group::ConnectionSecret { name: "a".into(), database: "b".into() };
+    for (is_full, host) in
+        [(false, "orders-rw.shop.svc"), (true, "orders-rw.shop.svc.cluster.local")]
+    {
+        group.pods.full_host_names = is_full;
+        let secret = super::connection::secret(&group, &group.name, (&login, &wanted), "", "");
+        assert_eq!(secret["data"]["host"], json!(k8s_openapi::ByteString(host.into())));
+        assert!(super::hosts(&group).contains(&host.into()));
+    }
 }

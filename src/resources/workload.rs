@@ -2,7 +2,8 @@
 
 use super::{
     CONTAINER, FORMER, GATE, GROUP, MODE, OWN_IMAGE, POD_NAME, REVISION, from_spec, labels,
-    manifest, merged, object, replicas_service, revision, server_secret_name, with,
+    manifest, merged, object, probes::harmless_liveness, replicas_service, revision,
+    server_secret_name, with,
 };
 use crate::model::{
     Group, Mode, ReplicaName, claim,
@@ -399,6 +400,7 @@ pub(super) fn server(group: &Group, mode: Mode, settings: &PodSettings) -> Value
         // Some clusters refuse pods without a readiness probe. Whether clients are routed to the
         // pod depends on the operator's readiness gate and labels.
         "readinessProbe": { "tcpSocket": { "port": "sql" }, "periodSeconds": 10, "timeoutSeconds": 10 },
+        "livenessProbe": harmless_liveness(json!({ "tcpSocket": { "port": "sql" } })),
         "startupProbe": { "tcpSocket": { "port": "sql" }, "periodSeconds": 1, "failureThreshold": STARTUP_FAILURES },
         "lifecycle": { "preStop": { "sleep": { "seconds": PRE_STOP } } },
         "resources": settings.resources,

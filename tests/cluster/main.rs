@@ -23,6 +23,7 @@ mod release;
 mod selftest;
 mod shop;
 mod stages;
+mod strict;
 mod support;
 mod tables;
 mod twins;

@@ -48,7 +48,7 @@ const FREE: &[&str] = &[
     // They say where the group's own instances are reached. Clients still need a password, and a
     // twin checks the certificate.
     "twin.address tls.names services.allowFrom.* twin.leaderAnnotations",
-    "services.annotations services.loadBalancerClass services.loadBalancerSourceRanges",
+    "traffic.extraSelector services.annotations services.loadBalancerClass services.loadBalancerSourceRanges",
     // They give access to the data of a group that the editor manages
     // (docs/reference/permissions.md), and to no password.
     "logins.databases.name logins.databases.roles readOnly.allowedLogins verify.database \

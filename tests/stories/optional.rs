@@ -30,7 +30,10 @@ fn in_place() -> Value {
     let password = json!({ "name": "given", "key": "password" });
     let databases = json!([{ "name": "orders", "roles": ["db_datareader"] }]);
     json!({
-        "services": { "readWrite": service(1_434), "readOnly": service(1_435), "allowFrom": [{ "podSelector": {} }] },
+        "services": {
+            "readWrite": service(1_434), "readOnly": service(1_435), "allowFrom": [{ "podSelector": {} }],
+            "fullHostNames": true,
+        },
         "logins": [
             { "name": "shop", "connectionSecret": "shop", "databases": databases },
             { "name": "report", "connectionSecret": "report", "passwordSecret": password },

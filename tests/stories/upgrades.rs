@@ -8,6 +8,7 @@ pub mod geo;
 mod logins;
 mod own_commits;
 mod placement;
+mod policies;
 pub mod printed;
 mod refused;
 mod rehearsal;

@@ -376,6 +376,7 @@ fn pods(
         delete_volumes: spec.storage.deletion_policy.unwrap_or_default() == DeletionPolicy::Delete,
         read_write: services::service(validator, "readWrite", services.read_write),
         read_only: services::service(validator, "readOnly", services.read_only),
+        full_host_names: services.full_host_names.unwrap_or_default(),
         upgrades_from: spec.upgrades_from.clone(),
         allow_from: services
             .allow_from

@@ -14,7 +14,10 @@ use crate::{
         upgrade::{Approval, DesiredUpgrade, Geo, Place, Script, Verification},
     },
 };
-use std::{collections::BTreeSet, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 /// Reads an upgrade. Errors: the problems of the spec. Wrong groups or a wrong script hide those of
 /// the fields after them.
@@ -42,6 +45,7 @@ pub fn parse_upgrade(object: &RollingUpgrade) -> Result<DesiredUpgrade, FieldErr
         slots: [production, stage],
         geo: geo(&mut validator, object),
         traffic: spec.traffic.service.clone(),
+        extra_selector: extra_selector(&mut validator, &spec.traffic),
         database,
         restarts_old_pods: spec.traffic.old_pods == Some(OldPods::Restart),
         script,
@@ -73,9 +77,27 @@ pub fn parse_upgrade(object: &RollingUpgrade) -> Result<DesiredUpgrade, FieldErr
     if validator.0.is_empty() { Ok(desired) } else { Err(FieldErrors(validator.0)) }
 }
 
+fn extra_selector(validator: &mut Validator, traffic: &spec::Traffic) -> BTreeMap<String, String> {
+    let field = "spec.traffic.extraSelector";
+    let is_used = traffic.service.is_some() || traffic.extra_selector.is_empty();
+    validator.require(is_used, field, "applies only to spec.traffic.service", "remove it");
+    // The API server checks the rest, in the dry run. These would be read as a part of a query.
+    let is_plain =
+        |text: &str| text.chars().all(|c| c.is_ascii_alphanumeric() || "-_./".contains(c));
+    let mut labels = BTreeMap::new();
+    for (key, value) in &traffic.extra_selector {
+        let field = format!("{field}[{key:?}]");
+        let value = validator.text(&field, value);
+        let is_label = !key.is_empty() && is_plain(key) && is_plain(&value);
+        validator.require(is_label, &field, "is no label", "copy one of the application's pods");
+        labels.insert(key.clone(), value);
+    }
+    labels
+}
+
 /// Checks `spec.traffic`, and returns its `database`.
 fn traffic(validator: &mut Validator, spec: &RollingUpgradeSpec) -> Option<GroupName> {
-    let spec::Traffic { service, database, old_pods } = &spec.traffic;
+    let spec::Traffic { service, database, old_pods, .. } = &spec.traffic;
     if let Some(service) = service {
         names::object(validator, "spec.traffic.service", service);
     }
@@ -304,6 +326,7 @@ mod tests {
         let wrong = upgrade(|spec| {
             spec["stage"] = spec["production"].clone();
             spec["traffic"]["service"] = "shop-v1".into();
+            spec["traffic"]["extraSelector"] = json!({ "tier": "web,app=other" });
             spec["geo"] = json!({ "production": spec["production"], "stage": spec["production"] });
             spec["geo"]["stage"]["namespace"] = "a/b".into();
             spec["readOnly"] =
@@ -315,6 +338,7 @@ mod tests {
             "spec.stage.availabilityGroup",
             "spec.stage.endpoint",
             "spec.traffic.service",
+            "spec.traffic.extraSelector",
             "spec.readOnly.drainSeconds",
             "spec.readOnly.allowedLogins[0]",
             "spec.verify[0].database",

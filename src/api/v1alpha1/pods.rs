@@ -314,6 +314,10 @@ pub struct Services {
                    has(peer.namespaceSelector)))")
         .message("each peer in spec.services.allowFrom must have either an ipBlock or selectors"))]
     pub allow_from: Option<Vec<NetworkPolicyPeer>>,
+    /// Whether the hosts that clients are given end in `.svc.cluster.local`, as Windows pods need:
+    /// in connection Secrets, read-only routing and upgrade scripts. A certificate of your own needs
+    /// those names. Default: false, so they end in `.svc`, which works in any cluster domain.
+    pub full_host_names: Option<bool>,
 }
 
 /// Settings of one Service.

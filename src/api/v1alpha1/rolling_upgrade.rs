@@ -190,6 +190,12 @@ pub struct Traffic {
     /// `quorate.dev/traffic: "true"`. Optional with `database`.
     #[schemars(length(min = 1, max = 63), regex(pattern = "^[a-z]([-a-z0-9]*[a-z0-9])?$"))]
     pub service: Option<String>,
+    /// Labels that are added to the selector of `service`, for clusters that refuse two Services
+    /// with the same selector. The pods of both versions need them, and the endpoints must not
+    /// select by all of them. Default: none.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(extend("maxProperties" = 8))]
+    pub extra_selector: BTreeMap<String, Scalar>,
     /// A name whose Services `<database>-rw` and `<database>-ro` always lead to the online group.
     /// It may be production's own. The stage needs it in `spec.stageOf.database`. Default: none.
     #[schemars(length(min = 1, max = 40), regex(pattern = "^[a-z]([-a-z0-9]*[a-z0-9])?$"))]

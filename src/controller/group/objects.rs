@@ -7,7 +7,7 @@ use crate::{
         shared::Shared,
     },
     decide::{Observation, backup::recoverable::paused, desired, role},
-    k8s::{Error, Kube, text},
+    k8s::{Error, Kube, text, with_selector},
     model::{Group, GroupRole, ReplicaName, claim, name::hash},
     resources,
 };
@@ -39,9 +39,11 @@ pub async fn apply(
     let group = &*desired::for_objects(observation);
     let operator_secret = resources::operator_secret(group, [random(), random(), random()]);
     if group.failover_only {
-        for needed in resources::services(group).iter().chain([&operator_secret]) {
-            kube.create_if_absent(needed).await?;
+        for service in resources::services(group) {
+            let selector = resources::first_selector(group, &service);
+            kube.create_if_absent(&with_selector(service, Some(&selector))).await?;
         }
+        kube.create_if_absent(&operator_secret).await?;
         return Err(Error::Refused("the spec is invalid".into()));
     }
     let mut first_refusal = None;
@@ -61,7 +63,8 @@ pub async fn apply(
     // An upgrade may have given the Services of a name to the other version.
     let may_be_given = observation.upgrade.is_some() || role::of(observation) == GroupRole::Retired;
     for service in services(observation, group) {
-        match kube.apply_over_edits(&service, undone).await {
+        let selector = resources::first_selector(group, &service);
+        match kube.apply_service(&service, &selector, undone).await {
             Err(Error::OwnedBy(..)) if may_be_given => {}
             outcome => go_on(outcome)?,
         }

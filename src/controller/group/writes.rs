@@ -90,8 +90,9 @@ impl KubeWriter {
             }
             Step::Route(to) => self.route(observation, group, to.as_ref()).await,
             Step::Label { replica, role, readable } => {
-                let labels =
+                let own =
                     json!({ resources::ROLE: role, resources::READABLE: readable.to_string() });
+                let labels = resources::merged(own, resources::COMMON_LABELS.into_iter().collect());
                 self.kube.label(&group.namespace, replica.as_str(), &labels).await
             }
             Step::SetReadiness { replica, ready } => {
@@ -189,7 +190,7 @@ impl KubeWriter {
         let mut others = Vec::new();
         if let Some(traffic_name) = desired::traffic_name(observation) {
             // Applying the objects re-creates a missing one, and reports one that is somebody else's.
-            let service = resources::route_traffic(&read_write, traffic_name);
+            let service = resources::route_writers(group, traffic_name, to, writers(observation));
             others.push(self.kube.route(&service, |owner| owner == Some(name)).await.map(drop));
         }
         others.push(self.kube.apply_fields(&primary, manager::ROUTE).await);

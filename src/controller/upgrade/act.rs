@@ -1,7 +1,7 @@
 //! The steps of plans for upgrades: how they are sent, and how they ended. `controller/execute.rs`
 //! executes them.
 
-use super::{observe::ObservedUpgrade, state::UpgradeState, traffic};
+use super::{objects::ObjectWriter, observed::ObservedUpgrade, state::UpgradeState, traffic};
 use crate::{
     api::{self, RollingUpgrade},
     controller::{
@@ -12,27 +12,24 @@ use crate::{
         shared::Shared,
     },
     decide::{
-        distributed::{self, LinkStep, runner},
+        distributed::LinkStep,
         reason::Severity,
         upgrade::{Action, Plan, Reason},
     },
     k8s::{self, text},
     model::{
-        ActiveUpgrade, Group, GroupName, ReplicaName, Slot,
+        ActiveUpgrade, GroupName, ReplicaName, Slot,
         managed::{ObjectChange, PrincipalChange},
-        upgrade::{Script, ScriptOrder},
     },
     resources::{
         PASSWORD,
-        upgrade::{self, ScriptRun, watchdog},
+        upgrade::{self, watchdog},
     },
     sql::{
         self, Error, Secret,
         statement::distributed::{self as statement, LinkSecrets},
     },
 };
-use serde_json::Value;
-use std::collections::BTreeMap;
 
 impl Executable for Action {
     fn name(&self) -> &'static str {
@@ -95,7 +92,8 @@ pub async fn collect(shared: &Shared, object: &RollingUpgrade, state: &mut Upgra
     }
 }
 
-/// Has the logins read again after a change, and announces each one that was disabled.
+/// Announces a refusal. Has the logins read again after a change, and announces each one that was
+/// disabled.
 fn after_statement(
     shared: &Shared,
     object: &RollingUpgrade,
@@ -103,6 +101,9 @@ fn after_statement(
     step: &Action,
     answer: &Result<(), Error>,
 ) {
+    if let Some(message) = state.failures.new_refusal(step, answer) {
+        shared.announce(object, false, Reason::StatementRefused, &message);
+    }
     let Action::Sql(at, LinkStep::Managed(step)) = step else {
         return;
     };
@@ -209,8 +210,7 @@ impl UpgradeActor<'_> {
         let attempt = self.attempt();
         let kube = &self.shared.kube;
         let name = upgrade::script_name(desired, attempt);
-        let secret = upgrade::script_secret(desired, attempt, &(self.shared.random)());
-        kube.create_if_absent(&self.labelled(secret)).await?;
+        self.objects().create_secret(&(self.shared.random)()).await?;
         let kept = kube.secret(&desired.namespace, &name).await?;
         let password = kept.and_then(|secret| text(&secret, PASSWORD));
         password
@@ -220,6 +220,14 @@ impl UpgradeActor<'_> {
 
     fn attempt(&self) -> u32 {
         self.observation.record.as_ref().map_or(1, |record| record.attempt)
+    }
+
+    fn objects(&self) -> ObjectWriter<'_> {
+        ObjectWriter {
+            kube: &self.shared.kube,
+            observed: self.observation,
+            attempt: self.attempt(),
+        }
     }
 
     async fn kubernetes(&mut self, step: &Action) -> Result<(), k8s::Error> {
@@ -232,31 +240,29 @@ impl UpgradeActor<'_> {
                 kube.upgrade_record(self.object, record).await.map(|new| *self.object = new)
             }
             Action::Claim(slot, upgrade) => self.claim(*slot, upgrade.as_deref()).await,
-            Action::Lead { endpoint, selector } => self.lead(endpoint, selector).await,
+            Action::Lead { endpoint, selector } => {
+                self.state.observer.expire();
+                self.objects().route_traffic(endpoint, selector).await
+            }
             Action::LeadDatabase { slot, writers } => {
                 self.state.observer.expire();
-                let gone = || k8s::Error::Retry("its group is gone".into());
-                let name = desired.database.as_ref().ok_or_else(gone)?;
-                let to = &self.observation.instances.get(slot).ok_or_else(gone)?.group;
-                let other = if *slot == Slot::Stage { Slot::Production } else { Slot::Stage };
-                traffic::hand_over(kube, name, (&desired.slot(other).0, to), writers.as_ref()).await
+                self.objects().route_database(*slot, writers.as_ref()).await
             }
             Action::RestartPods { selector, before } => {
                 let online = self.observation.slots().filter_map(|(_, slot)| slot.selector());
                 let online = online.filter(|it| !it.is_empty()).find(|it| *it != selector);
                 traffic::restart_pods(kube, &desired.namespace, selector, online, *before).await
             }
-            Action::RunScript(order) => kube.create_if_absent(&self.script_job(order).await?).await,
+            Action::RunScript(order) => {
+                kube.create_if_absent(&self.objects().script_job(order).await?).await
+            }
             Action::ForgetScript | Action::ForgetRehearsal => {
                 let job = upgrade::bare_job(desired, attempt, *step == Action::ForgetRehearsal);
                 kube.remove(&job).await
             }
-            Action::StartWatchdog { until } => {
-                let job = watchdog::job(desired, attempt, self.stage()?, *until);
-                kube.create_if_absent(&self.labelled(job)).await
-            }
+            Action::StartWatchdog { until } => self.objects().start_watchdog(*until).await,
             Action::ForgetWatchdog => {
-                kube.remove(&watchdog::bare(desired, attempt, self.stage()?)).await
+                kube.remove(&watchdog::bare(desired, attempt, self.objects().stage()?)).await
             }
             Action::EmitEvent(reason, message) => {
                 self.shared.announce(
@@ -271,26 +277,6 @@ impl UpgradeActor<'_> {
                 Err(k8s::Error::Retry(format!("{} is not a Kubernetes step", step.name())))
             }
         }
-    }
-
-    async fn lead(
-        &mut self,
-        endpoint: &str,
-        selector: &BTreeMap<String, String>,
-    ) -> Result<(), k8s::Error> {
-        self.state.observer.expire();
-        let desired = &self.observation.desired;
-        let kube = &self.shared.kube;
-        let Some(name) = &desired.traffic else { return Ok(()) };
-        if self.observation.traffic.as_ref().is_some_and(|it| it.selector_managers.is_some()) {
-            return kube
-                .set_selector(&upgrade::traffic_selector(desired, name, endpoint, selector))
-                .await;
-        }
-        let ports = self.observation.services.get(endpoint).map(|it| it.ports.as_slice());
-        let service =
-            upgrade::traffic_service(desired, name, endpoint, selector, ports.unwrap_or_default());
-        kube.apply(&self.labelled(service)).await
     }
 
     /// Writes into a group in which upgrade it takes part. A group that takes part in another
@@ -313,39 +299,5 @@ impl UpgradeActor<'_> {
             now if now.as_ref() == upgrade => Ok(()),
             _ => self.shared.kube.upgrade(&group, &api::upgrade_to_merge(upgrade)).await.map(drop),
         }
-    }
-
-    /// The object with the labels and annotations that production's spec asks for on every object.
-    fn labelled(&self, object: Value) -> Value {
-        match self.observation.instances.get(&Slot::Production) {
-            Some(production) => upgrade::as_of(&production.group, object),
-            None => object,
-        }
-    }
-
-    fn stage(&self) -> Result<&Group, k8s::Error> {
-        let stage = self.observation.instances.get(&Slot::Stage).map(|instances| &*instances.group);
-        stage.ok_or_else(|| k8s::Error::Retry("the stage group is gone".into()))
-    }
-
-    async fn script_job(&self, order: &ScriptOrder) -> Result<Value, k8s::Error> {
-        let stage = self.stage()?;
-        let desired = &self.observation.desired;
-        let attempt = self.attempt();
-        let login = runner(&distributed::attempt(&desired.name, attempt));
-        let run = ScriptRun { desired, attempt, stage, login: &login, order };
-        let job = match &desired.script {
-            Script::Files { config_map, files, variables, .. } => {
-                upgrade::script_job(&run, config_map, files, variables)
-            }
-            Script::Job(template) => {
-                let of_account = match upgrade::own::account_to_read(stage, template) {
-                    Some(name) => self.shared.kube.pull_secrets(&desired.namespace, name).await?,
-                    None => None,
-                };
-                upgrade::own::job(&run, template, of_account)
-            }
-        };
-        Ok(self.labelled(job))
     }
 }

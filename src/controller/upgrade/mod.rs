@@ -2,10 +2,13 @@
 
 mod act;
 mod conditions;
+mod dry_run;
 mod finalizer;
 mod logins;
 mod metrics;
+mod objects;
 mod observe;
+mod observed;
 mod publish;
 mod script;
 mod slot;

@@ -1,6 +1,8 @@
 //! Builds the observation of an upgrade.
 
-use super::{logins::Logins, slot::SlotObserver, traffic};
+use super::{
+    dry_run::DryRuns, logins::Logins, observed::ObservedUpgrade, slot::SlotObserver, traffic,
+};
 use crate::{
     api::{self, RollingUpgrade},
     controller::{
@@ -58,25 +60,11 @@ const VERIFY: Duration = Duration::from_secs(30);
 struct Surroundings {
     /// The traffic Service and the endpoints, by name.
     services: BTreeMap<String, ServiceView>,
+    /// The pods of the endpoints that lack a label of `spec.traffic.extraSelector`.
+    unselected: BTreeSet<String>,
     /// The script as it is now.
     script: ScriptFacts,
     script_files: Option<model::ScriptStatus>,
-}
-
-/// The observation of a reconcile, and access to the instances.
-pub struct ObservedUpgrade {
-    pub observation: UpgradeObservation,
-    /// The instances of the groups that exist.
-    pub instances: BTreeMap<Slot, Instances>,
-    /// The traffic Service and the endpoints, by name.
-    pub services: BTreeMap<String, ServiceView>,
-}
-
-impl std::ops::Deref for ObservedUpgrade {
-    type Target = UpgradeObservation;
-    fn deref(&self) -> &UpgradeObservation {
-        &self.observation
-    }
 }
 
 /// What earlier passes have observed.
@@ -96,6 +84,7 @@ pub struct Observer {
     surroundings: Option<(Instant, Surroundings)>,
     /// When the certificates were compared, and what was wrong.
     certificate: Option<(Instant, Option<CertificateProblem>)>,
+    dry_runs: DryRuns,
     /// When the verification began, and the answers to its queries.
     answers: (i64, Vec<QueryResult>),
     /// Milliseconds that they took.
@@ -223,6 +212,7 @@ impl Observer {
             geo,
             traffic: traffic::service(&surroundings.services, &desired),
             database,
+            dry_run: None,
             script: surroundings.script,
             script_files: surroundings.script_files,
             job,
@@ -246,7 +236,10 @@ impl Observer {
             if upgrade::is_in_sync(&observation) { self.in_sync_passes + 1 } else { 0 };
         observation.quiesced_passes = self.quiesced_passes;
         observation.in_sync_passes = self.in_sync_passes;
-        Ok(ObservedUpgrade { observation, instances, services: surroundings.services })
+        let mut observed =
+            ObservedUpgrade { observation, instances, services: surroundings.services };
+        observed.observation.dry_run = Box::pin(self.dry_runs.problem(shared, &observed)).await;
+        Ok(observed)
     }
 
     /// Compares the certificates while an attempt may begin or is being prepared.
@@ -308,6 +301,7 @@ impl Observer {
         let names: Vec<_> =
             desired.traffic.iter().chain(endpoints).cloned().chain(of_database).collect();
         let mut services = shared.kube.services_with_pods(&desired.namespace, &names).await?;
+        let unselected = traffic::unselected(&shared.kube, desired, &services).await?;
         for place in copies {
             let found = shared
                 .kube
@@ -323,7 +317,7 @@ impl Observer {
             }
             _ => super::script::read(shared, desired).await,
         };
-        let surroundings = Surroundings { services, script, script_files };
+        let surroundings = Surroundings { services, unselected, script, script_files };
         self.surroundings = Some((Instant::now(), surroundings.clone()));
         Ok(surroundings)
     }
@@ -366,6 +360,7 @@ impl Observer {
     pub fn expire(&mut self) {
         self.surroundings = None;
         self.certificate = None;
+        self.dry_runs = DryRuns::default();
     }
 }
 
@@ -411,12 +406,14 @@ fn service_name(desired: &DesiredUpgrade, place: &Place) -> String {
 
 fn endpoint(surroundings: &Surroundings, name: &str) -> Endpoint {
     let service = surroundings.services.get(name);
-    let pods = || service.into_iter().flat_map(|service| service.pods.values());
+    let pods = || service.into_iter().flat_map(|service| &service.pods);
+    let is_unselected = |pod: &String| surroundings.unselected.contains(pod);
     Endpoint {
         name: name.into(),
         selector: service.map(|service| service.selector.clone()),
-        ready: pods().filter(|is_ready| **is_ready).count() as u32,
+        ready: pods().filter(|(pod, is_ready)| **is_ready && !is_unselected(pod)).count() as u32,
         pods: pods().count() as u32,
+        unselected: pods().map(|(pod, _)| pod.clone()).filter(is_unselected).collect(),
     }
 }
 

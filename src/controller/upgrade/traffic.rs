@@ -23,7 +23,10 @@ use crate::{
 };
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt as _;
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 pub type ServicesByName = BTreeMap<String, ServiceView>;
 
@@ -53,6 +56,25 @@ pub fn service(services: &ServicesByName, desired: &DesiredUpgrade) -> Option<Tr
         selector_managers: is_offered.then(|| service.selector_managers.clone()),
         leads_to,
     })
+}
+
+/// The pods of the two endpoints that lack a label of `spec.traffic.extraSelector`.
+pub async fn unselected(
+    kube: &Kube,
+    desired: &DesiredUpgrade,
+    services: &ServicesByName,
+) -> Result<BTreeSet<String>, Error> {
+    let mut names = BTreeSet::new();
+    let endpoints = desired.slots.iter().filter_map(|(_, name)| services.get(name.as_ref()?));
+    for endpoint in endpoints.filter(|it| !it.selector.is_empty()) {
+        let added = desired.extra_selector.iter();
+        for (key, value) in added.filter(|(key, _)| !endpoint.selector.contains_key(*key)) {
+            let own = endpoint.selector.iter().map(|(key, value)| format!("{key}={value}"));
+            let labels: Vec<_> = own.chain([format!("{key}!={value}")]).collect();
+            names.extend(kube.pod_names(&desired.namespace, &labels.join(",")).await?);
+        }
+    }
+    Ok(names)
 }
 
 /// Who has the Services of this `spec.traffic.database`.

@@ -40,6 +40,11 @@ pub struct WatchedPod {
     pub started: Option<(i64, i64)>,
 }
 
+fn has_common_labels(pod: &Pod) -> bool {
+    let has = |(key, value): &(&str, &str)| pod.labels().get(*key).is_some_and(|it| it == value);
+    resources::COMMON_LABELS.iter().all(has)
+}
+
 impl WatchedPod {
     pub fn new(pod: Pod) -> Self {
         let status = container(&pod);
@@ -96,7 +101,8 @@ impl WatchedPod {
             tls_secret: tls_secret(&pod),
             prepare_image: pod.annotations().get(resources::OWN_IMAGE).cloned(),
             restarted_at: pod.annotations().get(RESTARTED_AT).cloned(),
-            role: pod.labels().get(resources::ROLE).cloned(),
+            // Without a role it gets all labels again by which Services select it.
+            role: pod.labels().get(resources::ROLE).filter(|_| has_common_labels(&pod)).cloned(),
             readable: pod.labels().get(resources::READABLE).is_some_and(|value| value == "true"),
             container: status.and_then(|status| status.container_id.clone()),
             started: times.map(|(made, started)| (made.0.as_second(), started.0.as_second())),

@@ -353,6 +353,9 @@ pub struct Pods {
     pub read_write: ServiceSettings,
     /// The settings of `services.readOnly`.
     pub read_only: ServiceSettings,
+    /// See [`Group::for_clients`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub full_host_names: bool,
     /// `services.allowFrom`: the peers of a NetworkPolicy that may connect to SQL Server. `None`:
     /// every client may connect.
     pub allow_from: Option<Vec<serde_json::Value>>,
@@ -463,6 +466,12 @@ impl Group {
     /// between clusters.
     pub fn host(&self, replica: &ReplicaName) -> String {
         format!("{replica}.{}-replicas.{}.svc", self.name, self.namespace)
+    }
+
+    /// A host that ends in `.svc`, in the form that clients are given.
+    pub fn for_clients(&self, host: &str) -> String {
+        let domain = if self.pods.full_host_names { ".cluster.local" } else { "" };
+        format!("{host}{domain}")
     }
 
     /// The `ENDPOINT_URL` of a replica, at which the other replicas reach its mirroring endpoint.

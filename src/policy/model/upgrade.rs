@@ -5,7 +5,10 @@ use super::{DatabaseName, GroupName, LoginName, ReplicaName, name::hash, stage_f
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_with::{As, NoneAsEmptyString, Same};
-use std::{collections::BTreeSet, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 use strum::{Display, VariantArray};
 
 /// The upgrade that a group takes part in. Until the upgrade releases it, the group neither adds or
@@ -174,6 +177,9 @@ pub struct DesiredUpgrade {
     #[serde(alias = "front", with = "As::<NoneAsEmptyString>")]
     #[schemars(with = "String")]
     pub traffic: Option<String>,
+    /// Labels by which that Service selects, besides those of an endpoint.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub extra_selector: BTreeMap<String, String>,
     /// The name whose Services lead to the group that is online.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub database: Option<GroupName>,

@@ -8,7 +8,7 @@ use super::{
     INSTANCE, OWN_IMAGE, OWN_NAMESPACE, PASSWORD, manifest, merged, namespace_variable,
     node_selector, owners, read_write_service, replicas_service,
     secrets::password,
-    server_secret_name, verbatim, with,
+    server_secret_name, verbatim, with, with_own_probes,
     workload::{LAST_WORDS, confined, mount, pod_spec, secret_volume},
 };
 use crate::model::{
@@ -206,7 +206,7 @@ pub fn script_job(
         mount("credentials", CREDENTIALS),
         mount("authorities", AUTHORITIES),
     ];
-    let container = own_container(run.stage, "script", &arguments, &mounts);
+    let container = with_own_probes(own_container(run.stage, "script", &arguments, &mounts));
     let volumes = [
         json!({ "name": "script", "configMap": { "name": config_map } }),
         credentials(run),

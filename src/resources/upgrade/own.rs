@@ -37,6 +37,7 @@ pub fn job(
     spec.insert("backoffLimit".into(), json!(0));
     spec.remove("activeDeadlineSeconds");
     let (host, port) = run.server();
+    let host = run.stage.for_clients(&host);
     let variables = [
         ("QUORATE_SERVER", format!("{host},{port}")),
         ("QUORATE_REHEARSAL", run.order.lent.is_some().to_string()),

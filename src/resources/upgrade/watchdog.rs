@@ -5,6 +5,7 @@ use crate::{
     model::{Group, upgrade::DesiredUpgrade},
     resources::{
         OWN_NAMESPACE, merged, operator_secret_name, owners, replicas_service, with,
+        with_own_probes,
         workload::{mount, secret_volume},
     },
 };
@@ -44,7 +45,7 @@ pub fn job(desired: &DesiredUpgrade, attempt: u32, stage: &Group, until: i64) ->
         secret_volume("credentials", &operator_secret_name(stage.name.as_str()), &["admin"]);
     let pod = json!({
         "restartPolicy": "OnFailure",
-        "containers": [own_container(stage, "watchdog", &arguments, &mounts)],
+        "containers": [with_own_probes(own_container(stage, "watchdog", &arguments, &mounts))],
         "volumes": [credentials, authorities(stage)],
     });
     let spec = json!({

@@ -26,6 +26,7 @@ fn selector(version: &str) -> BTreeMap<String, String> {
 impl World {
     pub fn observe(&self) -> UpgradeObservation {
         let endpoint = |name: &str, version, ready| Endpoint {
+            unselected: Default::default(),
             name: name.into(),
             selector: Some(selector(version)),
             ready,
@@ -45,6 +46,7 @@ impl World {
             leads_to: BTreeMap::from([(endpoint.clone(), 2)]),
         });
         let mut observation = UpgradeObservation {
+            dry_run: None,
             geo: None,
             at: self.at,
             desired: self.desired.clone(),

@@ -112,6 +112,7 @@ impl World {
             restoring: None,
         };
         let desired = DesiredUpgrade {
+            extra_selector: Default::default(),
             geo: None,
             name: "shop-v2".into(),
             namespace: "shop".into(),

@@ -38,6 +38,9 @@ pub(crate) enum Quirk {
     DeniedTraffic,
     /// A policy adds a label to each Service and StatefulSet that is written
     ChangingPolicy,
+    /// The usual rules of Kyverno, Gatekeeper and AKS's safeguards are enforced: owners, unique
+    /// selectors, probes, limits, a label `team`, no `latest`, and restricted pods
+    StrictPolicies,
     /// NetworkPolicies are enforced, on each node until it is switched off
     NetworkPolicies,
 }
@@ -108,6 +111,11 @@ pub(crate) fn turn(layout: &Layout, quirk: Quirk, state: State, progress: Progre
             let webhook = include_str!("../config/dead-webhook.yaml")
                 .replace("@NOBODY@", &layout.region().unused());
             objects(layout, &webhook, on)?;
+        }
+        Quirk::StrictPolicies => {
+            objects(layout, include_str!("../config/strict-policies.yaml"), on)?;
+            // The API server reads its policies once a second.
+            sleep(Duration::from_secs(3));
         }
         Quirk::ChangingPolicy => {
             objects(layout, include_str!("../config/changing-policy.yaml"), on)?

@@ -27,7 +27,9 @@ const FEATURES: &[Feature] = &[
     |spec| spec["storage"]["log"] = json!({ "size": "1Gi" }),
     |spec| spec["asynchronous"] = json!({ "replicas": 1 }),
     |spec| spec["readOnlyRouting"] = json!({}),
-    |spec| spec["services"] = json!({ "allowFrom": [{ "podSelector": {} }] }),
+    |spec| {
+        spec["services"] = json!({ "allowFrom": [{ "podSelector": {} }], "fullHostNames": true })
+    },
     |spec| spec["metadata"] = json!({ "labels": { "team": "shop" } }),
     |spec| spec["certificateRotation"] = "first".into(),
     |spec| spec["edition"] = "Enterprise".into(),

@@ -108,7 +108,9 @@ fn setup(group: &Group, to: &RouteTo, found: &FoundRouting) -> Option<ObjectChan
     };
     for replica in replicas() {
         let url = match to {
-            RouteTo::Pods => format!("TCP://{}:{SQL_PORT}", group.host(replica)),
+            RouteTo::Pods => {
+                format!("TCP://{}:{SQL_PORT}", group.for_clients(&group.host(replica)))
+            }
             RouteTo::Address { host, port } => format!("TCP://{host}:{port}"),
         };
         if found.urls.get(replica).is_none_or(|it| !it.eq_ignore_ascii_case(&url)) {

@@ -31,6 +31,9 @@ checks! {
     TrafficServiceTaken: "The traffic Service does not exist yet, an upgrade created it, or it has \
         the label `quorate.dev/traffic`. The Services of `spec.traffic.database` do not exist yet, \
         or are production's.";
+    PodsNotSelected: "The pods of both endpoints have the labels of `spec.traffic.extraSelector`.";
+    SwitchRefused: "The API server admits, in a dry run, the Services and Jobs that are written once \
+        production is read-only.";
     DatabaseNameDiffers: "`spec.traffic.database` is the stage's `spec.stageOf.database`, and the \
         name that an earlier upgrade gave production.";
     CertificateDiffers: "With `spec.traffic.database`, both certificates are valid for that name, \

@@ -3,7 +3,7 @@
 //!
 //! | File | Steps |
 //! |---|---|
-//! | `preflight.rs`, `check.rs` | Preflight: nothing is changed |
+//! | `preflight.rs`, `check.rs`, `dry_run.rs` | Preflight: nothing is changed |
 //! | `prepare.rs` | PreparingStage to ReadyForUpgrade: production serves as before |
 //! | `rehearse.rs`, `rehearsal.rs` | Rehearsing: the script is tried on one replica of the stage; what is recorded of it |
 //! | `freeze.rs` | ReadOnly, Synchronizing, Terminating: production is read-only |
@@ -22,6 +22,7 @@
 
 mod check;
 mod discard;
+pub mod dry_run;
 mod follower;
 mod freeze;
 mod geo;

@@ -46,6 +46,10 @@ pub struct UpgradeObservation {
     /// The Services of `spec.traffic.database`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub database: Option<DatabaseServices>,
+    /// Why the dry run of a write that follows the fence did not pass. It is tried while an attempt
+    /// may begin or is being prepared.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dry_run: Option<DryRunProblem>,
     /// The script as it is now, which may differ from the one that the attempt began with.
     pub script: ScriptFacts,
     /// The names of its files, for the status.
@@ -175,6 +179,20 @@ pub struct Endpoint {
     pub ready: u32,
     /// Number of all its pods.
     pub pods: u32,
+    /// Its pods that lack a label of `spec.traffic.extraSelector`. They do not count as ready.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub unselected: BTreeSet<String>,
+}
+
+/// Why a dry run did not pass, in the words of the API server.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum DryRunProblem {
+    /// The write to the traffic Service is refused.
+    TrafficRefused(String),
+    /// Another write is refused.
+    Refused(String),
+    /// There is no verdict.
+    Unknown(String),
 }
 
 /// The traffic Service.

@@ -263,6 +263,9 @@ fn route_to_production(view: &UpgradeView<'_>) -> Option<Plan> {
     if let Some(taken) = traffic::taken(observation) {
         return Some(view.wait(Reason::NameTaken, taken));
     }
+    if let Some(message) = traffic::unselected(observation) {
+        return Some(view.wait(Reason::EndpointsMissing, message));
+    }
     let steps = traffic::steps(observation, Slot::Production);
     if let Some(message) = traffic::selector_conflict(observation) {
         // Another value would be set back at once.
@@ -378,6 +381,7 @@ fn late(view: &UpgradeView<'_>) -> Option<String> {
     }
     let lag = behind(view).map(|lag| lag.to_string());
     let lag = lag.or_else(|| traffic::certificate(view.observation));
+    let lag = lag.or_else(|| traffic::switch_problem(view.observation));
     if let Some(what) = lag.or_else(|| twins::late(view)).or_else(|| logins::differ(view)) {
         return Some(what);
     }

@@ -5,7 +5,7 @@ use super::{
     Action, Failure, LinkProbe, LinkStep, Mark, Plan, Reason, Record, UpgradeStep,
     give_up::give_up,
     links,
-    observation::ScriptJobState,
+    observation::{ScriptFacts, ScriptJobState},
     stage_fence,
     view::{SOON, UpgradeView, sql, write_mark},
 };
@@ -38,6 +38,15 @@ fn order(view: &UpgradeView<'_>, primary: &LinkProbe) -> Option<ScriptOrder> {
         lent: None,
         waits: None,
     })
+}
+
+/// The step that creates the Job, if that comes only after production has become read-only. One that
+/// starts early has proven itself by then.
+pub fn late_start(view: &UpgradeView<'_>) -> Option<Action> {
+    let is_late = view.record.starts_late || !view.observation.desired.script.starts_early();
+    let is_valid = matches!(view.observation.script, ScriptFacts::Ready(_));
+    let primary = view.stage.primary_facts().filter(|_| is_late && is_valid)?;
+    order(view, primary).map(Action::RunScript)
 }
 
 /// The IDs of the pods that wait on this instance.

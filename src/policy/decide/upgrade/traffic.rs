@@ -2,7 +2,7 @@
 
 use super::{
     Action, Check, UpgradeObservation,
-    observation::{CertificateProblem, Participant, ServiceOwner},
+    observation::{CertificateProblem, DryRunProblem, Participant, ServiceOwner, SlotFacts},
 };
 use crate::{
     decide::diagnose::list,
@@ -11,6 +11,7 @@ use crate::{
         upgrade::{FIELD_MANAGER, OFFERED},
     },
 };
+use std::collections::BTreeMap;
 
 /// The writes that are still needed to route clients to a version. None of them takes a Service
 /// from somebody else.
@@ -22,7 +23,7 @@ pub fn steps(observation: &UpgradeObservation, slot: Slot) -> Vec<Action> {
 pub fn service(observation: &UpgradeObservation, slot: Slot) -> Option<Action> {
     observation.desired.traffic.as_ref()?;
     let endpoint = observation.slot(slot).endpoint.as_ref()?;
-    let selector = endpoint.target()?;
+    let selector = selector(observation, observation.slot(slot))?;
     let standby = observation.desired.standby(&endpoint.name);
     let is_due = observation.traffic.as_ref().is_none_or(|traffic| {
         // A selector that Quorate has set, too, stays when its owner stops applying it.
@@ -32,6 +33,16 @@ pub fn service(observation: &UpgradeObservation, slot: Slot) -> Option<Action> {
         traffic.ours && !(traffic.selector == selector && has_standby && is_shared)
     });
     is_due.then(|| Action::Lead { endpoint: endpoint.name.clone(), selector })
+}
+
+/// The selector with which the traffic Service leads to a version. The endpoint's own labels win.
+fn selector(
+    observation: &UpgradeObservation,
+    slot: &SlotFacts,
+) -> Option<BTreeMap<String, String>> {
+    let mut selector = observation.desired.extra_selector.clone();
+    selector.extend(slot.endpoint.as_ref()?.target()?);
+    Some(selector)
 }
 
 /// The write to the Services of `spec.traffic.database`.
@@ -61,7 +72,11 @@ pub fn online(observation: &UpgradeObservation) -> Option<Slot> {
         return owner(observation);
     }
     let traffic = observation.traffic.as_ref().filter(|traffic| traffic.ours)?;
-    let (slot, _) = observation.slots().find(|(_, it)| it.selector() == Some(&traffic.selector))?;
+    let is_selected = |slot: &SlotFacts| {
+        slot.selector() == Some(&traffic.selector)
+            || selector(observation, slot).as_ref() == Some(&traffic.selector)
+    };
+    let (slot, _) = observation.slots().find(|(_, slot)| is_selected(slot))?;
     Some(slot)
 }
 
@@ -130,7 +145,41 @@ pub fn problems(observation: &UpgradeObservation) -> Vec<String> {
             .map(|why| Check::DatabaseNameDiffers.says(why))
             .or_else(|| Some(Check::CertificateDiffers.says(certificate(observation)?)))
     });
-    taken.into_iter().chain(of_name).collect()
+    taken.into_iter().chain(of_name).chain(switch_problem(observation)).collect()
+}
+
+/// Says why the switch would not get through, although both versions are there.
+pub fn switch_problem(observation: &UpgradeObservation) -> Option<String> {
+    unselected(observation).or_else(|| dry_run(observation))
+}
+
+/// Says which pods the traffic Service would leave out.
+pub fn unselected(observation: &UpgradeObservation) -> Option<String> {
+    let mut endpoints = observation.slots().filter_map(|(_, slot)| slot.endpoint.as_ref());
+    endpoints.find_map(|endpoint| {
+        Some(Check::PodsNotSelected.says(format_args!(
+            "spec.traffic.extraSelector: {} of Service {} would get no traffic; give the pods \
+             these labels, or name labels that they have",
+            list(&endpoint.unselected)?,
+            endpoint.name
+        )))
+    })
+}
+
+fn dry_run(observation: &UpgradeObservation) -> Option<String> {
+    let remedy = "change the policy, or exempt the namespace from it";
+    Some(Check::SwitchRefused.says(match observation.dry_run.as_ref()? {
+        DryRunProblem::TrafficRefused(why) => format!(
+            "a dry run of the switch was refused: {why}. If selectors have to be unique, name one \
+             more label of both versions' pods in spec.traffic.extraSelector; otherwise {remedy}"
+        ),
+        DryRunProblem::Refused(why) => {
+            format!("a dry run of the switch was refused: {why}. Correct that, or {remedy}")
+        }
+        DryRunProblem::Unknown(why) => {
+            format!("a dry run of the switch got no answer: {why}; retrying")
+        }
+    }))
 }
 
 /// Says that production, the stage and the upgrade do not agree on the database's name.

@@ -26,7 +26,7 @@ pub(super) enum Part {
     CargoInstall,
     /// Update from each release to this version, and roll back to the latest; needs the Git history
     Versions,
-    /// Try IPv6, dual stack, network policies, and the engines of Flux and Argo CD
+    /// Try IPv6, dual stack, network and admission policies, and the engines of Flux and Argo CD
     Platforms,
     /// Try four database drivers, and back up to Azurite
     Drivers,

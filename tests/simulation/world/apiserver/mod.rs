@@ -200,6 +200,11 @@ impl ApiServer {
         self.store().cluster = number;
     }
 
+    /// Has every later creation and change checked by this admission policy.
+    pub fn set_policy(&self, policy: Option<store::Policy>) {
+        self.store().policy = policy;
+    }
+
     pub fn clock(&self) -> Clock {
         self.0.clock
     }

@@ -69,6 +69,10 @@ pub struct Outcome {
     pub diff: Option<String>,
 }
 
+/// Gets an object as it would be stored, and the others of its kind in its namespace. Returns why it
+/// is refused.
+pub type Policy = fn(&Value, &[&Value]) -> Option<String>;
+
 #[derive(Debug)]
 pub struct Store {
     pub(super) clock: Clock,
@@ -82,6 +86,7 @@ pub struct Store {
     pub(super) has_deleted: bool,
     /// The first part of each UID.
     pub(super) cluster: u32,
+    pub(super) policy: Option<Policy>,
     serial: u64,
 }
 
@@ -92,6 +97,7 @@ impl Store {
             kinds: Kind::builtins().into_iter().map(Arc::new).collect(),
             objects: BTreeMap::new(),
             revision: 100,
+            policy: None,
             log: Vec::new(),
             compacted: 100,
             has_deleted: false,

@@ -89,16 +89,40 @@ impl Store {
         if self.objects.contains_key(&key) {
             return Err(Failure::already_exists(kind, &name));
         }
-        if request.parameter("dryRun") == "All" {
-            return Ok(Outcome { code: 201, body: object.into(), diff: None });
-        }
         let owners = after_update(
             &Owners::default(),
             who,
             &difference(kind, &json!({}), &object),
             &self.clock.stamp(),
         );
-        Ok(self.commit(kind, &key, Sort::Added, Stored { object: object.into(), owners }))
+        self.admit(kind, request, &key, Sort::Added, Stored { object: object.into(), owners })
+    }
+
+    /// Stores a new or changed object, unless a policy refuses it or this is a dry run.
+    fn admit(
+        &mut self,
+        kind: &Kind,
+        request: &Request,
+        key: &Key,
+        sort: Sort,
+        stored: Stored,
+    ) -> Result<Outcome, Failure> {
+        if let Some(policy) = &self.policy {
+            let is_sibling = |other: &Key| {
+                other != key && other.resource == key.resource && other.namespace == key.namespace
+            };
+            let siblings = self.objects.iter().filter(|(other, _)| is_sibling(other));
+            let siblings: Vec<_> = siblings.map(|(_, other)| &*other.object).collect();
+            if let Some(why) = policy(&stored.object, &siblings) {
+                let message = format!("admission webhook \"policy\" denied the request: {why}");
+                return Err(Failure::new(403, "Forbidden", message));
+            }
+        }
+        if request.parameter("dryRun") == "All" {
+            let code = if sort == Sort::Added { 201 } else { 200 };
+            return Ok(Outcome { code, body: stored.object, diff: None });
+        }
+        Ok(self.commit(kind, key, sort, stored))
     }
 
     fn admit_namespace(&self, kind: &Kind, namespace: &str) -> Result<(), Failure> {
@@ -154,7 +178,7 @@ impl Store {
             &difference(kind, &current.object, &after),
             &self.clock.stamp(),
         );
-        self.finish(kind, &key, &current, after, owners)
+        self.finish((kind, request), &key, &current, after, owners)
     }
 
     /// Checks the `resourceVersion` and the UID in `metadata`, if the client has set them.
@@ -231,7 +255,7 @@ impl Store {
         let force = request.parameter("force") == "true";
         let owners =
             after_apply(&current.owners, who, fields, &difference, force, &self.clock.stamp())?;
-        self.finish(kind, &key, &current, after, owners)
+        self.finish((kind, request), &key, &current, after, owners)
     }
 
     fn create_by_apply(
@@ -262,13 +286,13 @@ impl Store {
         let mut owners = Owners::default();
         let fields = field_set(&Place::root(kind), applied);
         owners.assign(who, fields, &super::fieldset::FieldSet::default(), &self.clock.stamp());
-        Ok(self.commit(kind, key, Sort::Added, Stored { object: object.into(), owners }))
+        self.admit(kind, request, key, Sort::Added, Stored { object: object.into(), owners })
     }
 
     /// Stores an update unless it changes nothing.
     fn finish(
         &mut self,
-        kind: &Kind,
+        (kind, request): (&Kind, &Request),
         key: &Key,
         current: &Stored,
         mut after: Value,
@@ -281,7 +305,7 @@ impl Store {
         }
         let stored = Stored { object: after.into(), owners };
         let sort = if may_go(kind, &stored.object) { Sort::Deleted } else { Sort::Modified };
-        Ok(self.commit(kind, key, sort, stored))
+        self.admit(kind, request, key, sort, stored)
     }
 
     fn delete(&mut self, kind: &Kind, request: &Request) -> Result<Outcome, Failure> {

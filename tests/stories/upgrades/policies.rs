@@ -1,0 +1,118 @@
+//! Admission policies that refuse a write of the switch, or would refuse two Services that are alike.
+
+use super::{printed, staged, told};
+use crate::{
+    stage::{Setup, Stage, budget, seconds, upgrade::SCRIPT},
+    world::apiserver::store::Policy,
+};
+use serde_json::{Value, json};
+
+/// As Gatekeeper's `uniqueserviceselector`, in its version that also compares missing selectors.
+fn unique_selectors(object: &Value, others: &[&Value]) -> Option<String> {
+    let selector = &object["spec"]["selector"];
+    let same = others.iter().find(|other| other["spec"]["selector"] == *selector);
+    let same = same.filter(|_| object["kind"] == "Service")?;
+    Some(format!("same selector as service {}", same["metadata"]["name"]))
+}
+
+async fn says(stage: &Stage, words: &str) {
+    stage.until(words, seconds(90), |stage| told(stage).contains(words)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn selectors_are_unique_through_an_upgrade_and_the_failover_after_it() {
+    budget(120_000);
+    let stage = Stage::empty(Setup::new(10_701));
+    stage.plane.api.set_policy(Some(unique_selectors));
+    stage.start("operator");
+    stage.apply();
+    stage.becomes_ready().await;
+    stage.writes_rows(1).await;
+    let [_, upgrade] = printed::begin(&stage, printed::of("orders"), SCRIPT).await;
+    printed::comes_to(&stage, &upgrade, "Succeeded").await;
+    let before = stage.primary_of("orders-v2");
+    stage.kill(&before);
+    stage.until("a failover", seconds(90), |stage| stage.primary_of("orders-v2") != before).await;
+    stage.until("Ready", seconds(180), |stage| stage.is_whole("orders-v2")).await;
+    let resolve = |host| crate::world::cluster::resolve::resolve(&stage.plane.api, host);
+    assert_eq!(resolve("orders-rw.shop.svc"), Some(stage.primary_of("orders-v2")));
+    assert!(resolve("orders-ro.shop.svc").unwrap().starts_with("orders-v2-"));
+    let refused: Vec<_> =
+        stage.plane.api.writes().into_iter().filter(|it| it.code == 403).collect();
+    assert!(refused.is_empty(), "{refused:#?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_traffic_service_gets_a_selector_of_its_own_from_a_label_that_the_user_names() {
+    budget(90_000);
+    let (stage, user) = staged(10_702).await;
+    stage.plane.api.set_policy(Some(unique_selectors));
+    stage.upgrade(|_| {});
+    says(&stage, "[SwitchRefused]").await;
+    says(&stage, "spec.traffic.extraSelector").await;
+    assert!(stage.plane.api.find("services", "shop", "shop").is_none(), "it was a dry run");
+
+    stage.upgrade(|spec| spec["traffic"]["extraSelector"] = json!({ "tier": "web" }));
+    says(&stage, "shop-v1-0, shop-v1-1 of Service shop-v1 would get no traffic").await;
+    assert_eq!(stage.rolling_upgrade()["status"]["step"], "Preflight");
+    for pod in ["shop-v1-0", "shop-v1-1", "shop-v2-0", "shop-v2-1"] {
+        stage.plane.api.change("user", "pods", "shop", pod, |pod| {
+            pod["metadata"]["labels"]["tier"] = "web".into();
+        });
+    }
+    assert_eq!(stage.is_over_within(seconds(120)).await, "Succeeded");
+    let service = stage.plane.api.find("services", "shop", "shop").unwrap();
+    assert_eq!(service["spec"]["selector"], json!({ "app": "shop-v2", "tier": "web" }));
+    assert_eq!(stage.rolling_upgrade()["status"]["online"], "shop-v2");
+    stage.ends_on_one_side(user).await;
+}
+
+fn refusal(is_refused: bool) -> Option<String> {
+    is_refused.then(|| "not on this cluster".into())
+}
+
+fn has_name(object: &Value, kind: &str, part: &str) -> bool {
+    object["kind"] == kind && object["metadata"]["name"].as_str().unwrap().contains(part)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_policy_that_comes_while_the_upgrade_waits_keeps_production_writable() {
+    budget(120_000);
+    let (stage, user) = staged(10_703).await;
+    let template = json!({
+        "metadata": { "annotations": { "quorate.dev/start-early": "false" } },
+        "spec": { "serviceAccountName": "migrations", "containers": [{ "name": "migrate", "image": "migrate:1" }] },
+    });
+    let apply = |approved: Value| {
+        stage.upgrade(|spec| {
+            spec["script"] = json!({ "job": { "template": { "template": template } } });
+            spec["approvals"] = json!({ "start": "Manual" });
+            spec["approved"] = approved;
+        });
+    };
+    apply(json!([]));
+    says(&stage, "add Start to spec.approved").await;
+    let policies: [(&str, Policy); 6] = [
+        ("Service shop/orders-rw", |it, _| {
+            let is_fence = it["spec"]["selector"]["quorate.dev/readable"] == "true";
+            refusal(has_name(it, "Service", "-rw") && is_fence)
+        }),
+        ("Service shop/shop:", |it, _| refusal(it["spec"]["selector"]["app"] == "shop-v2")),
+        ("Secret shop/shop-v2-script-1", |it, _| refusal(has_name(it, "Secret", "-script-"))),
+        ("Job shop/shop-v2-watchdog", |it, _| refusal(has_name(it, "Job", "-watchdog-"))),
+        ("Job shop/shop-v2-script-1", |it, _| refusal(has_name(it, "Job", "-script-"))),
+        ("the pod of Job shop/shop-v2-script-1", |it, _| refusal(has_name(it, "Pod", "-script-"))),
+    ];
+    for (what, policy) in policies {
+        stage.plane.api.set_policy(Some(policy));
+        apply(json!(["Start"]));
+        says(&stage, &format!("[SwitchRefused] a dry run of the switch was refused: {what}")).await;
+        let before = stage.ledger.acknowledged();
+        stage.pass(seconds(2)).await;
+        assert_eq!(stage.step(), "ReadyForUpgrade", "{what}");
+        assert!(stage.ledger.acknowledged() > before, "{what}");
+    }
+    user.stop().await;
+    stage.plane.api.set_policy(None);
+    assert!(stage.comes_to("RunningScript").await);
+}
