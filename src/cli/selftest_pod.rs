@@ -13,7 +13,13 @@ use crate::{
 };
 use quorate_writer::endpoint::{SqlEndpoint, row_as_json};
 use serde_json::{Value, json};
-use std::{io, sync::Arc};
+use std::{io, sync::Arc, time::Duration};
+use tokio::time::{sleep, timeout};
+
+/// The time between two questions to a replica that restarts.
+const ROLE_POLL_DELAY: Duration = Duration::from_millis(50);
+/// How long a replica gets to report a role again. The plugin waits longer for the answer.
+const RESTART_TIMEOUT: Duration = Duration::from_secs(120);
 
 pub fn run(stdin: bool) -> Exit {
     let text = match stdin {
@@ -32,6 +38,7 @@ pub fn run(stdin: bool) -> Exit {
                 Box::pin(writer.compare()).await.map(|report| json!(report))
             }
             PodCommand::Sql(server, batch) => Box::pin(sql(&server, batch)).await,
+            PodCommand::Crash(replica) => Box::pin(crash(&replica)).await,
             PodCommand::Empty(store) => empty(&store).await.map(|()| Value::Null),
         })
     });
@@ -43,6 +50,30 @@ async fn sql(server: &SqlEndpoint, batch: String) -> Result<Value, String> {
     let mut connection = Box::pin(server.connect(&server.config()?)).await?;
     let rows = server.batch(&mut connection, batch).await.map_err(|error| error.to_string())?;
     Ok(rows.into_iter().map(row_as_json).collect())
+}
+
+/// Returns the first role of the next process, or null if that does not report one in time. It asks
+/// more often than the operator, which would change that role.
+async fn crash(replica: &SqlEndpoint) -> Result<Value, String> {
+    let query = "SELECT CAST(i.sqlserver_start_time_ms_ticks AS nvarchar(20)), s.role_desc FROM \
+                 sys.dm_os_sys_info AS i CROSS JOIN sys.dm_hadr_availability_replica_states AS s \
+                 WHERE s.is_local = 1";
+    let before = sql(replica, query.into()).await?;
+    let old_process = before.pointer("/0/0");
+    // Whether it was carried out shows in the election: the connection ends either way.
+    let _ = sql(replica, "SHUTDOWN WITH NOWAIT".into()).await;
+    let impatient = SqlEndpoint { login_timeout: 2_000, answer_timeout: 2_000, ..replica.clone() };
+    let first_role = async {
+        loop {
+            let rows = sql(&impatient, query.into()).await.unwrap_or_default();
+            let role = rows.pointer("/0/1").filter(|role| role.is_string());
+            if let Some(role) = role.filter(|_| rows.pointer("/0/0") != old_process) {
+                return role.clone();
+            }
+            sleep(ROLE_POLL_DELAY).await;
+        }
+    };
+    Ok(timeout(RESTART_TIMEOUT, first_role).await.unwrap_or_default())
 }
 
 /// Deletes every file in the folder of a run.

@@ -23,6 +23,7 @@ pub enum ClusterCheck {
     CpuPinning,
     #[strum(to_string = "SQL Server build")]
     Build,
+    Edition,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::Display)]
@@ -146,6 +147,17 @@ pub fn release(text: &str) -> Option<(u32, Option<u32>)> {
         word => word.strip_prefix("CU")?.parse().ok(),
     });
     Some((year, update.or(tag.contains("RTM").then_some(0))))
+}
+
+/// `None`: it is the Developer edition with all features.
+pub fn edition(group: &Group) -> Option<CheckAnswer> {
+    let licence = "before 2025 no free edition has basic availability groups, so the test runs \
+                   Standard, which needs licences. To test a full group for free instead, press \
+                   Ctrl-C and pass --edition Developer";
+    group.is_basic().then(|| match group.pods.edition.as_str() {
+        "Standard" => (CheckLevel::Warning, licence.into()),
+        _ => (CheckLevel::Ok, "a basic availability group, on the free Standard Developer".into()),
+    })
 }
 
 /// Whether the static CPU manager would give SQL Server processors of its own.

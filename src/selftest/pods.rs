@@ -4,7 +4,7 @@
 use super::scratch::Scratch;
 use crate::{
     model::backup::Store,
-    resources::{OWN_IMAGE, PASSWORD, confined, merged, upgrade::stays},
+    resources::{OWN_IMAGE, PASSWORD, confined, merged, upgrade::stays, with_own_probes},
 };
 use serde_json::{Value, json};
 
@@ -78,7 +78,7 @@ fn pod(template: &Value, order: &str, volumes: Value, mounts: &[(&str, &str)]) -
         "restartPolicy": "Never",
         "enableServiceLinks": false,
         "automountServiceAccountToken": false,
-        "containers": [container],
+        "containers": [with_own_probes(container)],
         "volumes": volumes,
     });
     let place = json!({

@@ -52,6 +52,14 @@ pub struct StepRecord {
     pub missing_rows: Option<usize>,
     pub cause: Option<FailureCause>,
     pub message: Option<String>,
+    /// After a failure, the name of the scratch group. The report has its files under that name.
+    pub group: Option<String>,
+    /// After a failure, the statements that SQL Server has refused during the step, with its errors.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub refused_statements: Vec<String>,
+    /// After a failure, the last lines of each instance's error log.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub error_logs: BTreeMap<String, Vec<String>>,
 }
 
 impl StepRecord {
@@ -66,6 +74,9 @@ impl StepRecord {
             missing_rows: None,
             cause: None,
             message: None,
+            group: None,
+            refused_statements: Vec::new(),
+            error_logs: BTreeMap::new(),
         }
     }
 
@@ -95,6 +106,8 @@ impl StepRecord {
 pub enum Assumption {
     #[strum(to_string = "FAILOVER works while the replica's own endpoint is stopped")]
     FailoverWithStoppedEndpoint,
+    #[strum(to_string = "A crashed primary restarts as RESOLVING")]
+    PrimaryRestartsResolving,
     #[strum(to_string = "A failover stays in the same recovery fork")]
     FailoverKeepsFork,
     #[strum(to_string = "An image prints its version in a confined pod")]
@@ -152,9 +165,12 @@ pub struct SelftestResult {
     /// Only an image of Microsoft's registry is named.
     pub image: Option<String>,
     pub image_digest: Option<String>,
+    pub edition: Option<String>,
     /// Replicas by their mode.
     pub replicas: BTreeMap<String, usize>,
     pub commit_seconds: Option<f64>,
+    /// The first role that the crashed primary reported after its restart.
+    pub first_role_after_crash: Option<String>,
     pub checks: Vec<(ClusterCheck, CheckLevel)>,
     pub steps: Vec<StepRecord>,
     /// Where one is false, Quorate took its fallback, or the step says what does not work.

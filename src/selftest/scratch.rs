@@ -1,9 +1,9 @@
 //! The groups of a self-test, and what they take from a user's group.
 
-use super::step::TestStep;
+use super::{checks::release, step::TestStep};
 use crate::{
     api::AvailabilityGroup,
-    model::{backup::Store, quantity},
+    model::{backup::Store, group::is_standard, quantity, version},
     resources::merged,
 };
 use serde_json::{Map, Value, json};
@@ -14,7 +14,8 @@ pub const RUN: &str = "selftest.quorate.dev/run";
 /// The name of every run begins with this. Three more characters leave room for SQL Server Agent's
 /// limit on host names.
 pub const PREFIX: &str = "selftest-";
-pub const DEFAULT_IMAGE: &str = "mcr.microsoft.com/mssql/server:2022-CU24-ubuntu-22.04";
+/// That of the examples, so that the quickstart pulls one image.
+pub const DEFAULT_IMAGE: &str = "mcr.microsoft.com/mssql/server:2022-CU22-ubuntu-22.04";
 /// The database into which the writer writes.
 pub const DATABASE: &str = "ledger";
 pub const LOG_INTERVAL_SECONDS: u64 = 30;
@@ -44,6 +45,41 @@ const ANNOTATIONS_OF: [&str; 3] = ["istio.io", "linkerd.io", "nri.io"];
 const DIRECTORY_SETTINGS: [&str; 6] =
     ["aad", "kerberos", "privilegedad", "disablesssd", "enablekdc", "forcesecureldap"];
 
+/// The editions on which a self-test runs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum, strum::Display)]
+#[value(rename_all = "verbatim")]
+pub enum TestEdition {
+    #[default]
+    Developer,
+    StandardDeveloper,
+    Standard,
+}
+
+impl TestEdition {
+    /// The cheapest edition that has the same kind of availability group as `group`. `image` is the
+    /// one that the test begins with.
+    pub fn like(group: &AvailabilityGroup, image: &str) -> Self {
+        let edition = group.spec.edition.unwrap_or_default().to_string();
+        let mut replicas = group.status.iter().flat_map(|status| &status.replicas);
+        let running = replicas.find_map(|replica| version::major(replica.version.as_ref()?));
+        // Standard Developer came with 2025, whose major version is 17.
+        let is_free = match release(image) {
+            Some((year, _)) => year >= 2025,
+            None => edition != "Standard" || running >= Some(17),
+        };
+        match (is_standard(&edition), is_free) {
+            (false, _) => Self::Developer,
+            (true, true) => Self::StandardDeveloper,
+            (true, false) => Self::Standard,
+        }
+    }
+
+    /// Whether it has only basic availability groups.
+    pub fn is_basic(self) -> bool {
+        self != Self::Developer
+    }
+}
+
 /// What one run makes.
 #[derive(Clone, Debug, Default)]
 pub struct Scratch {
@@ -54,6 +90,7 @@ pub struct Scratch {
     pub chosen: Value,
     /// The run's own folder.
     pub store: Option<Store>,
+    pub edition: TestEdition,
     pub is_full: bool,
     /// The steps whose feature the original uses. They fail if SQL Server does not support it.
     pub relied_on: Vec<TestStep>,
@@ -62,6 +99,15 @@ pub struct Scratch {
 impl Scratch {
     pub fn named(&self, suffix: &str) -> String {
         format!("{}{suffix}", self.name)
+    }
+
+    /// The same under another name, with a folder of its own in the store.
+    pub fn renamed(&self, name: &str) -> Self {
+        let store = self.store.clone().map(|store| {
+            let (parent, folder) = store.path.split_at(store.path.rfind(&self.name).unwrap_or(0));
+            Store { path: format!("{parent}{}", folder.replacen(&self.name, name, 1)), ..store }
+        });
+        Self { name: name.into(), store, ..self.clone() }
     }
 
     fn all_labels(&self) -> Value {
@@ -103,6 +149,12 @@ impl Scratch {
             "storage": { "size": "2Gi" },
         });
         let mut spec = merged(defaults, self.chosen.clone());
+        if self.edition.is_basic() && spec.pointer("/synchronous/replicas") != Some(&json!(2)) {
+            let voters =
+                json!({ "synchronous": { "replicas": 2 }, "configurationOnly": { "replicas": 1 } });
+            spec = merged(spec, voters);
+            spec.as_object_mut().map(|it| it.remove("requiredSynchronizedSecondariesToCommit"));
+        }
         if spec.get("resources").is_none() {
             // Agent and backups take memory beside the engine's own limit.
             let memory = if self.is_full { "3Gi" } else { "2500Mi" };
@@ -122,7 +174,7 @@ impl Scratch {
         }
         let fixed = json!({
             "acceptEula": true,
-            "edition": "Developer",
+            "edition": self.edition.to_string(),
             "failover": { "mode": "Automatic", "minimumIntervalSeconds": 0 },
             "metadata": { "labels": self.all_labels() },
         });

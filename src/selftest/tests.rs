@@ -240,3 +240,42 @@ fn an_unverified_feature_has_to_work_only_if_the_original_uses_it() {
         assert_eq!(super::scratch::relied_on(&api::AvailabilityGroup::new("orders", spec)), steps);
     }
 }
+
+#[test]
+fn a_group_on_standard_is_tested_as_a_basic_one_and_for_free_where_that_is_possible() {
+    use super::scratch::TestEdition;
+    for (edition, replicas, tag, running, expected) in [
+        ("Enterprise", 3, "2025-CU1", None, "Developer"),
+        ("Standard", 2, "2025-CU1", None, "DeveloperStandard"),
+        ("Standard", 1, "2022-CU22", None, "Standard"),
+        ("Standard", 2, "2022-CU22", Some("17.0.1000.7"), "Standard"),
+        ("Standard", 2, "own", Some("17.0.1000.7"), "DeveloperStandard"),
+        ("Standard", 2, "own", None, "Standard"),
+        ("StandardDeveloper", 2, "own", None, "DeveloperStandard"),
+    ] {
+        let image = format!("sql:{tag}");
+        let group = json!({
+            "metadata": { "name": "orders" },
+            "spec": {
+                "acceptEula": true, "image": image, "edition": edition,
+                "synchronous": { "replicas": replicas }, "storage": { "size": "1Gi" },
+                "resources": { "limits": { "memory": "4Gi" } },
+            },
+            "status": { "replicas": [{ "name": "orders-0", "version": running }] },
+        });
+        let group: api::AvailabilityGroup = serde_json::from_value(group).unwrap();
+        let edition = TestEdition::like(&group, &image);
+        let scratch = Scratch { chosen: copy_of(&group), edition, ..plain() };
+        let object = serde_json::from_value(scratch.group(&scratch.name, json!({}))).unwrap();
+        let parsed = api::parse(&object, "quorate").unwrap();
+        assert_eq!(parsed.pods.edition, expected, "{edition} {tag}");
+        let warns = checks::edition(&parsed).is_some_and(|it| it.0 == CheckLevel::Warning);
+        assert_eq!(warns, expected == "Standard");
+    }
+}
+
+#[test]
+fn the_quickstart_pulls_one_image() {
+    let example = include_str!("../../deploy/examples/small.yaml");
+    assert!(example.contains(&format!("image: {}\n", super::scratch::DEFAULT_IMAGE)));
+}

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use crate::support::*;
+use crate::{platforms::Quirk, support::*};
 
 const IMAGE: &str = "lab.local/sqlservr:dev";
 /// Every name of the user's has this word.
@@ -25,6 +25,16 @@ pub(crate) struct Tester {
 impl Tester {
     /// The namespace has a paused group with these switches of the stand-in.
     pub(crate) fn new(namespace: &'static str, switches: &[(&str, &str)], has_store: bool) -> Self {
+        Self::with_spec(namespace, switches, has_store, json!({}))
+    }
+
+    /// The same with other fields in that group's spec.
+    fn with_spec(
+        namespace: &'static str,
+        switches: &[(&str, &str)],
+        has_store: bool,
+        more: Value,
+    ) -> Self {
         let namespace = Namespace::new(namespace);
         let name = namespace.0;
         kubectl(&[
@@ -44,14 +54,14 @@ impl Tester {
         let spec = json!({
             "acceptEula": true, "paused": true, "image": IMAGE, "synchronous": { "replicas": 3 },
             "storage": { "size": "1Gi" }, "databases": [{ "name": "canary_data" }],
-            "resources": { "requests": { "cpu": "20m", "memory": "1Gi" }, "limits": { "memory": "3Gi" } },
+            "resources": { "requests": { "cpu": "20m", "memory": "1Gi" }, "limits": { "cpu": "2", "memory": "3Gi" } },
             "pod": { "tolerations": [{ "key": "canary.example/pool", "operator": "Exists" }] },
             "configuration": Value::from_iter(switches), "backup": backup,
         });
         let metadata = json!({ "name": CANARY, "namespace": name });
         let group = json!({
             "apiVersion": "quorate.dev/v1alpha1", "kind": "AvailabilityGroup",
-            "metadata": metadata, "spec": spec,
+            "metadata": metadata, "spec": quorate::resources::merged(spec, more),
         });
         apply(&group.to_string());
         wait_until(30, "the namespace has its CA", || {
@@ -151,16 +161,47 @@ fn the_short_run_passes_and_removes_what_a_killed_one_has_left() {
         assert!(step["writesStoppedSeconds"].as_f64() > Some(1.0) && step["missingRows"] == 0);
     }
     assert_eq!(result["engine"], "StandIn");
+    assert_eq!(result["firstRoleAfterCrash"], "RESOLVING");
+    assert_eq!(result["assumptions"]["PrimaryRestartsResolving"], true);
     assert!(text(&result, "/imageDigest").starts_with("sha256:") && result["report"].is_null());
     assert!(tester.read("junit.xml").contains(r#"failures="0" errors="0""#));
 }
 
-/// The stand-in takes the worse way wherever it has a choice.
+#[test]
+#[ignore = "needs the lab"]
+fn the_short_run_passes_however_a_commit_ends() {
+    // The test above has the default, `warning-alone`.
+    for ending in ["warning-then-kill", "shutdown-then-kill", "error-then-kill"] {
+        let tester = Tester::new("canary-ending", &[("commit_ending", ending)], false);
+        let result = tester.run(&["--like=canary"], 0, 5);
+        assert_eq!(steps(&result, "Passed").len(), 4, "{ending}");
+    }
+}
+
+#[test]
+#[ignore = "needs the lab"]
+fn a_group_on_standard_is_tested_as_a_basic_one() {
+    let standard = json!({
+        "edition": "Standard", "synchronous": { "replicas": 2 }, "configurationOnly": { "replicas": 1 },
+    });
+    let tester = Tester::with_spec("canary-basic", &[], true, standard);
+    let result = tester.run(&["--like=canary", "--full"], 0, 15);
+    assert_eq!(result["edition"], "Standard");
+    assert!(tester.read("log").contains("needs licences"));
+    let skipped = ["Update", "Restore", "FailedUpgrade", "Upgrade", "Routing", "EncryptedSeeding"];
+    assert_eq!(steps(&result, "Skipped"), skipped);
+    assert_eq!(steps(&result, "Passed").len(), 8);
+}
+
+/// The stand-in takes the worse way wherever it has a choice, and the cluster has strict policies.
 #[test]
 #[ignore = "needs the lab"]
 fn the_full_run_passes_and_notes_each_fallback() {
     let tester = Tester::new("canary-full", &[], true);
-    let result = tester.run(&["--like=canary", "--full", "--image=lab.local/sqlservr:next"], 0, 20);
+    let _quirk = Quirk::on("strict-policies");
+    let options =
+        ["--like=canary", "--full", "--image=lab.local/sqlservr:next", "--label=team=canary"];
+    let result = tester.run(&options, 0, 20);
     assert_eq!(steps(&result, "Unsupported"), ["Routing", "EncryptedSeeding"]);
     assert_eq!(steps(&result, "Passed").len(), 12);
     assert_eq!(result["version"], "16.0.4255.1");
@@ -192,15 +233,26 @@ fn one_lost_commit_fails() {
     let result = tester.run(&["--like=canary"], 3, 5);
     assert_eq!(failure(&result), ("Switchover", "RowsMissing"));
     assert!(tester.read("log").contains(" 1 of "));
+    assert_eq!(result["steps"][2]["missingRows"], 1, "a fresh group loses one in the crash, too");
 }
 
 #[test]
 #[ignore = "needs the lab"]
-fn a_refused_promotion_fails() {
+fn a_refused_promotion_fails_with_its_statement_and_hides_no_later_step() {
     let tester = Tester::new("canary-refusal", &[("refuses_failover", "1")], false);
-    let result = tester.run(&["--like=canary"], 3, 5);
+    let result = tester.run(&["--like=canary", "--timeout=50s"], 3, 8);
     assert_eq!(failure(&result), ("Switchover", "Refused"));
-    assert_eq!(steps(&result, "Skipped"), ["Crash", "Restart"]);
+    assert_eq!(steps(&result, "Failed"), ["Switchover", "Crash", "Restart"]);
+    let failed = &result["steps"].as_array().unwrap()[1..];
+    assert_ne!(failed[0]["group"], failed[1]["group"]);
+    for step in failed {
+        let group = text(step, "/group");
+        let statement = format!("Statement: ALTER AVAILABILITY GROUP [{group}] FAILOVER;");
+        let refused = step["refusedStatements"].to_string();
+        assert!(refused.contains(&statement) && refused.contains("error 411"), "{refused}");
+        assert!(step["errorLogs"][format!("{group}-0")].to_string().contains("SQL Server"));
+        assert!(result["report"][format!("{group}/group.yaml")].is_string());
+    }
 }
 
 #[test]

@@ -5,7 +5,9 @@ use crate::{
     assess::BackupLocation,
     cli::{KubeSession, cluster::time_limit, session::without_kind},
     resources::merged,
-    selftest::scratch::{DEFAULT_IMAGE, PREFIX, Scratch, copy_of, for_every_mode, relied_on},
+    selftest::scratch::{
+        DEFAULT_IMAGE, PREFIX, Scratch, TestEdition, copy_of, for_every_mode, relied_on,
+    },
 };
 use jiff::Timestamp;
 use serde_json::json;
@@ -25,6 +27,9 @@ pub struct SelftestArguments {
     /// Start with this image, and update to --image; defaults to that of --like
     #[arg(long, value_name = "IMAGE")]
     pub from_image: Option<String>,
+    /// Edition to test; defaults to Developer, or to one with basic groups if --like has Standard
+    #[arg(long, value_enum, ignore_case = true)]
+    pub edition: Option<TestEdition>,
     /// Also test backups, an import, logins, jobs, staged upgrades, routing and TDE
     #[arg(long)]
     pub full: bool,
@@ -94,7 +99,8 @@ impl SelftestArguments {
         let pod = pull.map(|secrets| json!({ "imagePullSecrets": secrets }));
         let chosen = merged(like.as_ref().map_or(json!({}), copy_of), json!({ "image": first }));
         let chosen = for_every_mode(chosen, json!({ "storage": class, "pod": pod }));
-        let name = format!("{PREFIX}{}", random_text(3));
+        let name = run_name();
+        let of_like = like.as_ref().map(|group| TestEdition::like(group, &first));
         let given = self.store.as_ref().zip(self.store_secret.as_ref()).map(|(place, secret)| {
             serde_json::from_value::<Store>(merged(
                 place.store(secret),
@@ -116,11 +122,16 @@ impl SelftestArguments {
             labels: self.label.iter().cloned().collect(),
             chosen,
             store: store.transpose().map_err(|errors| errors.to_string())?,
+            edition: self.edition.or(of_like).unwrap_or_default(),
             is_full: self.full,
             relied_on: like.as_ref().map(relied_on).unwrap_or_default(),
         };
         Ok((scratch, (first != image).then_some(image)))
     }
+}
+
+pub fn run_name() -> String {
+    format!("{PREFIX}{}", random_text(3))
 }
 
 /// Up to 24 random digits and consonants, which spell no word.

@@ -6,12 +6,10 @@ use quorate_writer::{endpoint::SqlEndpoint, rows::RowWriter};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::{
-    io::{self, Read, Write as _},
-    process::{Child, Command, Stdio},
-    thread,
+    process::{Command, Output, Stdio},
     time::Duration,
 };
-use tokio::time::{Instant, sleep};
+use tokio::{io::AsyncWriteExt as _, time::timeout};
 
 /// Longer than any order takes.
 const LONGEST: Duration = Duration::from_secs(150);
@@ -21,47 +19,44 @@ pub enum PodCommand {
     Write(RowWriter),
     Check(RowWriter),
     Sql(SqlEndpoint, String),
+    /// Shuts this replica down, and answers with the first role that it reports afterwards.
+    Crash(SqlEndpoint),
     Empty(Store),
-}
-
-/// Ends kubectl if nobody waits for it any more.
-struct RunningKubectl(Child);
-
-impl Drop for RunningKubectl {
-    fn drop(&mut self) {
-        let _ = self.0.kill().and_then(|()| self.0.wait());
-    }
 }
 
 /// The outer error says that the pod was not reached, and the inner one is its answer.
 pub async fn exec(
-    mut kubectl: Command,
+    kubectl: Command,
     pod: &str,
     command: &PodCommand,
 ) -> Result<Result<Value, String>, String> {
-    kubectl.args(["exec", "--stdin", pod, "--container", CONTAINER, "--"]);
-    kubectl.args(["/usr/local/bin/quorate", "selftest-pod", "--stdin"]);
-    let child = kubectl.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
-    let mut child =
-        RunningKubectl(child.map_err(|error| format!("cannot start kubectl: {error}"))?);
-    if let Some(mut input) = child.0.stdin.take() {
-        // If kubectl has ended already, its output says why.
-        let _ = writeln!(input, "{}", json!(command));
-    }
-    let output = read(child.0.stdout.take());
-    let errors = read(child.0.stderr.take());
-    let began = Instant::now();
-    while !(output.is_finished() && errors.is_finished()) {
-        if began.elapsed() > LONGEST {
-            return Err(format!("pod {pod} did not answer in {} s", LONGEST.as_secs()));
-        }
-        sleep(Duration::from_millis(20)).await;
-    }
-    let [output, errors] = [output, errors].map(|it| it.join().unwrap_or_default());
-    serde_json::from_str(output.lines().last().unwrap_or_default())
-        .map_err(|_| format!("cannot run a command in pod {pod}: {}", errors.trim()))
+    let program = ["/usr/local/bin/quorate", "selftest-pod", "--stdin"];
+    let input = format!("{}\n", json!(command));
+    let ended = run_in(kubectl, (pod, CONTAINER), &program, &input).await?;
+    let output = String::from_utf8_lossy(&ended.stdout);
+    serde_json::from_str(output.lines().last().unwrap_or_default()).map_err(|_| {
+        let errors = String::from_utf8_lossy(&ended.stderr);
+        format!("cannot run a command in pod {pod}: {}", errors.trim())
+    })
 }
 
-fn read(pipe: Option<impl Read + Send + 'static>) -> thread::JoinHandle<String> {
-    thread::spawn(|| pipe.and_then(|pipe| io::read_to_string(pipe).ok()).unwrap_or_default())
+/// Runs a program in a container. kubectl is ended if nobody waits for it any more.
+pub async fn run_in(
+    kubectl: Command,
+    (pod, container): (&str, &str),
+    program: &[&str],
+    input: &str,
+) -> Result<Output, String> {
+    let mut kubectl = tokio::process::Command::from(kubectl);
+    kubectl.args(["exec", "--stdin", pod, "--container", container, "--"]).args(program);
+    kubectl.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
+    let mut child = kubectl.spawn().map_err(|error| format!("cannot start kubectl: {error}"))?;
+    if let Some(mut pipe) = child.stdin.take() {
+        // If kubectl has ended already, its output says why.
+        let _ = pipe.write_all(input.as_bytes()).await;
+    }
+    let ended = timeout(LONGEST, child.wait_with_output()).await;
+    let ended =
+        ended.map_err(|_| format!("pod {pod} did not answer in {} s", LONGEST.as_secs()))?;
+    ended.map_err(|error| format!("kubectl: {error}"))
 }

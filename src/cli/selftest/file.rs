@@ -3,12 +3,7 @@
 use super::{arguments::SelftestArguments, running::RunningTest};
 use crate::{
     cli::{operator::Leader, report::report},
-    selftest::{
-        anonymous::UserNames,
-        junit::junit,
-        result::{SelftestResult, StepVerdict},
-        scratch::store_spec,
-    },
+    selftest::{anonymous::UserNames, junit::junit, result::SelftestResult, scratch::store_spec},
 };
 use k8s_openapi::api::{authentication::v1::SelfSubjectReview, core::v1::Event};
 use kube::{
@@ -33,7 +28,8 @@ pub async fn collect(test: &mut RunningTest<'_>) {
     // What follows the numbers may name a company's own build.
     let numbers = |it: String| it.split(['-', '+']).next().map(String::from);
     test.result.kubernetes = version.ok().and_then(|it| numbers(it.git_version));
-    if !test.result.has_failed() && test.result.with_verdict(StepVerdict::Error).next().is_none() {
+    let mut failed = test.result.steps.iter().filter_map(|step| step.group.as_ref());
+    if !failed.any(|group| group.starts_with(&run)) {
         return;
     }
     // A refusal names whom it refuses.
@@ -83,13 +79,19 @@ fn anonymous(test: &RunningTest<'_>, wanted: &SelftestArguments) -> SelftestResu
     let mut remove = names.remover();
     for step in &mut result.steps {
         step.message = step.message.as_deref().map(&mut remove);
+        let lines = step.error_logs.values_mut().flatten();
+        lines.chain(&mut step.refused_statements).for_each(|line| *line = remove(line));
     }
     result.report = result.report.iter().map(|(name, text)| (remove(name), remove(text))).collect();
     result
 }
 
 fn without_messages(mut result: SelftestResult) -> SelftestResult {
-    result.steps.iter_mut().for_each(|step| step.message = None);
+    for step in &mut result.steps {
+        step.message = None;
+        step.refused_statements.clear();
+        step.error_logs.clear();
+    }
     result
 }
 

@@ -4,11 +4,13 @@
 //! It uses only the public kinds and the user's own rights. The operator knows nothing of it.
 
 mod arguments;
+mod evidence;
 mod exec;
 mod file;
 mod objects;
 mod preflight;
 mod running;
+mod sequence;
 mod steps;
 mod terminal;
 
@@ -19,17 +21,13 @@ pub use exec::PodCommand;
 use super::{Exit, KubeSession, cluster::Cluster};
 use crate::selftest::{
     checks::release,
-    result::{EngineKind, FailureCause, SelftestResult, StepRecord, StepVerdict, TestStep},
+    result::{EngineKind, SelftestResult, StepRecord, StepVerdict, TestStep},
 };
 use jiff::Timestamp;
-use running::{RunningTest, StepEnd};
-use std::{fs, path::Path, time::Duration};
-use strum::VariantArray as _;
+use running::RunningTest;
+use std::{fs, path::Path};
 use terminal::{progress, say};
 use tokio::time::Instant;
-
-/// After a failed step, the group gets this time to show that the next one can run.
-const RECOVERS: Duration = Duration::from_secs(30);
 
 pub async fn run(
     session: KubeSession,
@@ -63,6 +61,7 @@ pub async fn run(
         failovers: 0,
         user: String::new(),
         troubled: None,
+        last_refusal: Default::default(),
     };
     let removed = match Box::pin(check(&mut test)).await? {
         true => Box::pin(run_and_remove(&mut test, wanted)).await,
@@ -109,6 +108,7 @@ async fn check(test: &mut RunningTest<'_>) -> Result<bool, String> {
     for mode in preflight::parsed(&test.scratch).iter().flat_map(|group| group.replicas.values()) {
         *test.result.replicas.entry(mode.to_string()).or_default() += 1;
     }
+    test.result.edition = Some(test.scratch.edition.to_string());
     Ok(!test.result.has_failed_check())
 }
 
@@ -117,11 +117,10 @@ async fn run_and_remove(
     wanted: &SelftestArguments,
 ) -> Result<(), String> {
     let session = test.session.clone();
-    let name = test.scratch.name.clone();
     let clean = format!("kubectl quorate selftest --clean -n {}", session.namespace);
     let work = async {
         objects::mark(&session, &test.scratch).await?;
-        Box::pin(take_steps(test, wanted)).await;
+        Box::pin(sequence::take_steps(test, wanted)).await;
         Ok::<_, String>(())
     };
     let marked = tokio::select! {
@@ -131,6 +130,7 @@ async fn run_and_remove(
     };
     test.result.interrupted = !matches!(marked, Some(Ok(())));
     marked.transpose()?;
+    let name = test.scratch.name.clone();
     let end = async {
         Box::pin(file::collect(test)).await;
         if wanted.keep {
@@ -143,94 +143,6 @@ async fn run_and_remove(
         removed = end => removed,
         () = interrupted() => Err(format!("{name} is not removed. To remove it: {clean}")),
     }
-}
-
-async fn take_steps(test: &mut RunningTest<'_>, wanted: &SelftestArguments) {
-    let is_wanted = |step: &TestStep| match step {
-        TestStep::BringUp | TestStep::Switchover | TestStep::Crash | TestStep::Restart => true,
-        TestStep::Update => wanted.full || test.next_image.is_some(),
-        TestStep::StoppedNode => wanted.stop_node,
-        _ => wanted.full,
-    };
-    let all: Vec<_> = TestStep::VARIANTS.iter().copied().filter(is_wanted).collect();
-    let mut goes_on = true;
-    for step in all {
-        let began = Instant::now();
-        let limit = wanted.timeout.saturating_mul(if step == TestStep::Update { 3 } else { 1 });
-        let limit = Some(limit).filter(|it| !it.is_zero()).unwrap_or(Duration::MAX);
-        test.deadline = began + limit.min(Duration::from_hours(24));
-        test.record = StepRecord::new(step, StepVerdict::Passed);
-        let needed = match step {
-            TestStep::Restore => Some(TestStep::Backup),
-            TestStep::Upgrade => Some(TestStep::FailedUpgrade),
-            TestStep::EncryptedSeeding => Some(TestStep::Encryption),
-            _ => None,
-        };
-        let failed =
-            |other| test.result.with_verdict(StepVerdict::Failed).any(|it| it.step == other);
-        let end = if goes_on && !needed.is_some_and(failed) {
-            progress(&format!("{step} .."));
-            steps::take(test, step).await.err()
-        } else {
-            Some(StepEnd::Skipped("an earlier step did not pass".into()))
-        };
-        if step == TestStep::BringUp && end.is_some() {
-            let _ = steps::identify(test).await;
-        }
-        let mut record = finished(test, end, began);
-        if matches!(record.verdict, StepVerdict::Failed | StepVerdict::Error) {
-            goes_on = can_go_on(test, &mut record).await;
-        }
-        terminal::step(&record);
-        test.result.steps.push(record);
-    }
-}
-
-fn finished(test: &RunningTest<'_>, end: Option<StepEnd>, began: Instant) -> StepRecord {
-    let record = StepRecord {
-        version: test.result.version.clone(),
-        seconds: (began.elapsed().as_secs_f64() * 10.0).round() / 10.0,
-        ..test.record.clone()
-    };
-    let (verdict, cause, message) = match end {
-        None => return record,
-        Some(StepEnd::Failed(cause, message)) => (StepVerdict::Failed, Some(cause), message),
-        Some(StepEnd::Unsupported(message)) if test.scratch.relied_on.contains(&record.step) => {
-            let message = format!("the group of --like uses this, but {message}");
-            (StepVerdict::Failed, Some(FailureCause::Refused), message)
-        }
-        Some(StepEnd::Unsupported(message)) => (StepVerdict::Unsupported, None, message),
-        Some(StepEnd::Skipped(message)) => (StepVerdict::Skipped, None, message),
-        Some(StepEnd::Error(message)) => (StepVerdict::Error, None, message),
-    };
-    StepRecord { verdict, cause, message: Some(message), ..record }
-}
-
-/// A feature that fails says nothing about the next one, unless it has harmed the group, or has
-/// left a second one in the way. Wrong rows are added to its record.
-async fn can_go_on(test: &mut RunningTest<'_>, failed: &mut StepRecord) -> bool {
-    let is_feature = failed.step >= TestStep::Backup && test.troubled.is_none();
-    let is_whole = matches!(
-        failed.cause,
-        Some(FailureCause::Refused | FailureCause::TimedOut | FailureCause::WrongMoment)
-    );
-    test.deadline = Instant::now() + RECOVERS;
-    if !is_feature || !is_whole || test.healthy().await.is_err() {
-        return false;
-    }
-    let checked = test.check_ledger().await;
-    failed.acknowledged_rows = test.record.acknowledged_rows;
-    failed.missing_rows = test.record.missing_rows;
-    if let Err(StepEnd::Failed(
-        cause @ (FailureCause::RowsMissing | FailureCause::WrongRows),
-        why,
-    )) = &checked
-    {
-        failed.cause = Some(*cause);
-        failed.message =
-            Some(format!("{why}; before that: {}", failed.message.take().unwrap_or_default()));
-    }
-    checked.is_ok()
 }
 
 fn say_where_to_post(result: &SelftestResult, path: &Path) {

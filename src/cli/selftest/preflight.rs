@@ -91,6 +91,7 @@ pub async fn checks(
         (ClusterCheck::CpuPinning, checks::cpu_pinning(&group)),
         (ClusterCheck::Build, checks::build(&group, image.unwrap_or(&group.pods.image))),
     ]);
+    all.extend(checks::edition(&group).map(|answer| (ClusterCheck::Edition, answer)));
     if let Some(store) = &scratch.store {
         let answer = match key_of(session, store).await {
             Ok(_) => (CheckLevel::Ok, format!("the test uses folder {}", store.path)),

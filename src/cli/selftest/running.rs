@@ -19,9 +19,11 @@ use crate::{
         result::{FailureCause, SelftestResult, StepRecord},
         scratch::{DATABASE, Scratch},
     },
+    sql::excerpt,
 };
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use parking_lot::Mutex;
 use quorate_writer::{
     endpoint::SqlEndpoint,
     rows::{RowWriter, WriteReport},
@@ -93,6 +95,8 @@ pub struct RunningTest<'a> {
     pub user: String,
     /// Another group that a failed step was about.
     pub troubled: Option<String>,
+    /// The test's own last batch with its error, if it has failed.
+    pub last_refusal: Mutex<Option<String>>,
 }
 
 impl RunningTest<'_> {
@@ -261,6 +265,8 @@ impl RunningTest<'_> {
         batch: &str,
     ) -> Stepped<Result<String, String>> {
         let rows = self.order(&PodCommand::Sql(server, batch.into())).await?;
+        let refusal = |error| format!("the self-test's own: {error} Statement: {}", excerpt(batch));
+        *self.last_refusal.lock() = rows.as_ref().err().map(refusal);
         Ok(rows.map(|rows| match rows.pointer("/0/0") {
             Some(Value::String(text)) => text.clone(),
             Some(Value::Null) | None => String::new(),

@@ -30,14 +30,10 @@ const RESTORED: &str = "restored";
 /// A database outside the group, which stands for that of another server.
 const SOURCE: &str = "legacy";
 
-fn store(test: &RunningTest<'_>) -> Stepped<Store> {
-    let why = "it needs an object store that this SQL Server can use: pass --store, or --like a \
-               group with backups";
-    test.scratch.store.clone().ok_or(StepEnd::Skipped(why.into()))
-}
+pub const NO_STORE: &str = "it needs an object store that this SQL Server can use: pass --store, \
+                            or --like a group with backups";
 
 pub async fn backup(test: &mut RunningTest<'_>) -> Stepped {
-    store(test)?;
     test.wait_for_condition(&test.group, ConditionType::Recoverable).await?;
     let name = test.scratch.named("-backup");
     let spec = json!({ "availabilityGroup": test.group });
@@ -55,7 +51,8 @@ pub async fn backup(test: &mut RunningTest<'_>) -> Stepped {
 
 /// Restores the database beside itself, to a moment while the writer wrote.
 pub async fn restore(test: &mut RunningTest<'_>) -> Stepped {
-    store(test)?;
+    // A fresh group has no backup yet.
+    test.wait_for_condition(&test.group, ConditionType::Recoverable).await?;
     sleep(Duration::from_secs(5)).await;
     test.check_ledger().await?;
     let moment = Timestamp::from_second(test.checked.as_second()).map_err(|it| it.to_string())?;
@@ -92,7 +89,7 @@ pub async fn restore(test: &mut RunningTest<'_>) -> Stepped {
 }
 
 pub async fn import(test: &mut RunningTest<'_>) -> Stepped {
-    let own = store(test)?;
+    let own = test.scratch.store.clone().ok_or(StepEnd::Skipped(NO_STORE.into()))?;
     let store = Store { path: format!("{}/source", own.path), ..own };
     let target = test.scratch.named("m");
     let moved = Box::pin(move_in(test, &store, &target)).await;

@@ -4,6 +4,7 @@ use crate::{
     api::v1alpha1::AvailabilityGroupStatus,
     cli::{
         selftest::{
+            exec::{PodCommand, exec},
             running::{RunningTest, StepEnd, Stepped, done_if, refused},
             terminal::say,
         },
@@ -34,9 +35,25 @@ pub async fn switchover(test: &mut RunningTest<'_>) -> Stepped {
 
 pub async fn crash(test: &mut RunningTest<'_>) -> Stepped {
     let before = test.healthy().await?;
-    // Whether it was carried out shows in the election: the connection ends either way.
-    let _ = test.try_sql(test.server("master"), "SHUTDOWN WITH NOWAIT").await?;
-    failed_over(test, &before).await?;
+    let order = PodCommand::Crash(test.replica(before.primary.as_deref().unwrap_or_default()));
+    let kubectl = test.cluster.kubectl(&test.scratch.namespace);
+    let writer = test.scratch.named(WRITER);
+    let mut first_role = None;
+    let crashed = async {
+        let role = exec(kubectl, &writer, &order).await?.map_err(refused)?;
+        first_role = role.as_str().map(String::from);
+        Ok(())
+    };
+    let outcome = tokio::try_join!(crashed, failed_over(test, &before));
+    // As a SECONDARY it has had a statement of the operator already.
+    if let Some(role @ ("RESOLVING" | "PRIMARY")) = first_role.as_deref() {
+        test.result.assumptions.insert(Assumption::PrimaryRestartsResolving, role == "RESOLVING");
+    }
+    test.result.first_role_after_crash.clone_from(&first_role);
+    outcome?;
+    let role = first_role.map_or("in an unknown role".into(), |role| format!("as {role}"));
+    let election = test.record.message.take().unwrap_or_default();
+    test.record.message = Some(format!("{election}; the crashed replica came back {role}"));
     test.healthy().await?;
     test.check_ledger().await
 }

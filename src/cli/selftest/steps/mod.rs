@@ -9,7 +9,33 @@ mod upgrades;
 pub use start::identify;
 
 use super::running::{RunningTest, Stepped};
-use crate::selftest::result::TestStep;
+use crate::selftest::result::{StepVerdict, TestStep};
+
+/// Says what a step needs, and this run does not have.
+pub fn lack(test: &RunningTest<'_>, step: TestStep) -> Option<String> {
+    use TestStep::{
+        Backup, EncryptedSeeding, Encryption, FailedUpgrade, Import, Restore, Routing, Update,
+        Upgrade,
+    };
+    let is_basic = test.scratch.edition.is_basic();
+    let has_passed =
+        |other| test.result.with_verdict(StepVerdict::Passed).any(|it| it.step == other);
+    let why = match step {
+        Update if test.next_image.is_none() => {
+            "it needs two images: pass --image, and --like or --from-image"
+        }
+        Backup | Restore | Import if test.scratch.store.is_none() => backups::NO_STORE,
+        Restore | EncryptedSeeding if is_basic => {
+            "it adds a second database, which a basic availability group cannot have"
+        }
+        FailedUpgrade | Upgrade => is_basic.then_some("a basic availability group has no stage")?,
+        Routing if is_basic => "the secondary of a basic availability group cannot be read",
+        Restore if !has_passed(Backup) => "it needs the step Backup to pass",
+        EncryptedSeeding if !has_passed(Encryption) => "it needs the step TDE to pass",
+        _ => return None,
+    };
+    Some(why.into())
+}
 
 pub async fn take(test: &mut RunningTest<'_>, step: TestStep) -> Stepped {
     match step {

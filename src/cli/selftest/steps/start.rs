@@ -105,10 +105,7 @@ pub async fn identify(test: &mut RunningTest<'_>) -> Stepped {
 }
 
 pub async fn update(test: &mut RunningTest<'_>) -> Stepped {
-    let Some(image) = test.next_image.take() else {
-        let why = "it needs two images: pass --image, and --like or --from-image";
-        return Err(StepEnd::Skipped(why.into()));
-    };
+    let image = test.next_image.take().unwrap_or_default();
     let from = test.result.version.clone().unwrap_or_default();
     test.change_spec(json!({ "image": image })).await?;
     if let Some(chosen) = test.scratch.chosen.get_mut("image") {

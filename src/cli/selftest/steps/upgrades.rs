@@ -11,9 +11,10 @@ use crate::{
     },
     decide::upgrade::Reason,
     model::condition::ConditionType,
+    resources::merged,
     selftest::{result::Assumption, scratch::DATABASE},
 };
-use serde_json::json;
+use serde_json::{Value, json};
 use std::ops::ControlFlow;
 
 /// The ends of the names of the stage and of the upgrade.
@@ -23,7 +24,8 @@ const UPGRADE: &str = "-upgrade";
 const MISSING: &str = "dbo.missing";
 const TABLES: &str = "SELECT COUNT(*) FROM sys.tables WHERE name = N'invoice'";
 
-pub async fn fails(test: &mut RunningTest<'_>) -> Stepped {
+/// Creates the stage and the upgrade. `choice` has the fields that say which script runs, and how.
+async fn create(test: &mut RunningTest<'_>, choice: Value) -> Stepped {
     let scratch = test.scratch.clone();
     let stage = scratch.named(STAGE);
     let name = scratch.named(UPGRADE);
@@ -36,11 +38,15 @@ pub async fn fails(test: &mut RunningTest<'_>) -> Stepped {
         "production": { "availabilityGroup": test.group },
         "stage": { "availabilityGroup": stage },
         "traffic": { "database": scratch.name },
-        "script": { "configMap": { "name": name, "database": DATABASE, "files": ["wrong.sql"] } },
+        "script": { "configMap": { "name": name, "database": DATABASE } },
         "verify": [{ "database": DATABASE, "query": TABLES, "expect": "1" }],
     });
     test.troubled = Some(stage);
-    test.create(scratch.resource("RollingUpgrade", &name, spec)).await?;
+    test.create(scratch.resource("RollingUpgrade", &name, merged(spec, choice))).await
+}
+
+pub async fn fails(test: &mut RunningTest<'_>) -> Stepped {
+    create(test, json!({ "script": { "configMap": { "files": ["wrong.sql"] } } })).await?;
     let (succeeded, reason, message) = ended(test, 1).await?;
     if succeeded || reason != Reason::ScriptFailed.as_str() || !message.contains(MISSING) {
         return Err(refused(format!("its script was to fail, but: {message}")));
@@ -60,8 +66,14 @@ pub async fn succeeds(test: &mut RunningTest<'_>) -> Stepped {
     let spec =
         json!({ "rehearsal": "First", "script": { "configMap": { "files": ["right.sql"] } } });
     let name = test.scratch.named(UPGRADE);
-    objects::patch::<RollingUpgrade>(&test.session, &name, json!({ "spec": spec })).await?;
-    let (succeeded, reason, message) = ended(test, 2).await?;
+    // A fresh group has had no first attempt.
+    let is_retry = test.session.get::<RollingUpgrade>(&name).await?.is_some();
+    if is_retry {
+        objects::patch::<RollingUpgrade>(&test.session, &name, json!({ "spec": spec })).await?;
+    } else {
+        create(test, spec).await?;
+    }
+    let (succeeded, reason, message) = ended(test, if is_retry { 2 } else { 1 }).await?;
     let assumptions = &mut test.result.assumptions;
     let was_late = reason == Reason::LateCommit.as_str();
     if succeeded || was_late {
