@@ -112,6 +112,19 @@ impl Error {
         }
     }
 
+    /// Its text without what it may quote of a password, a key or a hash. Any error may quote a
+    /// user's script.
+    pub fn redacted(&self, is_of_script: bool) -> String {
+        /// Syntax errors quote the text of the batch.
+        const QUOTES_BATCH: [i32; 3] = [102, 103, 105];
+        let mut text = self.to_string();
+        let may_quote = is_of_script || self.number().is_some_and(|it| QUOTES_BATCH.contains(&it));
+        if let Some(first) = text.find(['\'', '"']).filter(|_| may_quote) {
+            text.replace_range(first.., "(redacted)");
+        }
+        text
+    }
+
     /// The statement that SQL Server has refused. `None`: it was not SQL Server, but a condition in
     /// the batch, or the same batch may pass a moment later.
     pub fn refused_statement(&self) -> Option<&str> {

@@ -83,13 +83,6 @@ impl Attempts {
 
 /// An error without what it may quote of a key, a hash or a script.
 pub fn redacted(change: &ObjectChange, error: &Error) -> String {
-    /// Syntax errors quote the text of the batch.
-    const QUOTES_BATCH: [i32; 3] = [102, 103, 105];
-    let mut text = error.to_string();
-    let may_quote =
-        change.is_script() || error.number().is_some_and(|it| QUOTES_BATCH.contains(&it));
-    if let Some(first) = text.find(['\'', '"']).filter(|_| may_quote) {
-        text.replace_range(first.., "(redacted)");
-    }
+    let text = error.redacted(change.is_script());
     text.trim_end_matches('.').into()
 }

@@ -42,11 +42,13 @@ pub struct Failures {
     /// What messages name as the place of work that runs on no replica.
     owner: String,
     all: BTreeMap<WorkKey, FailedWork>,
+    /// The numbers of the errors of SQL Server that have had their event.
+    announced: BTreeMap<WorkKey, BTreeSet<i32>>,
 }
 
 impl Failures {
     pub fn new(owner: &str) -> Self {
-        Self { owner: owner.into(), all: BTreeMap::new() }
+        Self { owner: owner.into(), ..Self::default() }
     }
 
     fn key(&self, step: &impl Executable) -> WorkKey {
@@ -88,18 +90,23 @@ impl Failures {
     }
 
     /// The message of the event about a statement that SQL Server has refused. `None`: it is another
-    /// answer, or the last attempt had the same. It has to be asked before the answer is stored.
+    /// answer, or that refusal was announced since the step last succeeded.
     pub fn new_refusal(
-        &self,
+        &mut self,
         step: &impl Executable,
         answer: &Result<(), sql::Error>,
     ) -> Option<String> {
-        let error = answer.as_ref().err()?;
+        let key = self.key(step);
+        let Err(error) = answer else {
+            self.announced.remove(&key);
+            return None;
+        };
         let statement = error.refused_statement()?;
-        let last = self.all.get(&self.key(step)).and_then(|failure| failure.number);
-        let (replica, title) = self.key(step);
-        (last != error.number())
-            .then(|| format!("{title} on {replica}: {error} Statement: {statement}"))
+        let (replica, title) = &key;
+        let message =
+            format!("{title} on {replica}: {} Statement: {statement}", error.redacted(false));
+        let number = error.number()?;
+        self.announced.entry(key).or_default().insert(number).then_some(message)
     }
 
     /// Whether a step has failed for so long that its next attempt is not due yet.
@@ -159,5 +166,22 @@ mod tests {
         assert_eq!(left(true), ["reading".into()].into());
         failures.work("reading", None);
         assert!(failures.all().is_empty());
+    }
+
+    #[test]
+    fn a_refused_statement_is_announced_once_and_without_what_the_error_quotes() {
+        let step = crate::decide::Step::Route(None);
+        let refusal = |number| {
+            let message = "The identifier that starts with 'pa55' is too long.".into();
+            let statement = Some("ALTER LOGIN [a]".into());
+            Err(sql::Error::Refused(sql::error::Refusal { number, class: 15, message, statement }))
+        };
+        let mut failures = Failures::new("orders");
+        let first = failures.new_refusal(&step, &refusal(103)).unwrap();
+        assert!(first.ends_with("starts with (redacted) Statement: ALTER LOGIN [a]"), "{first}");
+        assert_eq!(failures.new_refusal(&step, &refusal(103)), None);
+        assert_eq!(failures.new_refusal(&step, &refusal(sql::error::guard::CHANGED)), None);
+        assert_eq!(failures.new_refusal(&step, &Ok(())), None);
+        assert_eq!(failures.new_refusal(&step, &refusal(103)), Some(first));
     }
 }
