@@ -260,7 +260,9 @@ impl UpgradeActor<'_> {
                 let job = upgrade::bare_job(desired, attempt, *step == Action::ForgetRehearsal);
                 kube.remove(&job).await
             }
-            Action::StartWatchdog { until } => self.objects().start_watchdog(*until).await,
+            Action::StartWatchdog { until } => {
+                kube.create_if_absent(&self.objects().watchdog_job(*until)?).await
+            }
             Action::ForgetWatchdog => {
                 kube.remove(&watchdog::bare(desired, attempt, self.objects().stage()?)).await
             }

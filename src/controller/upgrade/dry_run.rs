@@ -84,7 +84,8 @@ async fn try_writes(
             }
             Action::StartWatchdog { until } => {
                 objects.create_secret(&(shared.random)()).await.map_err(other)?;
-                objects.start_watchdog(*until).await.map_err(other)?;
+                let job = objects.watchdog_job(*until).map_err(other)?;
+                kube.try_job(&job).await.map_err(other)?;
             }
             Action::RunScript(order) => {
                 let job = objects.script_job(order).await.map_err(other)?;

@@ -59,9 +59,9 @@ impl<'a> ObjectWriter<'a> {
         self.kube.create_if_absent(&self.labelled(secret)).await
     }
 
-    pub async fn start_watchdog(&self, until: i64) -> Result<(), Error> {
+    pub fn watchdog_job(&self, until: i64) -> Result<Value, Error> {
         let job = watchdog::job(&self.observed.desired, self.attempt, self.stage()?, until);
-        self.kube.create_if_absent(&self.labelled(job)).await
+        Ok(self.labelled(job))
     }
 
     pub async fn script_job(&self, order: &ScriptOrder) -> Result<Value, Error> {

@@ -92,7 +92,7 @@ async fn a_policy_that_comes_while_the_upgrade_waits_keeps_production_writable()
     };
     apply(json!([]));
     says(&stage, "add Start to spec.approved").await;
-    let policies: [(&str, Policy); 6] = [
+    let policies: [(&str, Policy); 7] = [
         ("Service shop/orders-rw", |it, _| {
             let is_fence = it["spec"]["selector"]["quorate.dev/readable"] == "true";
             refusal(has_name(it, "Service", "-rw") && is_fence)
@@ -100,6 +100,9 @@ async fn a_policy_that_comes_while_the_upgrade_waits_keeps_production_writable()
         ("Service shop/shop:", |it, _| refusal(it["spec"]["selector"]["app"] == "shop-v2")),
         ("Secret shop/shop-v2-script-1", |it, _| refusal(has_name(it, "Secret", "-script-"))),
         ("Job shop/shop-v2-watchdog", |it, _| refusal(has_name(it, "Job", "-watchdog-"))),
+        ("the pod of Job shop/shop-v2-watchdog", |it, _| {
+            refusal(has_name(it, "Pod", "-watchdog-"))
+        }),
         ("Job shop/shop-v2-script-1", |it, _| refusal(has_name(it, "Job", "-script-"))),
         ("the pod of Job shop/shop-v2-script-1", |it, _| refusal(has_name(it, "Pod", "-script-"))),
     ];
@@ -115,4 +118,36 @@ async fn a_policy_that_comes_while_the_upgrade_waits_keeps_production_writable()
     user.stop().await;
     stage.plane.api.set_policy(None);
     assert!(stage.comes_to("RunningScript").await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_second_attempt_is_refused_before_it_seeds() {
+    budget(90_000);
+    let (stage, user) = Stage::staged(Setup::new(10_704), "SELECT 1 / 0;\nGO\n").await;
+    stage.upgrade(|_| {});
+    assert_eq!(stage.is_over_within(seconds(120)).await, "RolledBack");
+    stage.plane.api.set_policy(Some(unique_selectors));
+    super::correct(&stage);
+    says(&stage, "[SwitchRefused]").await;
+    assert_eq!(stage.step(), "RolledBack");
+    user.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn services_that_do_not_exist_yet_are_tried_as_they_will_be_created() {
+    budget(90_000);
+    let stage = Stage::ready(Setup::new(10_705)).await;
+    // As a quota without room for another load balancer. A change gets that Service only later.
+    stage.plane.api.set_policy(Some(|it, others| {
+        let exists = others.iter().any(|other| other["metadata"]["name"] == "sales-ro");
+        refusal(has_name(it, "Service", "sales-rw") && it["spec"]["type"] == "NodePort" && !exists)
+    }));
+    let (_, [mut group, mut upgrade]) = stage.printed(printed::of("orders")).await;
+    group["spec"]["stageOf"]["database"] = "sales".into();
+    group["spec"]["services"] = json!({ "readWrite": { "type": "NodePort" } });
+    upgrade["spec"]["traffic"]["database"] = "sales".into();
+    let names = quorate::resources::service_hosts(&"sales".to_owned().try_into().unwrap(), "shop");
+    stage.change(|spec| spec["tls"] = json!({ "names": names }));
+    printed::apply(&stage, &[group, upgrade.clone()], SCRIPT);
+    printed::comes_to(&stage, &upgrade, "ReadyForUpgrade").await;
 }

@@ -77,7 +77,7 @@ pub async fn comes_to(stage: &Stage, upgrade: &Value, step: &str) {
     stage.fail(&format!("not {step}: {:#}", status(stage, upgrade)));
 }
 
-fn apply(stage: &Stage, manifests: &[Value; 2], script: &str) {
+pub fn apply(stage: &Stage, manifests: &[Value; 2], script: &str) {
     let name = manifests[1]["spec"]["script"]["configMap"]["name"].as_str().unwrap();
     stage.with(("v1", "ConfigMap"), ("shop", name), ("data", json!({ "01.sql": script })));
     for manifest in manifests {

@@ -168,10 +168,13 @@ pub fn unselected(observation: &UpgradeObservation) -> Option<String> {
 
 fn dry_run(observation: &UpgradeObservation) -> Option<String> {
     let remedy = "change the policy, or exempt the namespace from it";
+    let has_begun = observation.own_record().is_some_and(|record| record.is_preparing());
+    let when = if has_begun { ", after ending this attempt with spec.abort" } else { "" };
     Some(Check::SwitchRefused.says(match observation.dry_run.as_ref()? {
         DryRunProblem::TrafficRefused(why) => format!(
             "a dry run of the switch was refused: {why}. If selectors have to be unique, name one \
-             more label of both versions' pods in spec.traffic.extraSelector; otherwise {remedy}"
+             more label of both versions' pods in spec.traffic.extraSelector{when}; \
+             otherwise {remedy}"
         ),
         DryRunProblem::Refused(why) => {
             format!("a dry run of the switch was refused: {why}. Correct that, or {remedy}")
