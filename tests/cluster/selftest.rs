@@ -271,6 +271,19 @@ fn a_group_that_never_gets_ready_fails_and_ctrl_c_leaves_nothing() {
 
 #[test]
 #[ignore = "needs the lab"]
+fn a_crashed_primary_that_comes_back_as_one_fails() {
+    let tester = Tester::new("canary-role", &[("restarts_as_primary", "1")], false);
+    let run = tester.start(&["--like=canary"]);
+    tester.wait_for_words("Restart of all pods ..");
+    shell(&format!("kill -INT {}", run.id()));
+    let result = tester.finish(run, 3);
+    assert_eq!(failure(&result).0, "Crash");
+    assert_eq!(result["firstRoleAfterCrash"], "PRIMARY");
+    assert_eq!(result["assumptions"]["PrimaryRestartsResolving"], false);
+}
+
+#[test]
+#[ignore = "needs the lab"]
 fn a_quota_that_is_too_small_stops_it_before_anything_is_created() {
     let tester = Tester::new("canary-quota", &[], false);
     let name = tester.namespace.0;

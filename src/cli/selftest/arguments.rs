@@ -15,7 +15,7 @@ use std::{path::PathBuf, time::Duration};
 
 #[derive(Debug, clap::Args)]
 pub struct SelftestArguments {
-    /// Accept the licence terms of SQL Server's Developer edition
+    /// Accept the licence terms of SQL Server; the group of --like has done so
     #[arg(long, required_unless_present_any = ["like", "clean"])]
     pub accept_eula: bool,
     /// Copy this group's image, storage, placement and settings, and use its object store

@@ -31,7 +31,6 @@ pub async fn refusals(test: &RunningTest<'_>) -> Vec<(String, String)> {
 
 /// `earlier` has the [`refusals`] from before the step.
 pub async fn add(test: &RunningTest<'_>, record: &mut StepRecord, earlier: &[(String, String)]) {
-    record.group = Some(test.troubled.as_ref().unwrap_or(&test.group).clone());
     let new = refusals(test).await.into_iter().filter(|refusal| !earlier.contains(refusal));
     let own = test.last_refusal.lock().take();
     let mut seen = BTreeSet::new();

@@ -61,6 +61,7 @@ pub async fn run(
         failovers: 0,
         user: String::new(),
         troubled: None,
+        leftovers: Vec::new(),
         last_refusal: Default::default(),
     };
     let removed = match Box::pin(check(&mut test)).await? {
@@ -69,7 +70,8 @@ pub async fn run(
     };
     let written = file::write(&test, wanted, &path);
     say(&terminal::summary(&test.result));
-    let errors: Vec<_> = [removed, written.clone()].into_iter().filter_map(Result::err).collect();
+    let mut errors = test.leftovers.clone();
+    errors.extend([removed, written.clone()].into_iter().filter_map(Result::err));
     errors.iter().for_each(|error| say(&format!("error: {error}")));
     if written.is_ok() {
         say_where_to_post(&test.result, &path);

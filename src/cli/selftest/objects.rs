@@ -113,13 +113,22 @@ pub async fn remove_earlier(session: &KubeSession) -> Result<(), String> {
 
 /// The files in the store go after the groups that write them.
 pub async fn remove_run(session: &KubeSession, run: &str) -> Result<(), String> {
+    remove_objects(session, run).await?
+}
+
+/// The same. The outer error says that objects are left, and the inner one that only files may be.
+pub async fn remove_objects(
+    session: &KubeSession,
+    run: &str,
+) -> Result<Result<(), String>, String> {
     progress(&format!("removing {run}"));
     let [marker, cleaner] = [MARKER, CLEANER].map(|suffix| format!("{run}{suffix}"));
     remove(session, run, |name| name != marker && !name.starts_with(&cleaner)).await?;
     let emptied = empty_folder(session, &cleaner).await?;
     remove(session, run, |name| name != marker).await?;
     remove(session, run, |_| true).await?;
-    emptied.map_err(|why| format!("the store may still have a folder {run}-*; delete it. {why}"))
+    Ok(emptied
+        .map_err(|why| format!("the store may still have a folder {run}-*; delete it. {why}")))
 }
 
 /// The outer error says that it could not be tried.

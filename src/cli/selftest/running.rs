@@ -95,6 +95,8 @@ pub struct RunningTest<'a> {
     pub user: String,
     /// Another group that a failed step was about.
     pub troubled: Option<String>,
+    /// What earlier groups of this test may have left in the store.
+    pub leftovers: Vec<String>,
     /// The test's own last batch with its error, if it has failed.
     pub last_refusal: Mutex<Option<String>>,
 }

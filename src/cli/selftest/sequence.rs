@@ -43,11 +43,16 @@ pub async fn take_steps(test: &mut RunningTest<'_>, wanted: &SelftestArguments) 
             GroupState::Unavailable(why) => lack.or(Some(why.clone())),
             GroupState::Usable | GroupState::Harmed => lack,
         };
-        let mut record = match lack {
-            Some(why) => skipped(step, why),
+        let is_usable = match lack {
+            Some(why) => {
+                let record = skipped(step, why);
+                terminal::step(&record);
+                test.result.steps.push(record);
+                true
+            }
             None => Box::pin(take(test, wanted, step)).await,
         };
-        if has_failed(&record) && !can_go_on(test, &mut record).await {
+        if !is_usable {
             state = match step {
                 TestStep::BringUp => GroupState::Unavailable("the group did not come up".into()),
                 _ if wanted.keep => {
@@ -56,8 +61,6 @@ pub async fn take_steps(test: &mut RunningTest<'_>, wanted: &SelftestArguments) 
                 _ => GroupState::Harmed,
             };
         }
-        terminal::step(&record);
-        test.result.steps.push(record);
     }
 }
 
@@ -65,15 +68,8 @@ fn skipped(step: TestStep, why: String) -> StepRecord {
     StepRecord { message: Some(why), ..StepRecord::new(step, StepVerdict::Skipped) }
 }
 
-fn has_failed(record: &StepRecord) -> bool {
-    matches!(record.verdict, StepVerdict::Failed | StepVerdict::Error)
-}
-
-async fn take(
-    test: &mut RunningTest<'_>,
-    wanted: &SelftestArguments,
-    step: TestStep,
-) -> StepRecord {
+/// Takes a step, and adds its record to the result. Returns whether the group is still of use.
+async fn take(test: &mut RunningTest<'_>, wanted: &SelftestArguments, step: TestStep) -> bool {
     let began = Instant::now();
     let limit = wanted.timeout.saturating_mul(if step == TestStep::Update { 3 } else { 1 });
     let limit = Some(limit).filter(|it| !it.is_zero()).unwrap_or(Duration::MAX);
@@ -84,23 +80,36 @@ async fn take(
     let earlier = evidence::refusals(test).await;
     let end = steps::take(test, step).await.err();
     let mut record = finished(test, end, began);
-    if has_failed(&record) {
-        Box::pin(evidence::add(test, &mut record, &earlier)).await;
-        if step == TestStep::BringUp {
-            let _ = steps::identify(test).await;
-            record.version.clone_from(&test.result.version);
+    if !matches!(record.verdict, StepVerdict::Failed | StepVerdict::Error) {
+        // That of a fresh group says nothing new.
+        if step != TestStep::BringUp || test.result.steps.is_empty() {
+            terminal::step(&record);
+            test.result.steps.push(record);
         }
+        return true;
     }
-    record
+    record.group = Some(test.troubled.as_ref().unwrap_or(&test.group).clone());
+    // The failure stays in the result if Ctrl-C comes while it is looked into.
+    test.result.steps.push(record.clone());
+    Box::pin(evidence::add(test, &mut record, &earlier)).await;
+    if step == TestStep::BringUp {
+        let is_identified = steps::identify(test).await.is_ok();
+        record.version = test.result.version.clone().filter(|_| is_identified);
+    }
+    let is_usable = can_go_on(test, &mut record).await;
+    terminal::step(&record);
+    test.result.steps.pop();
+    test.result.steps.push(record);
+    is_usable
 }
 
-/// Removes the harmed group once its report is read, because a quota may have room for only one. A
-/// bring-up that passes has no record.
+/// Removes the harmed group once its report is read, because a quota may have room for only one.
 async fn replace_group(test: &mut RunningTest<'_>, wanted: &SelftestArguments) -> GroupState {
     progress("going on with a fresh group");
     Box::pin(file::collect(test)).await;
     let replaced = async {
-        objects::remove_run(&test.session, &test.scratch.name).await?;
+        let emptied = objects::remove_objects(&test.session, &test.scratch.name).await?;
+        test.leftovers.extend(emptied.err());
         test.scratch = test.scratch.renamed(&run_name());
         objects::mark(&test.session, &test.scratch).await
     };
@@ -110,13 +119,10 @@ async fn replace_group(test: &mut RunningTest<'_>, wanted: &SelftestArguments) -
     test.group = test.scratch.name.clone();
     test.troubled = None;
     test.checked = Timestamp::UNIX_EPOCH;
-    let record = take(test, wanted, TestStep::BringUp).await;
-    if !has_failed(&record) {
-        return GroupState::Usable;
+    match take(test, wanted, TestStep::BringUp).await {
+        true => GroupState::Usable,
+        false => GroupState::Unavailable("a fresh group did not come up".into()),
     }
-    terminal::step(&record);
-    test.result.steps.push(record);
-    GroupState::Unavailable("a fresh group did not come up".into())
 }
 
 fn finished(test: &RunningTest<'_>, end: Option<StepEnd>, began: Instant) -> StepRecord {

@@ -21,6 +21,9 @@ use tokio::time::Instant;
 /// Time for a person to stop a node, and to start it.
 const PERSON: Duration = Duration::from_mins(30);
 
+/// The kind of an election in which the same replica becomes the primary again.
+const RESTART: &str = "Restart";
+
 const FORK: &str = "SELECT CAST(recovery_fork_guid AS nvarchar(36)) FROM \
                     sys.database_recovery_status WHERE database_id = DB_ID()";
 
@@ -45,21 +48,36 @@ pub async fn crash(test: &mut RunningTest<'_>) -> Stepped {
         Ok(())
     };
     let outcome = tokio::try_join!(crashed, failed_over(test, &before));
-    // As a SECONDARY it has had a statement of the operator already.
-    if let Some(role @ ("RESOLVING" | "PRIMARY")) = first_role.as_deref() {
-        test.result.assumptions.insert(Assumption::PrimaryRestartsResolving, role == "RESOLVING");
-    }
     test.result.first_role_after_crash.clone_from(&first_role);
+    let is_other_primary = outcome.as_ref().is_ok_and(|((), kind)| kind != RESTART);
+    // The operator itself makes it a SECONDARY, or the primary again. Then its own role was missed.
+    let is_resolving = match first_role.as_deref() {
+        Some("RESOLVING") => Some(true),
+        Some("PRIMARY") if is_other_primary => Some(false),
+        _ => None,
+    };
+    let assumption = is_resolving.map(|it| (Assumption::PrimaryRestartsResolving, it));
+    test.result.assumptions.extend(assumption);
     outcome?;
     let role = first_role.map_or("in an unknown role".into(), |role| format!("as {role}"));
     let election = test.record.message.take().unwrap_or_default();
     test.record.message = Some(format!("{election}; the crashed replica came back {role}"));
     test.healthy().await?;
-    test.check_ledger().await
+    test.check_ledger().await?;
+    if is_resolving == Some(false) {
+        return Err(refused(
+            "the crashed replica came back as PRIMARY by itself. No row is missing this time, but \
+             Quorate relies on RESOLVING, and writes that it takes beside the new primary are lost",
+        ));
+    }
+    Ok(())
 }
 
-/// Waits for the end of the next election, and notes how it went.
-async fn failed_over(test: &mut RunningTest<'_>, before: &AvailabilityGroupStatus) -> Stepped {
+/// Waits for the end of the next election, and notes how it went. Returns its kind.
+async fn failed_over(
+    test: &mut RunningTest<'_>,
+    before: &AvailabilityGroupStatus,
+) -> Stepped<String> {
     let epoch = |status: &AvailabilityGroupStatus| status.last_failover.as_ref()?.epoch;
     let mut stopped_endpoints = false;
     let mut started_endpoint = false;
@@ -80,10 +98,10 @@ async fn failed_over(test: &mut RunningTest<'_>, before: &AvailabilityGroupStatu
         test.result.assumptions.insert(Assumption::FailoverWithStoppedEndpoint, !started_endpoint);
     }
     test.record.message = Some(match kind.as_str() {
-        "Restart" => "the same replica became primary again".into(),
+        RESTART => "the same replica became primary again".into(),
         _ => format!("{} failover", kind.to_lowercase()),
     });
-    Ok(())
+    Ok(kind)
 }
 
 /// Deletes all pods at once, as when a cluster is stopped and started.
@@ -135,7 +153,7 @@ pub async fn stopped_node(test: &mut RunningTest<'_>) -> Stepped {
     match failed_over(test, &before).await {
         Err(StepEnd::Failed(_, why)) if test.healthy().await.is_err() => return Err(refused(why)),
         Err(StepEnd::Failed(..)) => return Err(StepEnd::Skipped("no node was stopped".into())),
-        other => other?,
+        other => drop(other?),
     }
     test.check_ledger().await?;
     say(&format!("Writes go on. Start node {node} again."));

@@ -108,9 +108,6 @@ pub async fn update(test: &mut RunningTest<'_>) -> Stepped {
     let image = test.next_image.take().unwrap_or_default();
     let from = test.result.version.clone().unwrap_or_default();
     test.change_spec(json!({ "image": image })).await?;
-    if let Some(chosen) = test.scratch.chosen.get_mut("image") {
-        *chosen = json!(image);
-    }
     let mut knew_version = false;
     test.wait_for_status(&test.group, |status| {
         // Once a pod has the new image, its own answer tells the version.
@@ -123,8 +120,11 @@ pub async fn update(test: &mut RunningTest<'_>) -> Stepped {
         }
     })
     .await?;
+    // After an update that has failed, a fresh group begins with the old image again.
+    if let Some(chosen) = test.scratch.chosen.get_mut("image") {
+        *chosen = json!(image);
+    }
     test.healthy().await?;
-
     identify(test).await?;
     let to = test.result.version.clone().unwrap_or_default();
     if from != to {
