@@ -53,13 +53,32 @@ async fn a_traffic_service_gets_a_selector_of_its_own_from_a_label_that_the_user
     assert!(stage.plane.api.find("services", "shop", "shop").is_none(), "it was a dry run");
 
     stage.upgrade(|spec| spec["traffic"]["extraSelector"] = json!({ "tier": "web" }));
-    says(&stage, "shop-v1-0, shop-v1-1 of Service shop-v1 would get no traffic").await;
+    says(&stage, "shop-v1-1, shop-v2-0, shop-v2-1 would get no traffic").await;
     assert_eq!(stage.rolling_upgrade()["status"]["step"], "Preflight");
-    for pod in ["shop-v1-0", "shop-v1-1", "shop-v2-0", "shop-v2-1"] {
-        stage.plane.api.change("user", "pods", "shop", pod, |pod| {
-            pod["metadata"]["labels"]["tier"] = "web".into();
+    let label = |version: &str, tier: &str| {
+        for pod in [format!("{version}-0"), format!("{version}-1")] {
+            stage.plane.api.change("user", "pods", "shop", &pod, |pod| {
+                pod["metadata"]["labels"]["tier"] = tier.into();
+            });
+        }
+    };
+    let approve = |approved: Value| {
+        stage.upgrade(|spec| {
+            spec["traffic"]["extraSelector"] = json!({ "tier": "web" });
+            spec["approvals"] = json!({ "switch": "Manual" });
+            spec["approved"] = approved;
         });
-    }
+    };
+    approve(json!([]));
+    label("shop-v1", "web");
+    label("shop-v2", "web");
+    says(&stage, "add Switch to spec.approved").await;
+    // The new version is deployed again while the switch waits for its approval.
+    label("shop-v2", "other");
+    approve(json!(["Switch"]));
+    says(&stage, "pods shop-v2-0, shop-v2-1 would get no traffic").await;
+    assert_eq!(stage.rolling_upgrade()["status"]["online"], "shop-v1");
+    label("shop-v2", "web");
     assert_eq!(stage.is_over_within(seconds(120)).await, "Succeeded");
     let service = stage.plane.api.find("services", "shop", "shop").unwrap();
     assert_eq!(service["spec"]["selector"], json!({ "app": "shop-v2", "tier": "web" }));

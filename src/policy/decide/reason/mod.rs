@@ -36,7 +36,9 @@ reasons! {
     WaitingForPods: Note [],
         "Pods are not up yet, or an object they need could not be applied.",
         "Waits and retries.",
-        "Run `kubectl describe pod`. Images, volumes and quotas are the usual causes.";
+        "If the message names a refusal, correct that; `spec.metadata.labels` adds labels that a \
+         policy requires. Otherwise run `kubectl describe pod`: images, volumes and quotas are the \
+         usual causes.";
     SettingUp: Note [],
         "Logins, certificates and endpoints are being set up.",
         "Sets up each reachable instance.",

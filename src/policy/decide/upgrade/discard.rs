@@ -88,7 +88,10 @@ pub fn begin(view: &UpgradeView<'_>) -> Plan {
     if let Some(endpoint) = endpoint.filter(|endpoint| endpoint.ready == 0) {
         let why =
             format!("no pod of Service {} is ready; deploy the old version again", endpoint.name);
-        return stays(Reason::EndpointsMissing, why);
+        return stays(
+            Reason::EndpointsMissing,
+            super::traffic::unselected_of([endpoint]).unwrap_or(why),
+        );
     }
     let message = format!(
         "spec.abort and spec.discardStageWrites are true: users lose all writes on {} since the \

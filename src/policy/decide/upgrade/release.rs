@@ -77,18 +77,14 @@ pub fn verify(view: &UpgradeView<'_>) -> Plan {
             Mark::Completion,
         ));
     }
-    let unready = view.observation.stage.endpoint.as_ref().filter(|endpoint| endpoint.ready == 0);
+    let unready = without_ready_pod(view);
     // If nothing is waited for, the stage opens with the switch, and no rollback can leave rows on
     // it.
     let waits = unready.is_some() || !view.record.allows(Approval::Switch);
     if waits && let Some(plan) = stage_fence::admit(view, StageState::Open, Reason::Verifying) {
         return plan;
     }
-    if let Some(endpoint) = unready {
-        let message = format!(
-            "{} of {} pods of Service {} are ready",
-            endpoint.ready, endpoint.pods, endpoint.name
-        );
+    if let Some(message) = unready {
         return view.wait(Reason::Verifying, message);
     }
     let record = view.record_in(UpgradeStep::Switching);
@@ -96,6 +92,13 @@ pub fn verify(view: &UpgradeView<'_>) -> Plan {
         .allows(Approval::Switch)
         .then(|| UpgradeView { record: &record, ..*view }.claim(FenceState::On));
     Plan::write(record, Reason::Verifying, "every check passed").wave(claim)
+}
+
+/// Says that users would reach no pod of the new version.
+fn without_ready_pod(view: &UpgradeView<'_>) -> Option<String> {
+    let endpoint = view.observation.stage.endpoint.as_ref().filter(|it| it.ready == 0)?;
+    let unready = || format!("0 of {} pods of Service {} are ready", endpoint.pods, endpoint.name);
+    Some(traffic::unselected_of([endpoint]).unwrap_or_else(unready))
 }
 
 /// Makes the fence permanent, checks the logins and production's last commit, and routes users to
@@ -111,6 +114,10 @@ pub fn switch(
                        production is read-only meanwhile";
         let opens = stage_fence::admit(view, StageState::Open, Reason::Switching);
         return opens.unwrap_or_else(|| view.wait(Reason::AwaitingApproval, message));
+    }
+    // The approval may have taken long.
+    if let Some(why) = without_ready_pod(view) {
+        return view.wait(Reason::Switching, why);
     }
     if !view.asked_for(FenceState::On) {
         let claim = view.claim(FenceState::On);

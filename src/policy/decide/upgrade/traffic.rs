@@ -2,7 +2,9 @@
 
 use super::{
     Action, Check, UpgradeObservation,
-    observation::{CertificateProblem, DryRunProblem, Participant, ServiceOwner, SlotFacts},
+    observation::{
+        CertificateProblem, DryRunProblem, Endpoint, Participant, ServiceOwner, SlotFacts,
+    },
 };
 use crate::{
     decide::diagnose::list,
@@ -155,30 +157,32 @@ pub fn switch_problem(observation: &UpgradeObservation) -> Option<String> {
 
 /// Says which pods the traffic Service would leave out.
 pub fn unselected(observation: &UpgradeObservation) -> Option<String> {
-    let mut endpoints = observation.slots().filter_map(|(_, slot)| slot.endpoint.as_ref());
-    endpoints.find_map(|endpoint| {
-        Some(Check::PodsNotSelected.says(format_args!(
-            "spec.traffic.extraSelector: {} of Service {} would get no traffic; give the pods \
-             these labels, or name labels that they have",
-            list(&endpoint.unselected)?,
-            endpoint.name
-        )))
-    })
+    unselected_of(observation.slots().filter_map(|(_, slot)| slot.endpoint.as_ref()))
+}
+
+/// The same for some endpoints.
+pub fn unselected_of<'a>(endpoints: impl IntoIterator<Item = &'a Endpoint>) -> Option<String> {
+    let pods = list(endpoints.into_iter().flat_map(|endpoint| &endpoint.unselected))?;
+    Some(Check::PodsNotSelected.says(format_args!(
+        "spec.traffic.extraSelector: pods {pods} would get no traffic; give them these labels, or \
+         name labels that they have"
+    )))
 }
 
 fn dry_run(observation: &UpgradeObservation) -> Option<String> {
-    let remedy = "change the policy, or exempt the namespace from it";
+    let remedy = "exempt the namespace from the policy";
     let has_begun = observation.own_record().is_some_and(|record| record.is_preparing());
     let when = if has_begun { ", after ending this attempt with spec.abort" } else { "" };
     Some(Check::SwitchRefused.says(match observation.dry_run.as_ref()? {
         DryRunProblem::TrafficRefused(why) => format!(
-            "a dry run of the switch was refused: {why}. If selectors have to be unique, name one \
-             more label of both versions' pods in spec.traffic.extraSelector{when}; \
-             otherwise {remedy}"
+            "a dry run of the switch was refused: {why}. If selectors have to be unique, set \
+             spec.traffic.extraSelector to a label that both versions' pods have and neither \
+             endpoint selects by{when}; otherwise {remedy}"
         ),
-        DryRunProblem::Refused(why) => {
-            format!("a dry run of the switch was refused: {why}. Correct that, or {remedy}")
-        }
+        DryRunProblem::Refused(why) => format!(
+            "a dry run of the switch was refused: {why}. Correct that, or if it comes from a \
+             policy, {remedy}"
+        ),
         DryRunProblem::Unknown(why) => {
             format!("a dry run of the switch got no answer: {why}; retrying")
         }
