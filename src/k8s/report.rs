@@ -191,7 +191,8 @@ impl Kube {
             },
             action: Some(reason.to_string()),
             event_time: Some(MicroTime(Timestamp::now())),
-            note: Some(note.chars().take(1_000).collect()),
+            // The API server counts bytes.
+            note: Some(note.split_at(note.floor_char_boundary(1_000)).0.into()),
             reason: Some(reason.to_string()),
             regarding: Some(about.object_ref(&())),
             reporting_controller: Some("quorate.dev/operator".into()),

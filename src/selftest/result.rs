@@ -57,6 +57,9 @@ pub struct StepRecord {
     /// After a failure, the statements that SQL Server has refused during the step, with its errors.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub refused_statements: Vec<String>,
+    /// After a failure, what each instance says about the copies of the databases.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub copies: BTreeMap<String, Vec<String>>,
     /// After a failure, the last lines of each instance's error log.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub error_logs: BTreeMap<String, Vec<String>>,
@@ -76,6 +79,7 @@ impl StepRecord {
             message: None,
             group: None,
             refused_statements: Vec::new(),
+            copies: BTreeMap::new(),
             error_logs: BTreeMap::new(),
         }
     }

@@ -5,7 +5,7 @@
 //!
 //! The file has one line for each fact, `SENT ID MICROSECONDS` or `OUTCOME ID MICROSECONDS TEXT`. A
 //! row that was sent and never answered counts as unknown. The ledger is therefore right even if
-//! the writer was killed.
+//! the writer was killed. The text of a connection's first acknowledgement is the name of its server.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -63,6 +63,8 @@ pub struct Ledger {
     times: BTreeMap<i64, (i64, i64)>,
     /// Times of acknowledgements, in order.
     acknowledged_at: Vec<i64>,
+    /// The servers, by the first row that each connection has acknowledged.
+    servers: BTreeMap<i64, String>,
 }
 
 impl Ledger {
@@ -87,6 +89,7 @@ impl Ledger {
             };
             if outcome == RowOutcome::Acknowledged {
                 ledger.acknowledged_at.push(at);
+                ledger.servers.extend(words.next().map(|server| (id, server.to_owned())));
             }
             ledger.rows.insert(id, outcome);
             ledger.times.entry(id).or_insert((at, at)).1 = at;
@@ -173,10 +176,20 @@ impl Ledger {
                 if let Some(Ok(sent)) = first.map(|(sent, _)| Timestamp::from_microsecond(*sent)) {
                     let _ = write!(sentence, "; the first was sent at {sent}");
                 }
+                sentence.extend(ids.first().and_then(|id| self.acknowledgement(*id)));
                 sentences.push(sentence);
             }
         }
         sentences
+    }
+
+    /// The end of a sentence that says who has acknowledged a row, and when.
+    fn acknowledgement(&self, id: i64) -> Option<String> {
+        self.rows.get(&id).filter(|outcome| **outcome == RowOutcome::Acknowledged)?;
+        let (first, server) = self.servers.range(..=id).next_back()?;
+        let at = Timestamp::from_microsecond(self.times.get(&id)?.1).ok()?;
+        let number = self.rows.range(first..=&id).count();
+        Some(format!(", and acknowledged at {at} by {server}, as row {number} of its connection"))
     }
 }
 
@@ -193,7 +206,8 @@ mod tests {
             [(1, RowOutcome::Acknowledged), (2, RowOutcome::Refused), (3, RowOutcome::Unknown)]
         {
             text.push_str(&sent(id, id * 1000));
-            text.push_str(&answered(id, outcome, id * 1000 + 500, "broken\npipe"));
+            let error = if outcome == RowOutcome::Acknowledged { "" } else { "broken\npipe" };
+            text.push_str(&answered(id, outcome, id * 1000 + 500, error));
         }
         text.push_str(&sent(4, 4000));
         text.push_str("acknowl");
@@ -206,6 +220,16 @@ mod tests {
         let counts = [RowOutcome::Acknowledged, RowOutcome::Refused, RowOutcome::Unknown]
             .map(|outcome| ledger.count(outcome));
         assert_eq!(counts, [1, 1, 2]);
+    }
+
+    #[test]
+    fn a_lost_row_names_the_server_that_has_acknowledged_it() {
+        let lines = [(1, "a"), (2, "b"), (3, "")].map(|(id, server)| {
+            sent(id, id * 1000) + &answered(id, RowOutcome::Acknowledged, id * 1000 + 500, server)
+        });
+        let sentences = Ledger::read(&lines.concat()).unwrap().contradictions([1, 2]);
+        let end = "acknowledged at 1970-01-01T00:00:00.0035Z by b, as row 2 of its connection";
+        assert!(sentences.concat().ends_with(end), "{sentences:?}");
     }
 
     #[test]

@@ -152,6 +152,7 @@ impl RowWriter {
         // have lower numbers.
         let mut id = now();
         let mut connection: Option<Connection> = None;
+        let mut unnamed_server = None;
         let mut attempts = FuturesUnordered::new();
         let retry = Duration::from_millis(self.connect_every.unwrap_or(50));
         let mut stop = std::pin::pin!(stop);
@@ -179,6 +180,7 @@ impl RowWriter {
                 };
                 if let Ok((opened, server)) = timeout(retry, first).await {
                     attempts.clear();
+                    unnamed_server = Some(server.clone());
                     tally.server = server;
                     connection = Some(opened);
                 }
@@ -189,8 +191,11 @@ impl RowWriter {
             let insert = format!("INSERT INTO dbo.{} (id) VALUES ({id}); SELECT 1", self.table);
             let answer = self.server.batch(open, insert).await;
             let (outcome, text) = judge(answer.map(|rows| rows.len()));
-            file.write_all(answered(id, outcome, now(), &text).as_bytes())
-                .map_err(|error| self.of_ledger(&error))?;
+            let server = unnamed_server.take_if(|_| outcome == RowOutcome::Acknowledged);
+            file.write_all(
+                answered(id, outcome, now(), server.as_ref().unwrap_or(&text)).as_bytes(),
+            )
+            .map_err(|error| self.of_ledger(&error))?;
             tally.count(outcome, text, self.outage, began);
             if outcome != RowOutcome::Acknowledged {
                 // A connection may outlive the role of its server. A client that keeps it would be

@@ -233,6 +233,7 @@ fn one_lost_commit_fails() {
     let result = tester.run(&["--like=canary"], 3, 5);
     assert_eq!(failure(&result), ("Switchover", "RowsMissing"));
     assert!(tester.read("log").contains(" 1 of "));
+    assert!(text(&result, "/steps/1/message").contains("as row 1 of its connection"));
     assert_eq!(result["steps"][2]["missingRows"], 1, "a fresh group loses one in the crash, too");
 }
 
@@ -251,6 +252,7 @@ fn a_refused_promotion_fails_with_its_statement_and_hides_no_later_step() {
         let refused = step["refusedStatements"].to_string();
         assert!(refused.contains(&statement) && refused.contains("error 411"), "{refused}");
         assert!(step["errorLogs"][format!("{group}-0")].to_string().contains("SQL Server"));
+        assert!(step["copies"][format!("{group}-1")].to_string().contains("ledger"), "{step}");
         assert!(result["report"][format!("{group}/group.yaml")].is_string());
     }
 }

@@ -31,7 +31,9 @@ fn each_rule_refuses_something() {
     let _quirk = Quirk::on("strict-policies");
     let shop = application("v1", ("strict", "orders"));
     apply(&shop);
-    let pod = wait_for(60, "a pod", &["pods", "-n", "strict"], |all| all["items"].get(0).cloned());
+    let pod = wait_until(60, "a pod", || {
+        kubectl_json(&["get", "pods", "-n", "strict"])["items"].get(0).cloned().ok_or("none")
+    });
     let folder = tempfile::tempdir().unwrap();
     let refusal = |object: Value| {
         let file = folder.path().join("object.json");

@@ -1,6 +1,9 @@
 //! What the record of a failed step gets, so that the fault can be found from the file alone.
 
-use super::{exec::run_in, running::RunningTest};
+use super::{
+    exec::{PodCommand, run_in},
+    running::RunningTest,
+};
 use crate::{
     decide::Reason,
     resources::{CONTAINER, GROUP},
@@ -11,40 +14,82 @@ use kube::{
     ResourceExt as _,
     api::{ListParams, LogParams},
 };
-use std::collections::BTreeSet;
+use quorate_writer::endpoint::SqlEndpoint;
+use serde_json::Value;
 
 /// The newest lines of a log that a step keeps. The report has more.
 const LOG_LINES: usize = 40;
-/// A step keeps so many different statements, the first ones.
+/// A step keeps so many statements, the first ones.
 const MOST_STATEMENTS: usize = 20;
 const AGENT_LOG: &str = "/var/opt/mssql/log/sqlagent.out";
 
-/// The operator's events about refused statements in this run, the oldest first: name and message.
-pub async fn refusals(test: &RunningTest<'_>) -> Vec<(String, String)> {
+/// The columns of the query below that describe a copy.
+const COPY_COLUMNS: [&str; 7] = [
+    "r.replica_server_name",
+    "DB_NAME(d.database_id)",
+    "d.synchronization_state_desc",
+    "d.is_suspended",
+    "d.last_hardened_lsn",
+    "d.last_commit_lsn",
+    "c.is_failover_ready",
+];
+const COPY_TABLES: &str = "sys.dm_hadr_database_replica_states AS d JOIN sys.availability_replicas \
+    AS r ON r.replica_id = d.replica_id LEFT JOIN sys.dm_hadr_database_replica_cluster_states AS c \
+    ON c.replica_id = d.replica_id AND c.group_database_id = d.group_database_id";
+
+/// The operator's events about refused statements in this run, the oldest first.
+pub async fn refusals(test: &RunningTest<'_>) -> Vec<Event> {
     let of_reason = ListParams::default().fields(&format!("reason={}", Reason::StatementRefused));
     let events = test.session.api::<Event>().list(&of_reason).await;
     let is_ours = |event: &Event| event.name_any().starts_with(&test.scratch.name);
     let mut events: Vec<_> = events.into_iter().flatten().filter(is_ours).collect();
     events.sort_by_key(|event| event.event_time.clone());
-    events.into_iter().map(|it| (it.name_any(), it.message.unwrap_or_default())).collect()
+    events
 }
 
 /// `earlier` has the [`refusals`] from before the step.
-pub async fn add(test: &RunningTest<'_>, record: &mut StepRecord, earlier: &[(String, String)]) {
-    let new = refusals(test).await.into_iter().filter(|refusal| !earlier.contains(refusal));
+pub async fn add(test: &RunningTest<'_>, record: &mut StepRecord, earlier: &[Event]) {
     let own = test.last_refusal.lock().take();
-    let mut seen = BTreeSet::new();
-    let all = own.into_iter().chain(new.map(|(_, message)| message));
-    let different = all.filter(|message| seen.insert(message.clone()));
-    record.refused_statements = different.take(MOST_STATEMENTS).collect();
+    let is_new = |event: &Event| earlier.iter().all(|other| other.name_any() != event.name_any());
+    let new = refusals(test).await.into_iter().filter(is_new);
+    let of_operator = new.filter_map(|it| Some(format!("{} {}", it.event_time?.0, it.message?)));
+    record.refused_statements = own.into_iter().chain(of_operator).take(MOST_STATEMENTS).collect();
     for group in [Some(&test.group), test.troubled.as_ref()].into_iter().flatten() {
         let of_group = ListParams::default().labels(&format!("{GROUP}={group}"));
         for pod in test.session.api::<Pod>().list(&of_group).await.into_iter().flatten() {
+            let name = pod.name_any();
             record.error_logs.extend(error_logs(test, &pod).await);
             if record.step == TestStep::LoginAndJob {
-                record.error_logs.extend(agent_log(test, &pod.name_any()).await);
+                record.error_logs.extend(agent_log(test, &name).await);
+            }
+            if *group == test.group {
+                record.copies.insert(name.clone(), copies(test, &name).await);
+            }
+            if let Some(restarts) = restarts(&pod).filter(|restarts| *restarts > 1) {
+                let message = record.message.get_or_insert_default();
+                *message += &format!("; SQL Server in {name} has restarted {restarts} times");
             }
         }
+    }
+}
+
+fn restarts(pod: &Pod) -> Option<i32> {
+    let all = pod.status.as_ref()?.container_statuses.as_ref()?;
+    Some(all.iter().find(|container| container.name == CONTAINER)?.restart_count)
+}
+
+/// A line with the names of the columns and one for each copy, or why the instance does not tell.
+async fn copies(test: &RunningTest<'_>, replica: &str) -> Vec<String> {
+    let columns = COPY_COLUMNS.map(|column| format!("CAST({column} AS nvarchar(128))"));
+    let query = format!("SELECT {} FROM {COPY_TABLES}", columns.join(", "));
+    let server =
+        SqlEndpoint { login_timeout: 5_000, answer_timeout: 5_000, ..test.replica(replica) };
+    match test.order(&PodCommand::Sql(server, query)).await {
+        Ok(Ok(Value::Array(rows))) => {
+            [COPY_COLUMNS.join(", ")].into_iter().chain(rows.iter().map(Value::to_string)).collect()
+        }
+        Ok(Err(why)) => vec![why],
+        _ => vec!["the writer's pod could not ask".into()],
     }
 }
 

@@ -79,7 +79,7 @@ fn anonymous(test: &RunningTest<'_>, wanted: &SelftestArguments) -> SelftestResu
     let mut remove = names.remover();
     for step in &mut result.steps {
         step.message = step.message.as_deref().map(&mut remove);
-        let lines = step.error_logs.values_mut().flatten();
+        let lines = step.error_logs.values_mut().chain(step.copies.values_mut()).flatten();
         lines.chain(&mut step.refused_statements).for_each(|line| *line = remove(line));
     }
     result.report = result.report.iter().map(|(name, text)| (remove(name), remove(text))).collect();
@@ -90,6 +90,7 @@ fn without_messages(mut result: SelftestResult) -> SelftestResult {
     for step in &mut result.steps {
         step.message = None;
         step.refused_statements.clear();
+        step.copies.clear();
         step.error_logs.clear();
     }
     result

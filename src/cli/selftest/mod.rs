@@ -153,6 +153,9 @@ fn say_where_to_post(result: &SelftestResult, path: &Path) {
         false => " It has logs, in which your names are replaced; read them first.",
     };
     say(&format!("The result is in {}. Nothing was sent.{logs}", path.display()));
+    if result.steps.is_empty() {
+        return;
+    }
     if result.engine == EngineKind::StandIn {
         say("This was Quorate's stand-in, so the result proves nothing about SQL Server.");
     }

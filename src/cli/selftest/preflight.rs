@@ -158,7 +158,7 @@ async fn storage_class(
         scratch.object("v1", "PersistentVolumeClaim", &scratch.name, json!({ "spec": spec }));
     let claim = match create(session, claim, true).await {
         Ok(claim) => claim,
-        Err(why) => return (String::new(), (CheckLevel::Failed, why)),
+        Err(why) => return (String::new(), refused(&why)),
     };
     let class = claim.pointer("/spec/storageClassName").and_then(Value::as_str).unwrap_or_default();
     let remedy = "To fix: pass --storage-class";
@@ -187,7 +187,11 @@ async fn pod_security(session: &KubeSession, scratch: &Scratch, mut group: Group
             Err(why) => refusal = refusal.or(Some(why)),
         }
     }
-    (CheckLevel::Failed, refusal.unwrap_or_default())
+    refused(&refusal.unwrap_or_default())
+}
+
+fn refused(why: &str) -> CheckAnswer {
+    (CheckLevel::Failed, format!("{why}. If a policy requires labels, pass them with --label"))
 }
 
 /// The dry run of the StatefulSet gives it a UID, by which it owns the pod. The group that would own

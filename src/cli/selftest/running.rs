@@ -71,7 +71,9 @@ pub fn done_if(is_done: bool, otherwise: impl Into<String>) -> Awaited<()> {
 /// Whether a condition is True, or else what it says.
 pub fn holds(conditions: &[Condition], kind: ConditionType) -> Awaited<()> {
     match find(conditions, kind) {
-        Some(it) => done_if(is_true(it), format!("{kind}: {}: {}", it.reason, it.message)),
+        Some(it) => {
+            done_if(is_true(it), format!("{kind} is {}: {}: {}", it.status, it.reason, it.message))
+        }
         None => ControlFlow::Continue(format!("{kind} is not reported yet")),
     }
 }
