@@ -1,6 +1,6 @@
 //! The checks that take seconds, and come before anything is created.
 
-use super::pods;
+use super::{pods, release::release};
 use crate::{
     model::{Group, claim, quantity},
     resources::{backup, node_selector},
@@ -134,19 +134,6 @@ fn in_units(amount: f64) -> String {
         true => format!("{:.1}Gi", amount / MIB / 1024.0),
         false => format!("{}", (amount.max(0.0) * 100.0).round().abs() / 100.0),
     }
-}
-
-/// The year and the cumulative update in the tag of an image or in `@@VERSION`: 2022 and 24 for
-/// `2022-CU24-ubuntu-22.04` and for `SQL Server 2022 (RTM-CU24)`.
-pub fn release(text: &str) -> Option<(u32, Option<u32>)> {
-    let tag = text.split('@').next()?.rsplit('/').next()?;
-    let mut words = tag.split(|c: char| !c.is_ascii_alphanumeric());
-    let year = words.find_map(|word| word.parse().ok().filter(|it| (2017..2100).contains(it)))?;
-    let update = words.find_map(|word| match word.to_uppercase().as_str() {
-        "GA" => Some(0),
-        word => word.strip_prefix("CU")?.parse().ok(),
-    });
-    Some((year, update.or(tag.contains("RTM").then_some(0))))
 }
 
 /// `None`: it is the Developer edition with all features.

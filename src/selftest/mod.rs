@@ -4,6 +4,7 @@ pub mod anonymous;
 pub mod checks;
 pub mod junit;
 pub mod pods;
+pub mod release;
 pub mod result;
 pub mod scratch;
 mod step;

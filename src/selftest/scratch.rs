@@ -1,6 +1,6 @@
 //! The groups of a self-test, and what they take from a user's group.
 
-use super::{checks::release, step::TestStep};
+use super::{release::release, step::TestStep};
 use crate::{
     api::AvailabilityGroup,
     model::{backup::Store, group::is_standard, quantity, version},

@@ -20,7 +20,7 @@ pub use exec::PodCommand;
 
 use super::{Exit, KubeSession, cluster::Cluster};
 use crate::selftest::{
-    checks::release,
+    release::release,
     result::{EngineKind, SelftestResult, StepRecord, StepVerdict, TestStep},
 };
 use jiff::Timestamp;

@@ -56,7 +56,7 @@ pub async fn answer(
         Some(Act::Delay(extra)) => sleep(extra).await,
         _ => {}
     }
-    let verdict = if request.verb.writes() {
+    let verdict = if request.verb.writes() && request.parameter("dryRun") != "All" {
         link.effects.next(request.to_string())
     } else {
         Verdict::Proceed
