@@ -134,6 +134,9 @@ fn an_update_is_not_noticed_and_the_group_of_a_release_fails_over_afterwards() {
 fn the_way_back_is_not_noticed_and_the_group_fails_over_afterwards() {
     let newer = Version::of_this_tree();
     deploy(&newer.source, &newer.tag, SERVER_SIDE);
-    newer.apply_example();
+    // Today's example differs from the release's, and would begin a rolling update of that group.
+    if try_group().is_err() {
+        newer.apply_example();
+    }
     Version::released().replace_the_operator();
 }
