@@ -39,7 +39,8 @@ impl Kube {
         self.apply_object(wanted, None, undone).await
     }
 
-    /// The same for a Service. If `wanted` has no selector, it keeps its own, or begins with this one.
+    /// The same for a Service. If `wanted` has no selector, it keeps its own, or begins with this
+    /// one.
     pub async fn apply_service(
         &self,
         wanted: &Value,

@@ -1,8 +1,9 @@
 //! Services. `-rw` and `-primary` select one pod by name. [`route`] sets their selectors, not the
 //! apply of these objects.
 //!
-//! Several Services lead to the same pods, but Gatekeeper and AKS's safeguards refuse a Service with
-//! the selector of another one. So each also selects by other [`COMMON_LABELS`], which narrow nothing.
+//! Several Services lead to the same pods, but Gatekeeper and AKS's safeguards refuse a Service
+//! with the selector of another one. So each also selects by other [`COMMON_LABELS`], which narrow
+//! nothing.
 
 use super::{
     COMMON_LABELS, DATABASE, GROUP, INSTANCE, NOBODY, POD_NAME, READABLE, manifest, merged, object,
@@ -36,8 +37,8 @@ impl Purpose {
         }
     }
 
-    /// Selects the group's pods that have this label. Two Services with the same common labels never
-    /// get the same `label`: one selects a pod by name, and the other the readable ones.
+    /// Selects the group's pods that have this label. Two Services with the same common labels
+    /// never get the same `label`: one selects a pod by name, and the other the readable ones.
     fn selector(self, group: &Group, label: (&str, &str)) -> Value {
         let [name, managed_by] = COMMON_LABELS;
         let common: &[_] = match self {

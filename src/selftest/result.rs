@@ -54,7 +54,8 @@ pub struct StepRecord {
     pub message: Option<String>,
     /// After a failure, the name of the scratch group. The report has its files under that name.
     pub group: Option<String>,
-    /// After a failure, the statements that SQL Server has refused during the step, with its errors.
+    /// After a failure, the statements that SQL Server has refused during the step, with its
+    /// errors.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub refused_statements: Vec<String>,
     /// After a failure, what each instance says about the copies of the databases.

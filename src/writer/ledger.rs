@@ -5,7 +5,8 @@
 //!
 //! The file has one line for each fact, `SENT ID MICROSECONDS` or `OUTCOME ID MICROSECONDS TEXT`. A
 //! row that was sent and never answered counts as unknown. The ledger is therefore right even if
-//! the writer was killed. The text of a connection's first acknowledgement is the name of its server.
+//! the writer was killed. The text of a connection's first acknowledgement is the name of its
+//! server.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;

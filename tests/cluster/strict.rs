@@ -9,7 +9,8 @@ use crate::{
     upgrade::{UPGRADE, application, ends_in, patch_upgrade, serves},
 };
 
-/// An example in the lab's size. Its groups get the label that the policies ask for, as the guide says.
+/// An example in the lab's size. Its groups get the label that the policies ask for, as the guide
+/// says.
 fn labelled(example: &str) -> String {
     let size = r#"limits: {cpu: "2", "#;
     let example = with_the_stand_in(example).replace("limits: {", size);

@@ -1,5 +1,5 @@
-//! Takes the steps in their order. One that fails hides no later one: if it has harmed the group, the
-//! next step gets a fresh one.
+//! Takes the steps in their order. One that fails hides no later one: if it has harmed the group,
+//! the next step gets a fresh one.
 
 use super::{
     arguments::{SelftestArguments, run_name},

@@ -89,8 +89,8 @@ impl Failures {
         self.all.contains_key(&self.key(step))
     }
 
-    /// The message of the event about a statement that SQL Server has refused. `None`: it is another
-    /// answer, or that refusal was announced since the step last succeeded.
+    /// The message of the event about a statement that SQL Server has refused. `None`: it is
+    /// another answer, or that refusal was announced since the step last succeeded.
     pub fn new_refusal(
         &mut self,
         step: &impl Executable,

@@ -97,8 +97,8 @@ async fn try_writes(
     Ok(())
 }
 
-/// What production's own loop writes: its Services for writers lead to the readable secondaries, and
-/// later to nobody.
+/// What production's own loop writes: its Services for writers lead to the readable secondaries,
+/// and later to nobody.
 async fn try_fence(objects: &ObjectWriter<'_>) -> Result<(), Error> {
     let observed = objects.observed;
     let Some(production) = observed.instances.get(&Slot::Production) else { return Ok(()) };

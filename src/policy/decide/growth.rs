@@ -102,8 +102,9 @@ fn used(observation: &Observation, claim: &Claim<'_>, all: &[Claim<'_>]) -> u64 
     measured.chain(restored).max().unwrap_or_default()
 }
 
-/// Whether the volume is a folder on a larger disk, as those of kind and k3s are. What is used there
-/// says nothing about it. Until an expansion shows in its status, a claim has what it requests.
+/// Whether the volume is a folder on a larger disk, as those of kind and k3s are. What is used
+/// there says nothing about it. Until an expansion shows in its status, a claim has what it
+/// requests.
 fn is_on_shared_disk(observation: &Observation, claim: &Claim<'_>) -> bool {
     let size = facts(observation, claim).and_then(|it| it.capacity.max(it.requested));
     let total = observation.space.totals.get(&claim.name);

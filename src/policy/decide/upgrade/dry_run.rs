@@ -36,8 +36,8 @@ pub fn writes(observation: &UpgradeObservation) -> Option<SwitchWrites> {
     let slot = if is_missing { Slot::Production } else { Slot::Stage };
     let mut actions = Vec::from_iter(traffic::database(observation, slot));
     actions.extend(traffic::service(observation, Slot::Stage));
-    // An object that follows runs nothing on its stage. A Job that runs now takes the room in a quota
-    // that the later ones will have.
+    // An object that follows runs nothing on its stage. A Job that runs now takes the room in a
+    // quota that the later ones will have.
     let runs_jobs = production.leads() && record.cutover.leader().is_none();
     if runs_jobs && observation.job == ScriptJobState::Absent {
         let view = UpgradeView { observation, record: &record, production, stage };

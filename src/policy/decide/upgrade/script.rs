@@ -40,8 +40,8 @@ fn order(view: &UpgradeView<'_>, primary: &LinkProbe) -> Option<ScriptOrder> {
     })
 }
 
-/// The step that creates the Job, if that comes only after production has become read-only. One that
-/// starts early has proven itself by then.
+/// The step that creates the Job, if that comes only after production has become read-only. One
+/// that starts early has proven itself by then.
 pub fn late_start(view: &UpgradeView<'_>) -> Option<Action> {
     let is_late = view.record.starts_late || !view.observation.desired.script.starts_early();
     let is_valid = matches!(view.observation.script, ScriptFacts::Ready(_));
