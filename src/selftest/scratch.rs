@@ -57,21 +57,27 @@ pub enum TestEdition {
 
 impl TestEdition {
     /// The cheapest edition that has the same kind of availability group as `group`. `image` is the
-    /// one that the test begins with.
-    pub fn like(group: &AvailabilityGroup, image: &str) -> Self {
+    /// one that the test begins with. Fails if it is unknown whether a free edition would do.
+    pub fn like(group: &AvailabilityGroup, image: &str) -> Result<Self, String> {
         let edition = group.spec.edition.unwrap_or_default().to_string();
+        if !is_standard(&edition) {
+            return Ok(Self::Developer);
+        }
         let mut replicas = group.status.iter().flat_map(|status| &status.replicas);
         let running = replicas.find_map(|replica| version::major(replica.version.as_ref()?));
         // Standard Developer came with 2025, whose major version is 17.
-        let is_free = match release(image) {
-            Some((year, _)) => year >= 2025,
-            None => edition != "Standard" || running >= Some(17),
+        let is_free = match (release(image), running) {
+            (Some((year, _)), _) => year >= 2025,
+            _ if edition != "Standard" => true,
+            (None, Some(major)) => major >= 17,
+            (None, None) => {
+                return Err("neither the image's tag nor the group's status names the version of \
+                            SQL Server. To fix: pass --edition StandardDeveloper for 2025 and \
+                            later, or --edition Standard, which needs licences"
+                    .into());
+            }
         };
-        match (is_standard(&edition), is_free) {
-            (false, _) => Self::Developer,
-            (true, true) => Self::StandardDeveloper,
-            (true, false) => Self::Standard,
-        }
+        Ok(if is_free { Self::StandardDeveloper } else { Self::Standard })
     }
 
     /// Whether it has only basic availability groups.

@@ -250,7 +250,8 @@ fn a_group_on_standard_is_tested_as_a_basic_one_and_for_free_where_that_is_possi
         ("Standard", 1, "2022-CU22", None, "Standard"),
         ("Standard", 2, "2022-CU22", Some("17.0.1000.7"), "Standard"),
         ("Standard", 2, "own", Some("17.0.1000.7"), "DeveloperStandard"),
-        ("Standard", 2, "own", None, "Standard"),
+        ("Standard", 2, "own", Some("16.0.4230.2"), "Standard"),
+        ("Standard", 2, "own", None, "unknown"),
         ("StandardDeveloper", 2, "own", None, "DeveloperStandard"),
     ] {
         let image = format!("sql:{tag}");
@@ -265,6 +266,11 @@ fn a_group_on_standard_is_tested_as_a_basic_one_and_for_free_where_that_is_possi
         });
         let group: api::AvailabilityGroup = serde_json::from_value(group).unwrap();
         let edition = TestEdition::like(&group, &image);
+        if expected == "unknown" {
+            assert!(edition.unwrap_err().contains("pass --edition"));
+            continue;
+        }
+        let edition = edition.unwrap();
         let scratch = Scratch { chosen: copy_of(&group), edition, ..plain() };
         let object = serde_json::from_value(scratch.group(&scratch.name, json!({}))).unwrap();
         let parsed = api::parse(&object, "quorate").unwrap();

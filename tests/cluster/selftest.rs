@@ -185,7 +185,8 @@ fn a_group_on_standard_is_tested_as_a_basic_one() {
         "edition": "Standard", "synchronous": { "replicas": 2 }, "configurationOnly": { "replicas": 1 },
     });
     let tester = Tester::with_spec("canary-basic", &[], true, standard);
-    let result = tester.run(&["--like=canary", "--full"], 0, 15);
+    // The tag of the lab's image names no version, and a paused group reports none.
+    let result = tester.run(&["--like=canary", "--full", "--edition=Standard"], 0, 15);
     assert_eq!(result["edition"], "Standard");
     assert!(tester.read("log").contains("needs licences"));
     let skipped = ["Update", "Restore", "FailedUpgrade", "Upgrade", "Routing", "EncryptedSeeding"];

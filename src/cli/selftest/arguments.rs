@@ -100,7 +100,11 @@ impl SelftestArguments {
         let chosen = merged(like.as_ref().map_or(json!({}), copy_of), json!({ "image": first }));
         let chosen = for_every_mode(chosen, json!({ "storage": class, "pod": pod }));
         let name = run_name();
-        let of_like = like.as_ref().map(|group| TestEdition::like(group, &first));
+        let edition = match (self.edition, &like) {
+            (Some(edition), _) => edition,
+            (None, Some(group)) => TestEdition::like(group, &first)?,
+            (None, None) => TestEdition::default(),
+        };
         let given = self.store.as_ref().zip(self.store_secret.as_ref()).map(|(place, secret)| {
             serde_json::from_value::<Store>(merged(
                 place.store(secret),
@@ -122,7 +126,7 @@ impl SelftestArguments {
             labels: self.label.iter().cloned().collect(),
             chosen,
             store: store.transpose().map_err(|errors| errors.to_string())?,
-            edition: self.edition.or(of_like).unwrap_or_default(),
+            edition,
             is_full: self.full,
             relied_on: like.as_ref().map(relied_on).unwrap_or_default(),
         };

@@ -38,25 +38,34 @@ const COPY_TABLES: &str = "sys.dm_hadr_database_replica_states AS d JOIN sys.ava
     ON c.replica_id = d.replica_id AND c.group_database_id = d.group_database_id";
 
 /// The operator's events about refused statements in this run, the oldest first.
-pub async fn refusals(test: &RunningTest<'_>) -> Vec<Event> {
+pub async fn refusals(test: &RunningTest<'_>) -> Result<Vec<Event>, kube::Error> {
     let of_reason = ListParams::default().fields(&format!("reason={}", Reason::StatementRefused));
-    let events = test.session.api::<Event>().list(&of_reason).await;
+    let events = test.session.api::<Event>().list(&of_reason).await?;
     let is_ours = |event: &Event| event.name_any().starts_with(&test.scratch.name);
-    let mut events: Vec<_> = events.into_iter().flatten().filter(is_ours).collect();
+    let mut events: Vec<_> = events.into_iter().filter(is_ours).collect();
     events.sort_by_key(|event| event.event_time.clone());
-    events
+    Ok(events)
 }
 
 /// `earlier` has the [`refusals`] from before the step.
 pub async fn add(test: &RunningTest<'_>, record: &mut StepRecord, earlier: &[Event]) {
     let own = test.last_refusal.lock().take();
     let is_new = |event: &Event| earlier.iter().all(|other| other.name_any() != event.name_any());
-    let new = refusals(test).await.into_iter().filter(is_new);
-    let of_operator = new.filter_map(|it| Some(format!("{} {}", it.event_time?.0, it.message?)));
+    let of_operator = match refusals(test).await {
+        Ok(events) => {
+            let line = |event: Event| Some(format!("{} {}", event.event_time?.0, event.message?));
+            events.into_iter().filter(is_new).filter_map(line).collect()
+        }
+        Err(error) => vec![format!("the operator's events were not read: {error}")],
+    };
     record.refused_statements = own.into_iter().chain(of_operator).take(MOST_STATEMENTS).collect();
     for group in [Some(&test.group), test.troubled.as_ref()].into_iter().flatten() {
         let of_group = ListParams::default().labels(&format!("{GROUP}={group}"));
-        for pod in test.session.api::<Pod>().list(&of_group).await.into_iter().flatten() {
+        let pods = test.session.api::<Pod>().list(&of_group).await;
+        if let Err(error) = &pods {
+            record.error_logs.insert(group.clone(), vec![format!("not read: {error}")]);
+        }
+        for pod in pods.into_iter().flatten() {
             let name = pod.name_any();
             record.error_logs.extend(error_logs(test, &pod).await);
             if record.step == TestStep::LoginAndJob {
@@ -105,9 +114,14 @@ async fn error_logs(test: &RunningTest<'_>, pod: &Pod) -> Vec<(String, Vec<Strin
             tail_lines: i64::try_from(LOG_LINES).ok(),
             ..LogParams::default()
         };
-        if let Ok(text) = test.session.api::<Pod>().logs(&name, &params).await {
-            logs.push((title, last_lines(&text)));
+        if previous && restarts(pod).is_none_or(|restarts| restarts == 0) {
+            continue;
         }
+        let lines = match test.session.api::<Pod>().logs(&name, &params).await {
+            Ok(text) => last_lines(&text),
+            Err(error) => vec![format!("not read: {error}")],
+        };
+        logs.push((title, lines));
     }
     logs
 }

@@ -77,7 +77,7 @@ async fn take(test: &mut RunningTest<'_>, wanted: &SelftestArguments, step: Test
     test.record = StepRecord::new(step, StepVerdict::Passed);
     test.last_refusal.lock().take();
     progress(&format!("{step} .."));
-    let earlier = evidence::refusals(test).await;
+    let earlier = evidence::refusals(test).await.unwrap_or_default();
     let end = steps::take(test, step).await.err();
     let mut record = finished(test, end, began);
     if !matches!(record.verdict, StepVerdict::Failed | StepVerdict::Error) {

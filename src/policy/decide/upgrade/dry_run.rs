@@ -39,7 +39,9 @@ pub fn writes(observation: &UpgradeObservation) -> Option<SwitchWrites> {
     // An object that follows runs nothing on its stage. A Job that runs now takes the room in a
     // quota that the later ones will have.
     let runs_jobs = production.leads() && record.cutover.leader().is_none();
-    if runs_jobs && observation.job == ScriptJobState::Absent {
+    let may_be_absent =
+        matches!(observation.job, ScriptJobState::Absent | ScriptJobState::Unknown(_));
+    if runs_jobs && may_be_absent {
         let view = UpgradeView { observation, record: &record, production, stage };
         // The second at which it acts is one of its arguments, and not known yet.
         actions.push(Action::StartWatchdog { until: 0 });
