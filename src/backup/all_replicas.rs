@@ -1,4 +1,4 @@
-//! Runs a restore on all instances side by side, and decides how long the slowest is waited for.
+//! Runs a restore on all instances in parallel, and limits the wait for slow secondaries.
 
 use super::{error::BackupError, pod::BackupPod};
 use crate::model::backup::{JobResult, SqlAddress};
@@ -7,13 +7,13 @@ use parking_lot::Mutex;
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::{Instant, sleep};
 
-/// The other instances get this much longer than the primary, and a quarter of its time. One that
-/// has not finished by then is seeded.
-const GRACE: Duration = Duration::from_secs(20);
-const CHECK: Duration = Duration::from_millis(250);
+/// Secondaries may take a quarter longer than the primary, plus this time. A secondary that has not
+/// finished by then is seeded instead.
+const SLOW_REPLICA_GRACE_PERIOD: Duration = Duration::from_secs(20);
+const COMPLETION_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Returns the primary's result, with the replicas on which `work` has succeeded, and why the others
-/// have no copies.
+/// Returns the primary's result, with the replicas on which `work` succeeded and the errors of the
+/// other replicas.
 pub(super) async fn restore<'a, F: Future<Output = Result<JobResult, BackupError>>>(
     pod: &'a BackupPod,
     work: impl Fn(&'a SqlAddress) -> F,
@@ -28,7 +28,7 @@ pub(super) async fn restore<'a, F: Future<Output = Result<JobResult, BackupError
     let collect = async {
         while let Some((at, result)) = running.next().await {
             if let Err(error) = &result {
-                pod.say(format!("{} gets no copies: {}", at.replica(), error.message));
+                pod.log(format!("{} gets no copies: {}", at.replica(), error.message));
             }
             ended.lock().insert(at.replica(), (result, began.elapsed()));
         }
@@ -36,15 +36,17 @@ pub(super) async fn restore<'a, F: Future<Output = Result<JobResult, BackupError
     };
     let judge = async {
         loop {
-            sleep(CHECK).await;
+            sleep(COMPLETION_POLL_INTERVAL).await;
             if ended.lock().is_empty() {
                 continue;
             }
-            let (primary, _) = pod.patiently(|| pod.primary()).await?;
+            let (primary, _) = pod.retry(|| pod.primary()).await?;
             let ended = ended.lock();
             let Some((result, took)) = ended.get(primary.replica()).cloned() else { continue };
             let mut done = result?;
-            if ended.len() == pod.order.instances.len() || began.elapsed() > took * 5 / 4 + GRACE {
+            if ended.len() == pod.order.instances.len()
+                || began.elapsed() > took * 5 / 4 + SLOW_REPLICA_GRACE_PERIOD
+            {
                 let mut failed = Vec::new();
                 for replica in pod.order.instances.iter().map(SqlAddress::replica) {
                     match ended.get(replica) {

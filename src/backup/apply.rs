@@ -1,6 +1,7 @@
-//! What restores and imports do on one instance: check it, restore a backup, drop a copy.
+//! The operations that restores and imports share on one instance: check version and space, restore
+//! a backup, drop a half-restored copy.
 
-use super::{error::BackupError, folder::HEADER, pod::BackupPod};
+use super::{error::BackupError, folder::HEADER_READ_TIMEOUT, pod::BackupPod};
 use crate::{
     model::{
         DatabaseName,
@@ -17,11 +18,12 @@ use crate::{
 };
 use std::time::Duration;
 
-/// Longer than for a backup: the percentage stands still while SQL Server fills a new log file with
-/// zeros, and during redo.
-const STALL: Duration = Duration::from_hours(6);
+/// A restore that makes no progress for this long is cancelled. The limit is longer than for a
+/// backup, because the percentage stands still while SQL Server zeroes a new log file, and during
+/// redo.
+const RESTORE_STALL_TIMEOUT: Duration = Duration::from_hours(6);
 
-/// An instance, and how the files of one copy are named there.
+/// The instance to restore on, and the prefix (`stem`) of the database's file names there.
 pub(super) struct Destination<'a> {
     pub pod: &'a BackupPod,
     pub at: &'a SqlAddress,
@@ -44,7 +46,7 @@ impl RestoreSession for Destination<'_> {
     ) -> Result<Vec<DatabaseFile>, BackupError> {
         let target = self.pod.target(self.at, "restore")?;
         loop {
-            match self.pod.send(&target, &backup.files(), HEADER).await {
+            match self.pod.send(&target, &backup.files(), HEADER_READ_TIMEOUT).await {
                 Err(error) if !backup.large_blocks && error.is(NOT_ALIGNED) => {
                     backup.large_blocks = true
                 }
@@ -61,8 +63,16 @@ impl RestoreSession for Destination<'_> {
         backup: &RestoreStatement<'_>,
         files: &[DatabaseFile],
     ) -> Result<(), BackupError> {
-        let ended =
-            self.pod.long(self.at, "restore", &backup.apply(files), STALL, self.progress).await;
+        let ended = self
+            .pod
+            .execute_long(
+                self.at,
+                "restore",
+                &backup.apply(files),
+                RESTORE_STALL_TIMEOUT,
+                self.progress,
+            )
+            .await;
         ended.map(drop).map_err(|mut error| {
             if error.cause == Some(BackupFault::VolumeTooSmall) {
                 let data =
@@ -79,17 +89,19 @@ impl RestoreSession for Destination<'_> {
     }
 }
 
-/// What the data volume has to hold, by error 3257. It names the bytes that are required and those
-/// that are available. If the second are not those of that volume, the log's is meant.
+/// The size that the data volume needs, parsed from error 3257, which names the required and the
+/// available bytes. `None` if the available bytes do not match the data volume: the error is then
+/// about the log volume.
 fn needed_for_data(error: &BackupError, site: &Site) -> Option<u64> {
     let after =
         |word: &str| error.message.split_once(word)?.1.split(' ').next()?.parse::<u64>().ok();
     let is_of_data = after(" only ")?.abs_diff(site.free) <= site.free / 10;
-    Some(site.used.saturating_add(after(" requires ")?)).filter(|_| is_of_data)
+    if is_of_data { Some(site.used.saturating_add(after(" requires ")?)) } else { None }
 }
 
-/// What a volume for logs has to hold. SQL Server cannot tell its free space before it has a file
-/// there, so this is not checked in advance. A log that a person has put elsewhere counts, too.
+/// The size that the log volume needs. SQL Server reports free space only for volumes on which it
+/// has a file, so this size is not checked in advance. Log files that an administrator has put
+/// elsewhere are counted too.
 fn needed_for_logs(name: &DatabaseName, files: &[DatabaseFile], site: &Site) -> u64 {
     let others = site.databases.iter().filter(|(other, _)| *other != name);
     others.map(|(_, it)| it.log_bytes).chain(files.iter().map(|it| it.log_bytes)).sum()
@@ -111,7 +123,11 @@ pub(super) fn check_version(
     Err(BackupError::new(BackupFault::VersionTooOld, message))
 }
 
-pub(super) fn check_room(at: &SqlAddress, site: &Site, needed: u64) -> Result<(), BackupError> {
+pub(super) fn check_free_space(
+    at: &SqlAddress,
+    site: &Site,
+    needed: u64,
+) -> Result<(), BackupError> {
     if needed <= site.free {
         return Ok(());
     }
@@ -125,7 +141,7 @@ pub(super) fn check_room(at: &SqlAddress, site: &Site, needed: u64) -> Result<()
     Err(BackupError { needed_bytes, ..BackupError::new(BackupFault::VolumeTooSmall, message) })
 }
 
-/// Drops a copy, if it is a half-restored one of Quorate.
+/// Drops a database only if it is a half-restored copy that Quorate created.
 pub(super) async fn discard(
     pod: &BackupPod,
     at: &SqlAddress,
@@ -133,17 +149,17 @@ pub(super) async fn discard(
     why: &str,
 ) -> Result<(), BackupError> {
     if pod.execute(at, &restore::discard(name)).await?.iter().any(|rows| !rows.is_empty()) {
-        let sentence = format!(
+        let message = format!(
             "dropped the half-restored {name} on {}, which held only backup data: {why}",
             at.replica()
         );
-        pod.say(&sentence);
-        pod.dropped.lock().push(sentence);
+        pod.log(&message);
+        pod.dropped.lock().push(message);
     }
     Ok(())
 }
 
-/// Adds the copies that were dropped to the end of a Job.
+/// Adds the messages about dropped copies to the Job's result or error.
 pub(super) fn with_dropped(
     pod: &BackupPod,
     ended: Result<JobOutcome, BackupError>,

@@ -1,5 +1,5 @@
-//! Reads the backups of a group one database at a time. Those of all databases together may be a
-//! million objects.
+//! Lists a group's backups one database at a time, because the backups of all databases together
+//! may be a million objects.
 
 use super::{error::BackupError, line::read_records, pod::BackupPod};
 use crate::{
@@ -19,14 +19,15 @@ use std::{
     time::Duration,
 };
 
-/// Until the store has answered once, a Job gives up early: only then do people see why.
-const FIRST_ANSWER: Duration = Duration::from_secs(15);
+/// The first listing of the store is retried only this long, because users see the error only after
+/// the Job has failed.
+const FIRST_LISTING_TIMEOUT: Duration = Duration::from_secs(15);
 
 pub(super) struct Backups<'a> {
     pod: &'a BackupPod,
     group: &'a GroupName,
-    /// The full backups, and the first receipt of each folder with its file. They show which
-    /// folders there are.
+    /// A partial listing that shows which folders exist: the full backups, and each folder's
+    /// objects up to its first manifest.
     outline: Vec<StoredObject>,
     pub lines: Lines,
 }
@@ -37,7 +38,7 @@ fn folder(name: &str) -> &str {
 
 impl<'a> Backups<'a> {
     pub async fn open(pod: &'a BackupPod, group: &'a GroupName) -> Result<Self, BackupError> {
-        pod.for_up_to(FIRST_ANSWER, || Self::list(pod, group)).await
+        pod.retry_for(FIRST_LISTING_TIMEOUT, || Self::list(pod, group)).await
     }
 
     pub async fn list(pod: &'a BackupPod, group: &'a GroupName) -> Result<Self, BackupError> {
@@ -47,15 +48,17 @@ impl<'a> Backups<'a> {
             lines.add_object(object);
             let name = &object.name;
             let is_first = !known.contains(folder(name));
-            known.extend((is_first && name.ends_with(".json")).then(|| folder(name).into()));
+            if is_first && name.ends_with(".json") {
+                known.insert(folder(name).into());
+            }
             is_first || name.contains("Z-full-")
         };
-        let outline = pod.stored(pod.bucket()?.list(group.as_str(), wanted).await)?;
+        let outline = pod.map_store_error(pod.bucket()?.list(group.as_str(), wanted).await)?;
         read_records(pod, group, &mut lines).await?;
         Ok(Self { pod, group, outline, lines })
     }
 
-    /// The lines that are read. See [`Lines::history`].
+    /// The backup lines that a restore reads. See [`Lines::history`].
     pub fn history(&self, named: Option<&str>, is_standing: bool) -> Result<History, BackupError> {
         let order = &self.pod.order;
         let is_unknown = named.is_some_and(|name| self.lines.get(name).is_none());
@@ -67,7 +70,8 @@ impl<'a> Backups<'a> {
         })
     }
 
-    /// For the moment of each `Backup`: of how many databases it is there.
+    /// For the point in time of each `Backup` object, in Unix seconds: the number of databases
+    /// whose full backup is in the store.
     pub fn kept(&self) -> BTreeMap<i64, u32> {
         let mut kept = BTreeMap::new();
         let receipts =
@@ -78,12 +82,13 @@ impl<'a> Backups<'a> {
         kept
     }
 
-    /// Enough to say which databases there are, but not to plan.
+    /// An archive that shows which databases have backups. It lacks most log backups, so no restore
+    /// can be planned from it.
     pub fn outline(&self, history: &History) -> Archive {
         Archive::new(self.group, &self.outline, history, None)
     }
 
-    /// With all backups of one database.
+    /// An archive with all backups of the database that `source` names.
     pub async fn of(&self, source: &Source, history: &History) -> Result<Archive, BackupError> {
         let (own, mut objects): (Vec<_>, Vec<_>) = self
             .outline
@@ -96,7 +101,7 @@ impl<'a> Backups<'a> {
             let pod = self.pod;
             let path = format!("{}/{folder}", self.group);
             let listed = pod
-                .patiently(|| async { pod.stored(pod.bucket()?.list(&path, |_| true).await) })
+                .retry(|| async { pod.map_store_error(pod.bucket()?.list(&path, |_| true).await) })
                 .await?;
             objects.extend(
                 listed

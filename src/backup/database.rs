@@ -1,6 +1,12 @@
-//! The backups of one database. Its log, its data and its retention each have a loop of their own,
-//! so that none waits for another. Each loop acts once on a probe of the primary, and then waits
-//! for a probe that began later.
+//! The scheduled backups of one database. Log backups, data backups and retention each have their
+//! own loop, so that a long full backup delays no log backup.
+//!
+//! Each iteration first waits for a probe of the primary that began after the previous iteration,
+//! or the same backup would look due twice. Before anything is written or deleted, the loop checks
+//! that the folder is still in the group's backup line: after volumes were reverted, new backups
+//! would otherwise mix with another history. The loop then lists the folder if the known restore
+//! chain may be stale, takes the backup that is due, and writes the manifest last. Retention
+//! deletes in the opposite order, manifests first, so that no manifest names a missing file.
 
 use super::{
     error::{BUSY, BackupError},
@@ -31,71 +37,82 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 
-const MINUTE: Duration = Duration::from_mins(1);
-/// Time between two runs of retention. Each lists the folder, and so also finds what others have
-/// put there or deleted.
-const TIDY: Duration = Duration::from_hours(1);
-/// Time for the instances to say who took a log backup.
-const NAMED: Duration = Duration::from_secs(3);
-/// A differential backup has no full one to rest on.
+/// Retention first runs this long after the loops have started.
+const RETENTION_START_DELAY: Duration = Duration::from_mins(1);
+/// The delay after a failed run of retention, unless the store refused the deletion.
+const RETENTION_RETRY_DELAY: Duration = Duration::from_mins(5);
+/// A data backup that fails after more than this time may have read much data.
+const COSTLY_FAILURE_THRESHOLD: Duration = Duration::from_mins(1);
+/// Time between two runs of retention. Each run lists the folder, and so also finds files that
+/// others have added or deleted.
+const RETENTION_INTERVAL: Duration = Duration::from_hours(1);
+/// How long the instances may take to look up in msdb who took a log backup.
+const MSDB_LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
+/// SQL Server's error for a differential backup without a full backup as its base.
 const NO_BASE: i32 = 3035;
 
 /// The result of one probe of the primary.
 pub(super) struct PrimaryProbe {
     pub began: Instant,
-    /// The number of whole intervals since the pod started.
+    /// The number of whole log backup intervals since the pod started.
     pub round: u32,
     pub at: SqlAddress,
     pub primary: Primary,
     pub databases: BTreeMap<DatabaseName, BackupHistory>,
 }
 
-/// What all databases share.
+/// The state that the loops of all databases share.
 pub(super) struct StreamContext<'a> {
     pub policy: &'a Policy,
     pub observed: watch::Sender<Option<Arc<PrimaryProbe>>>,
-    /// Asks for a probe and a report now.
+    /// Requests an immediate probe of the primary, and an update of the reports.
     pub wake: Notify,
-    /// So many backups run at a time.
+    /// Limits concurrent log backups.
     pub logs: Semaphore,
+    /// Limits concurrent full and differential backups.
     pub data: Semaphore,
-    /// So many listings are in memory at a time.
+    /// Limits concurrent folder listings, which take memory.
     pub listings: Semaphore,
-    /// Locked while the line is looked for.
-    pub checked: tokio::sync::Mutex<Option<Checked>>,
-    /// The name of the line that was found last.
+    /// The last result of `line::find`. Locked during that search.
+    pub checked: tokio::sync::Mutex<Option<CheckedLine>>,
+    /// The name of the backup line that was found last.
     pub line: watch::Sender<Option<String>>,
     pub inventory: Mutex<Option<Inventory>>,
 }
 
-/// A line, and the probe with which it was compared.
-pub(super) struct Checked {
+/// A backup line, and the probe of the primary against which the line was checked.
+pub(super) struct CheckedLine {
     pub line: OwnLine,
     with: Arc<PrimaryProbe>,
 }
 
+/// What the loops know about one database's backups. The database's report is built from this
+/// state.
 #[derive(Default)]
-pub(super) struct Known {
-    /// `None`: the folder was not listed yet.
+pub(super) struct BackupLoopState {
+    /// The restore chain in the folder. `None`: the folder has not been listed yet.
     pub chain: Option<Arc<Chain>>,
-    pub strangers: BTreeMap<Lsn, String>,
+    /// Who took the log backup that is missing at each gap in the chain, by the gap's last LSN.
+    pub foreign_backups: BTreeMap<Lsn, String>,
     pub failures: BackupFailures,
+    /// A message about the last deletion by retention.
     pub deleted: Option<String>,
-    /// The certificates of the backups of this pod, and when each was last used.
+    /// The thumbprints of the certificates that this pod's backups need, each with the end time of
+    /// the last such backup.
     pub certificates: BTreeMap<String, jiff::Timestamp>,
-    /// The last round in which the log was backed up or passed over.
+    /// The number of the last log backup interval in which the log was backed up or skipped.
     round: Option<u32>,
-    /// The epoch and the differential base at the last listing. `None`: a backup has failed since,
-    /// and may have left a file.
+    /// The epoch and the differential base at the last listing. `None` forces a new listing, as
+    /// after a failed backup that may have left a file.
     listed: Option<(u64, String)>,
 }
 
 pub(super) struct DatabaseLoops<'a> {
     pub folder: Folder<'a>,
-    pub known: Mutex<Known>,
+    pub known: Mutex<BackupLoopState>,
     shared: &'a StreamContext<'a>,
-    /// Locked while the folder is listed, so that a listing does not replace a receipt that is
-    /// newer than itself.
+    /// Locked while the folder is listed, so that the listing does not overwrite a manifest entry
+    /// that was added meanwhile.
     catalogue: tokio::sync::Mutex<Catalogue>,
 }
 
@@ -104,20 +121,23 @@ impl<'a> DatabaseLoops<'a> {
         Self { folder, shared, known: Mutex::default(), catalogue: tokio::sync::Mutex::default() }
     }
 
-    /// Never ends.
+    /// Runs the three loops, and never returns.
     pub async fn run(self: Arc<Self>) {
-        let logs = self.repeat(|| self.log(), |failures| &mut failures.log, false);
-        let data = self.repeat(|| self.data(), |failures| &mut failures.data, true);
-        futures::future::join3(logs, data, Box::pin(self.tidy())).await;
+        let logs =
+            self.repeat_with_backoff(|| self.back_up_log(), |failures| &mut failures.log, false);
+        let data =
+            self.repeat_with_backoff(|| self.back_up_data(), |failures| &mut failures.data, true);
+        futures::future::join3(logs, data, Box::pin(self.retention_loop())).await;
     }
 
-    /// `step` says whether it has done something. A single failure is not reported, nor is the wait
-    /// for another backup.
-    async fn repeat<F: Future<Output = Result<bool, BackupError>>>(
+    /// Repeats `step`, with exponential backoff after failures. `step` returns whether the report
+    /// needs an update. Failures are reported from the second in a row, except a wait for another
+    /// backup of the database.
+    async fn repeat_with_backoff<F: Future<Output = Result<bool, BackupError>>>(
         &self,
         step: impl Fn() -> F,
         failure: fn(&mut BackupFailures) -> &mut Option<Problem>,
-        is_heavy: bool,
+        is_data_backup: bool,
     ) {
         let mut failures = 0_u32;
         loop {
@@ -131,14 +151,15 @@ impl<'a> DatabaseLoops<'a> {
                     }
                 }
                 Err(error) => {
-                    self.folder.pod.say(&error.message);
+                    self.folder.pod.log(&error.message);
                     failures = failures.saturating_add(1);
-                    // An error that only a person can end, such as a damaged page, or a store that
-                    // is full at the end of each upload.
-                    let is_costly = is_heavy
+                    // The backoff is longer if each retry may read the whole database and only an
+                    // administrator can fix the cause, such as a damaged page or a store that fills
+                    // up at the end of each upload.
+                    let is_costly = is_data_backup
                         && !error.is_transient
-                        && (error.cause.is_none() || began.elapsed() > MINUTE);
-                    let pause = due::pause(failures, is_costly);
+                        && (error.cause.is_none() || began.elapsed() > COSTLY_FAILURE_THRESHOLD);
+                    let delay = due::pause(failures, is_costly);
                     self.known.lock().listed = None;
                     if failures > 1 && !error.is(&[BUSY]) {
                         let otherwise = if error.is_transient {
@@ -149,19 +170,19 @@ impl<'a> DatabaseLoops<'a> {
                         *failure(&mut self.known.lock().failures) = Some(error.problem(otherwise));
                         self.shared.wake.notify_one();
                     }
-                    sleep(pause).await;
+                    sleep(delay).await;
                 }
             }
             self.shared.wake.notify_one();
         }
     }
 
-    /// The first probe that begins from now on.
+    /// Waits for a probe of the primary that begins after this call and lists this database.
     async fn next_probe(&self) -> (Arc<PrimaryProbe>, BackupHistory) {
         let now = Instant::now();
         let mut probes = self.shared.observed.subscribe();
         loop {
-            // It cannot fail: the sender lives longer than this.
+            // `changed` cannot fail, because the sender outlives these loops.
             let _ = probes.changed().await;
             let observed = probes.borrow().clone().filter(|observed| observed.began >= now);
             if let Some((database, observed)) = observed.and_then(|observed| {
@@ -172,17 +193,19 @@ impl<'a> DatabaseLoops<'a> {
         }
     }
 
-    /// Ends only if the folder is still in the group's line. Otherwise these loops are replaced.
+    /// Returns only if the folder is still in the group's backup line. Otherwise waits until
+    /// `stream.rs` replaces these loops.
     async fn check_line(&self, observed: &Arc<PrimaryProbe>) -> Result<(), BackupError> {
         let mut checked = self.shared.checked.lock().await;
-        // Volumes do not go back under a running instance.
-        let holds = |it: &&Checked| {
+        // Volumes cannot be reverted under a running instance, so the last check stays valid if the
+        // primary has not restarted since.
+        let is_valid = |it: &&CheckedLine| {
             it.with.primary.life == observed.primary.life
                 && observed.began.saturating_duration_since(it.with.began)
                     <= observed.primary.uptime
                 && !it.line.unchecked.contains_key(&self.folder.name)
         };
-        let mut line = match checked.as_ref().filter(holds) {
+        let mut line = match checked.as_ref().filter(is_valid) {
             Some(known) => known.line.clone(),
             None => {
                 let line =
@@ -191,7 +214,7 @@ impl<'a> DatabaseLoops<'a> {
                 self.shared.line.send_if_modified(|name| {
                     name.replace(line.name.clone()).as_ref() != Some(&line.name)
                 });
-                checked.insert(Checked { line, with: observed.clone() }).line.clone()
+                checked.insert(CheckedLine { line, with: observed.clone() }).line.clone()
             }
         };
         drop(checked);
@@ -206,11 +229,11 @@ impl<'a> DatabaseLoops<'a> {
         self.known.lock().chain.clone().unwrap_or_default()
     }
 
-    async fn log(&self) -> Result<bool, BackupError> {
+    async fn back_up_log(&self) -> Result<bool, BackupError> {
         let (observed, database) = self.next_probe().await;
         self.check_line(&observed).await?;
-        // The instance shows every log backup and every full backup, whichever client took it. Only
-        // then the store is asked.
+        // The probe shows the last log backup and full backup, whichever tool took them. The store
+        // is listed only if the probe differs from what the last listing showed.
         let state = Some((observed.primary.epoch, database.base.clone()));
         let is_behind =
             self.chain().last_log().is_some_and(|log| database.backed_up > Some(log.last));
@@ -234,7 +257,7 @@ impl<'a> DatabaseLoops<'a> {
                 .await?;
             }
             Some(Log::Take) => {
-                let _turn = self.shared.logs.acquire().await;
+                let _permit = self.shared.logs.acquire().await;
                 self.take(&observed, &database, BackupKind::Log).await?;
             }
         }
@@ -242,7 +265,7 @@ impl<'a> DatabaseLoops<'a> {
         Ok(true)
     }
 
-    async fn data(&self) -> Result<bool, BackupError> {
+    async fn back_up_data(&self) -> Result<bool, BackupError> {
         let due = |(observed, database): &(Arc<PrimaryProbe>, BackupHistory)| {
             let chain = self.known.lock().chain.clone()?;
             due::data(&chain, &observed.primary, database, &self.shared.policy.schedule)
@@ -250,8 +273,9 @@ impl<'a> DatabaseLoops<'a> {
         if due(&self.next_probe().await).is_none() {
             return Ok(false);
         }
-        let turn = self.shared.data.acquire().await;
-        // The turn may have taken hours to come, and another pod may have done the work.
+        let permit = self.shared.data.acquire().await;
+        // The wait for the semaphore may have taken hours, and another pod may have taken the
+        // backup meanwhile. So probe and list again.
         self.shared.wake.notify_one();
         let probed = self.next_probe().await;
         self.check_line(&probed.0).await?;
@@ -264,8 +288,9 @@ impl<'a> DatabaseLoops<'a> {
                 taken => taken,
             }?;
         }
-        drop(turn);
-        // Its end was rounded up to a second. After that, the log backup that follows it is due.
+        drop(permit);
+        // The data backup's end time is rounded up to a second. The log backup that follows is due
+        // only after that time.
         sleep(Duration::from_secs(1)).await;
         Ok(true)
     }
@@ -291,11 +316,11 @@ impl<'a> DatabaseLoops<'a> {
     ) -> Result<(), BackupError> {
         let receipt =
             Receipt { forced: observed.primary.forced == Some(receipt.files.epoch), ..receipt };
-        self.folder.confirm(&receipt, header).await?;
+        self.folder.write_manifest(&receipt, header).await?;
         if receipt.files.kind == BackupKind::Log
             && self.chain().last_log().is_some_and(|log| log.last != receipt.first)
         {
-            // What looks like a gap may be a backup of a second pod.
+            // An apparent gap in the log chain may be a log backup that a second backup pod took.
             return self.refresh(&observed.at).await.map(drop);
         }
         let mut catalogue = self.catalogue.lock().await;
@@ -304,90 +329,106 @@ impl<'a> DatabaseLoops<'a> {
         Ok(())
     }
 
-    /// Lists the folder, and finds out who made its gaps.
+    /// Lists the folder, rebuilds the restore chain, and looks up who took the log backups that are
+    /// missing from the chain.
     async fn refresh(
         &self,
         at: &SqlAddress,
     ) -> Result<tokio::sync::MutexGuard<'_, Catalogue>, BackupError> {
         let mut catalogue = self.catalogue.lock().await;
-        let _turn = self.shared.listings.acquire().await;
+        let _permit = self.shared.listings.acquire().await;
         *catalogue = Box::pin(self.folder.refresh(at)).await?;
         let chain = Chain::new(&catalogue.receipts);
-        let mut strangers = BTreeMap::new();
+        let mut foreign_backups = BTreeMap::new();
         for gap in chain.gaps().iter().rev().take(MOST_HOLES + 1) {
-            let known = self.known.lock().strangers.get(&gap.last).cloned();
+            let known = self.known.lock().foreign_backups.get(&gap.last).cloned();
             let by = match known {
                 Some(by) => by,
-                None => timeout(NAMED, self.stranger(gap.last)).await.unwrap_or_default(),
+                None => timeout(MSDB_LOOKUP_TIMEOUT, self.who_took_log_backup(gap.last))
+                    .await
+                    .unwrap_or_default(),
             };
-            strangers.insert(gap.last, by);
+            foreign_backups.insert(gap.last, by);
         }
         let mut known = self.known.lock();
-        (known.chain, known.strangers) = (Some(Arc::new(chain)), strangers);
+        (known.chain, known.foreign_backups) = (Some(Arc::new(chain)), foreign_backups);
         Ok(catalogue)
     }
 
-    /// Each instance knows only the backups that were taken on it.
-    async fn stranger(&self, last: Lsn) -> String {
+    /// Describes who took the log backup that ends at `last`. All instances are queried, because
+    /// each msdb lists only that instance's backups.
+    async fn who_took_log_backup(&self, last: Lsn) -> String {
         let pod = self.folder.pod;
         let batch = probe::stranger(&self.folder.name, last);
         let mut asked: FuturesUnordered<_> = pod
             .order
             .instances
             .iter()
-            .map(|at| pod.ask(at, &batch, probe::read_stranger))
+            .map(|at| pod.query(at, &batch, probe::read_stranger))
             .collect();
         while let Some(answer) = asked.next().await {
             if let Ok(by) = answer {
-                pod.say(format!("a log backup of {} is not in the bucket: {by}", self.folder.name));
+                pod.log(format!("a log backup of {} is not in the bucket: {by}", self.folder.name));
                 return by;
             }
         }
         String::new()
     }
 
-    async fn tidy(&self) {
-        // The first backups of a new pod go first.
-        sleep(MINUTE).await;
+    async fn retention_loop(&self) {
+        // Retention waits, so that a new pod takes its first backups first.
+        sleep(RETENTION_START_DELAY).await;
         let mut failures = 0_u32;
         loop {
-            let error = self.retire().await.err();
+            let error = self.delete_expired().await.err();
             let is_refused = error
                 .as_ref()
                 .is_some_and(|error| error.cause == Some(BackupFault::RetentionFailed));
-            let pause = if error.is_some() && !is_refused { 5 * MINUTE } else { TIDY };
-            // A store that fails altogether is reported with the log backups. A single other
-            // failure is not reported.
-            let is_own = error.is_some() && self.known.lock().failures.log.is_none();
-            failures = if is_own { failures.saturating_add(1) } else { 0 };
-            let problem = error.filter(|_| is_refused || failures > 1).map(|error| {
-                let message =
-                    format!("cannot delete old backups of {}: {}", self.folder.name, error.message);
-                Problem::new(BackupFault::RetentionFailed, message)
-            });
+            let delay = if error.is_some() && !is_refused {
+                RETENTION_RETRY_DELAY
+            } else {
+                RETENTION_INTERVAL
+            };
+            // An outage of the store is already reported as a failure of the log backups. Other
+            // errors are reported from the second in a row, and a refused deletion at once.
+            let is_unreported = error.is_some() && self.known.lock().failures.log.is_none();
+            failures = if is_unreported { failures.saturating_add(1) } else { 0 };
+            let problem = match error {
+                Some(error) if is_refused || failures > 1 => {
+                    let message = format!(
+                        "cannot delete old backups of {}: {}",
+                        self.folder.name, error.message
+                    );
+                    Some(Problem::new(BackupFault::RetentionFailed, message))
+                }
+                _ => None,
+            };
             self.known.lock().failures.retention = problem;
             self.shared.wake.notify_one();
-            sleep(pause).await;
+            sleep(delay).await;
         }
     }
 
-    /// Stops at the first error, so that no file goes whose receipt stays.
-    async fn retire(&self) -> Result<(), BackupError> {
+    /// Deletes the backups that retention no longer needs. Stops at the first error, so that no
+    /// backup file is deleted while its manifest remains.
+    async fn delete_expired(&self) -> Result<(), BackupError> {
         let (Folder { pod, name, path, .. }, (observed, _)) =
             (&self.folder, self.next_probe().await);
         self.check_line(&observed).await?;
-        // A day more, so that a restore to the oldest moment of the window does not lose its files
-        // while it runs.
+        // One extra day, so that a running restore to the oldest point in time of the window does
+        // not lose its files.
         let days = self.shared.policy.retention_days.saturating_add(1);
-        let over = match self.refresh(&observed.at).await.map(|catalogue| retire(&catalogue, days))
-        {
-            Ok(over) => over,
-            // A full store takes no receipt for a file that lacks one. It has to be emptied all the
-            // same.
-            Err(first) => retire(&self.folder.list().await.map_err(|_| first)?, days),
-        };
-        for object in &over {
-            // A file has no receipt by now. SQL Server leases no receipts, so such a lease stays.
+        let expired =
+            match self.refresh(&observed.at).await.map(|catalogue| retire(&catalogue, days)) {
+                Ok(expired) => expired,
+                // `refresh` fails on a full store if a manifest has to be written. Retention must
+                // free space anyway, so a plain listing is used.
+                Err(first) => retire(&self.folder.list().await.map_err(|_| first)?, days),
+            };
+        for object in &expired {
+            // A backup file's manifest is already deleted, so an Azure lease on the file may be
+            // broken. SQL Server never leases a manifest, so a lease on a manifest is left in
+            // place.
             let deleted = match object.ends_with(".json") {
                 true => pod.bucket()?.delete(path, object).await,
                 false => pod.bucket()?.delete_leftover(path, object).await,
@@ -405,19 +446,22 @@ impl<'a> DatabaseLoops<'a> {
                         format!("the object store {error}. To fix: {remedy}"),
                     ));
                 }
-                answer => pod.stored(answer)?,
+                answer => pod.map_store_error(answer)?,
             }
             self.known.lock().listed = None;
         }
-        if !over.is_empty() {
-            pod.say(format!("retention of {name}: {} objects deleted", over.len()));
-            let newest =
-                over.iter().max().and_then(|object| object.split('-').next()).unwrap_or_default();
+        if !expired.is_empty() {
+            pod.log(format!("retention of {name}: {} objects deleted", expired.len()));
+            let newest = expired
+                .iter()
+                .max()
+                .and_then(|object| object.split('-').next())
+                .unwrap_or_default();
             self.known.lock().deleted = Some(format!(
                 "at {:.0} retention deleted {} objects in {path}, the newest from {newest}: not \
                  needed to restore the last {days} days",
                 observed.primary.now,
-                over.len()
+                expired.len()
             ));
         }
         Ok(())

@@ -1,11 +1,11 @@
-//! A drill: the same restore as on the worst day, on an instance that is thrown away, and then the
-//! checks.
+//! The drill Job: restores the databases on a temporary instance with the code of a real restore,
+//! then runs DBCC CHECKDB and the user's queries.
 
 use super::{
     backups::Backups,
     error::BackupError,
     keys,
-    pod::{BackupPod, ENDLESS},
+    pod::{BackupPod, LONG_STATEMENT_TIMEOUT},
     restore::RestoreWork,
 };
 use crate::{
@@ -24,10 +24,10 @@ use crate::{
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Time for one of the user's queries.
-const QUERY: Duration = Duration::from_hours(1);
-/// So many characters of a query and of its answer are quoted.
-const QUOTED: usize = 200;
+/// How long one query of `spec.backup.drill.verify` may take.
+const VERIFY_QUERY_TIMEOUT: Duration = Duration::from_hours(1);
+/// Messages quote at most this many characters of a query or its result.
+const MAX_QUOTED_CHARS: usize = 200;
 
 pub(super) async fn run(
     pod: &BackupPod,
@@ -38,8 +38,8 @@ pub(super) async fn run(
         BackupError::new(BackupFault::RestoreFailed, "the job spec names no instance")
     })?;
     let has_started = format!("{}\n{}", collation::refuse_during_rebuild(), restore::SITE);
-    pod.patiently(|| pod.execute(at, &has_started)).await?;
-    pod.patiently(|| keys::install(pod, at)).await?;
+    pod.retry(|| pod.execute(at, &has_started)).await?;
+    pod.retry(|| keys::install(pod, at)).await?;
     let began = Instant::now();
     let backups = Backups::open(pod, &pod.order.group).await?;
     let mut spans = Vec::new();
@@ -49,7 +49,8 @@ pub(super) async fn run(
     }
     let moment = drill_moment(&spans, (pod.world.now)());
     let outline = backups.outline(&history);
-    // A database without any backup is named by the restore.
+    // If a database has no backup at all, the restore below fails with a message that names the
+    // database.
     if moment.is_none() && databases.iter().all(|database| outline.has(database, None)) {
         let message = "the databases share no restorable point in time in the last day. To fix: \
                        see condition Recoverable";
@@ -66,19 +67,21 @@ pub(super) async fn run(
         on_all_replicas: false,
     };
     let work = RestoreWork::new(pod, &order, &backups).await?;
-    pod.patiently(|| work.on(at, false)).await?;
-    // The time is that of a real restore, which has no checks.
-    let done = work.done(began);
+    pod.retry(|| work.restore_on(at, false)).await?;
+    // The duration is taken before the checks, because a real restore has none.
+    let done = work.result(began);
     for database in databases {
-        // It may be read-only, and then serves the checks without an owner.
+        // Setting the owner fails on a read-only database. The checks then run without that change.
         if let Err(error) = pod.execute(at, &set_owner(database, &pod.order.login)).await {
-            pod.say(format!("setting the owner of {database}: {}", error.message));
+            pod.log(format!("setting the owner of {database}: {}", error.message));
         }
-        let checked = pod.send(&pod.target(at, "check")?, &restore::check(database), ENDLESS).await;
-        checked.map_err(|trouble| {
-            trouble.during(format!("DBCC CHECKDB of {database} as of {}", done.moment))
+        let checked = pod
+            .send(&pod.target(at, "check")?, &restore::check(database), LONG_STATEMENT_TIMEOUT)
+            .await;
+        checked.map_err(|error| {
+            error.during(format!("DBCC CHECKDB of {database} as of {}", done.moment))
         })?;
-        pod.say(format!("DBCC CHECKDB found no errors in {database}"));
+        pod.log(format!("DBCC CHECKDB found no errors in {database}"));
     }
     for verification in verify {
         let what = format!(
@@ -87,14 +90,14 @@ pub(super) async fn run(
             verification.database,
             done.moment
         );
-        verified(pod, at, verification).await.map_err(|trouble| trouble.during(&what))?;
-        pod.say(format!("{what} passed"));
+        verified(pod, at, verification).await.map_err(|error| error.during(&what))?;
+        pod.log(format!("{what} passed"));
     }
     Ok(JobOutcome::Done(done))
 }
 
 fn quoted(text: &str) -> String {
-    text.chars().take(QUOTED).collect()
+    text.chars().take(MAX_QUOTED_CHARS).collect()
 }
 
 async fn verified(
@@ -105,8 +108,10 @@ async fn verified(
     let Verification { database, query, expect } = verification;
     let target =
         Target { database: Some(database.to_string()), kept: false, ..pod.target(at, "verify")? };
-    let value = restore::read_value(&pod.send(&target, &restore::verify(query), QUERY).await?)
-        .map_err(BackupError::unreadable)?;
+    let value = restore::read_value(
+        &pod.send(&target, &restore::verify(query), VERIFY_QUERY_TIMEOUT).await?,
+    )
+    .map_err(BackupError::unreadable)?;
     if verification.accepts(&value) {
         return Ok(());
     }

@@ -1,4 +1,4 @@
-//! Errors of SQL Server and of the store, sorted by what a person has to do about them.
+//! Classifies errors of SQL Server and the object store by their remedy.
 
 use crate::{
     model::backup::{BackupFault, Problem, Provider, Store},
@@ -7,19 +7,25 @@ use crate::{
 };
 use std::collections::BTreeMap;
 
-/// Another backup of the database runs.
+/// SQL Server's error while another backup of the database is running.
 pub(super) const BUSY: i32 = 3023;
-/// Azure has failed or refused a request.
+/// SQL Server's error for a request that Azure has failed or refused.
 const REMOTE_FAILURE: i32 = 3271;
-/// So many bytes fit into the 50,000 blocks of a blob, however small SQL Server makes them.
-const FITS_ANY_BLOB: u64 = 50_000 * 65_536;
+/// This many bytes always fit into a blob: 50,000 blocks of SQL Server's smallest block size.
+const MIN_BLOB_CAPACITY_BYTES: u64 = 50_000 * 65_536;
 
-/// Errors that pass: a failover, a login or a user that the operator is about to make, another
-/// backup of the database. 911, 916: no such database, or no user in it. 35250: its replica changes
-/// its role. 3059, 3062: this is a secondary. 3101: a statement that was cancelled still has the
-/// database. 3204: the statement was ended. 4214: no full backup yet. 6005: the instance stops.
-/// 17892: the fence of an upgrade.
-const PASSING: &[i32] = &[
+/// Errors that a retry usually resolves: during a failover, during another backup of the database,
+/// or before the operator has created a login or user.
+///
+/// - 911, 916: no such database, or no user in the database
+/// - 3059, 3062: the replica is a secondary
+/// - 3101: a cancelled statement still holds the database
+/// - 3204: the statement was aborted
+/// - 4214: no full backup yet
+/// - 6005: the instance is shutting down
+/// - 17892: an upgrade's logon trigger refused the login
+/// - 35250: the replica is changing its role
+const TRANSIENT_ERRORS: &[i32] = &[
     911,
     916,
     BUSY,
@@ -38,9 +44,9 @@ const PASSING: &[i32] = &[
 
 #[derive(Clone, Debug)]
 pub(super) struct BackupError {
-    /// `None`: the message says all that is known.
+    /// The reason to report. `None`: the error is unclassified, and only `message` describes it.
     pub cause: Option<BackupFault>,
-    /// Whether it usually passes by itself.
+    /// Whether a retry usually resolves the error.
     pub is_transient: bool,
     /// The number of SQL Server's error.
     pub number: Option<i32>,
@@ -60,7 +66,7 @@ impl BackupError {
         }
     }
 
-    pub fn passing(message: impl Into<String>) -> Self {
+    pub fn transient(message: impl Into<String>) -> Self {
         Self {
             cause: None,
             is_transient: true,
@@ -71,7 +77,7 @@ impl BackupError {
     }
 
     pub fn unreadable(why: String) -> Self {
-        Self { is_transient: false, ..Self::passing(format!("unreadable response: {why}")) }
+        Self { is_transient: false, ..Self::transient(format!("unreadable response: {why}")) }
     }
 
     pub fn of_store(error: &store::Error, store: &Store) -> Self {
@@ -88,10 +94,10 @@ impl BackupError {
     }
 
     pub fn of_sql(error: &sql::Error, store: &Store) -> Self {
-        let sql::Error::Refused(refusal) = error else { return Self::passing(error.to_string()) };
+        let sql::Error::Refused(refusal) = error else { return Self::transient(error.to_string()) };
         let cause = cause_of(refusal.number, &refusal.message);
         let is_transient = cause == Some(BackupFault::StoreUnreachable)
-            || PASSING.contains(&refusal.number)
+            || TRANSIENT_ERRORS.contains(&refusal.number)
             || error.is_not_accessible()
             || error.is_transient()
             || error.is_doubtful()
@@ -128,9 +134,9 @@ impl BackupError {
         self.number.is_some_and(|number| numbers.contains(&number))
     }
 
-    /// Whether a file of about `bytes` may have had more parts than the store allows. For Azure,
-    /// the client may only get the error that it also gets in an outage (SQL Server docs, "Backup
-    /// to URL best practices and troubleshooting").
+    /// Whether the error may mean that a backup file of about `bytes` exceeded the store's part
+    /// limit. Azure may return the same error as in an outage, so the size decides (SQL Server
+    /// docs, "Backup to URL best practices and troubleshooting").
     pub fn is_too_large(&self, provider: Provider, bytes: u64) -> bool {
         match provider {
             Provider::S3 => {
@@ -139,12 +145,14 @@ impl BackupError {
             }
             Provider::AzureBlob => {
                 self.is(&[3063])
-                    || self.is(&[3202]) && self.message.contains(" 1117(") && bytes > FITS_ANY_BLOB
+                    || self.is(&[3202])
+                        && self.message.contains(" 1117(")
+                        && bytes > MIN_BLOB_CAPACITY_BYTES
             }
         }
     }
 
-    /// Says what was tried.
+    /// Prefixes the message with the operation that failed.
     pub fn during(self, what: impl std::fmt::Display) -> Self {
         Self { message: format!("{what}: {}", self.message), ..self }
     }
@@ -155,14 +163,15 @@ impl BackupError {
     }
 }
 
-/// The answer to too many parts, and to Object Lock (SQL Server docs, "Back up to URL for
-/// S3-compatible object storage: best practices and troubleshooting").
+/// Whether this is OS error 87, which S3 stores cause for too many parts and for Object Lock (SQL
+/// Server docs, "Back up to URL for S3-compatible object storage: best practices and
+/// troubleshooting").
 fn is_wrong_parameter(number: i32, message: &str) -> bool {
     number == 3202 && message.contains(" 87(")
 }
 
-/// 3201, 3202 and 3203 say that a file could not be opened, written or read. After its name they
-/// quote an error of Windows, also on Linux: `5(Access is denied.)`.
+/// Errors 3201, 3202 and 3203 mean that a file could not be opened, written or read. Their messages
+/// quote a Windows error code, even on Linux: `5(Access is denied.)`.
 fn cause_of(number: i32, message: &str) -> Option<BackupFault> {
     let has = |codes: &[u32]| codes.iter().any(|code| message.contains(&format!(" {code}(")));
     match number {
@@ -215,7 +224,8 @@ mod tests {
 
     #[test]
     fn a_device_error_asks_for_more_stripes_only_if_a_blob_can_be_full() {
-        let error = BackupError { number: Some(3202), ..BackupError::passing("failed: 1117(I/O)") };
+        let error =
+            BackupError { number: Some(3202), ..BackupError::transient("failed: 1117(I/O)") };
         assert!(error.is_too_large(Provider::AzureBlob, 4_000_000_000));
         assert!(!error.is_too_large(Provider::AzureBlob, 3_000_000_000));
         assert!(!error.is_too_large(Provider::S3, 4_000_000_000));

@@ -1,4 +1,5 @@
-//! The folder of one database in the store: backups go into it, and then their receipts.
+//! One database's folder in the object store. A backup is written first and its manifest last,
+//! because restores and retention take a manifest as proof of a complete backup.
 
 use super::{
     error::BackupError,
@@ -22,12 +23,12 @@ use crate::{
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// A backup that stands still for so long is cancelled.
-const STALL: Duration = Duration::from_mins(10);
-/// How often a running backup asks whether there is an election.
-const ELECTION: Duration = Duration::from_secs(3);
-/// Time for SQL Server to read the beginning of a file.
-pub(super) const HEADER: Duration = Duration::from_mins(2);
+/// A backup that makes no progress for this long is cancelled.
+const BACKUP_STALL_TIMEOUT: Duration = Duration::from_mins(10);
+/// How often the pod checks for a failover while a backup runs.
+const ELECTION_POLL_INTERVAL: Duration = Duration::from_secs(3);
+/// How long SQL Server may take to read the header or file list of a backup.
+pub(super) const HEADER_READ_TIMEOUT: Duration = Duration::from_mins(2);
 
 pub(super) struct Folder<'a> {
     pub pod: &'a BackupPod,
@@ -37,7 +38,8 @@ pub(super) struct Folder<'a> {
     credential: String,
 }
 
-/// New names. Should two pods draw the same, SQL Server refuses to overwrite.
+/// File names for a new backup, with a random suffix. If two pods pick the same name, SQL Server
+/// refuses to overwrite the file.
 pub(super) fn new_files(primary: &Primary, kind: BackupKind, stripes: u32) -> Files {
     let mut random = [0; 2];
     let _ = rustls::crypto::ring::default_provider().secure_random.fill(&mut random);
@@ -60,7 +62,8 @@ impl<'a> Folder<'a> {
         Media::new(&self.pod.order.store, &self.path, &files.names())
     }
 
-    /// Has SQL Server write a backup. It does not exist until its receipt is written.
+    /// Runs BACKUP TO URL, with more stripes if a file is too large for the store. The backup
+    /// counts only after [`Self::write_manifest`].
     pub async fn take(
         &self,
         at: &SqlAddress,
@@ -93,10 +96,14 @@ impl<'a> Folder<'a> {
                 bytes,
                 keys.encrypts_with.as_deref(),
             );
+            let backup =
+                Box::pin(pod.execute_long(at, &what, &batch, BACKUP_STALL_TIMEOUT, &|_| ()));
             let answer = tokio::select! {
                 biased;
-                answer = Box::pin(pod.long(at, &what, &batch, STALL, &|_| ())) => answer,
-                () = self.election_after(primary.epoch) => Err(BackupError::passing("cancelled for a primary change")),
+                answer = backup => answer,
+                () = self.election_after(primary.epoch) => {
+                    Err(BackupError::transient("cancelled for a primary change"))
+                }
             };
             match answer {
                 Ok(answer) => {
@@ -105,7 +112,7 @@ impl<'a> Folder<'a> {
                     header.certificates = keys.needed;
                     let size = size_in_words(header.bytes);
                     let seconds = header.ended.duration_since(header.began).as_secs_f64();
-                    pod.say(format!(
+                    pod.log(format!(
                         "{what}: {size} in {seconds:.1} s to {}/{}",
                         self.path, files.stem
                     ));
@@ -117,7 +124,7 @@ impl<'a> Folder<'a> {
                 {
                     stripes = MOST_STRIPES.min(stripes * 2)
                 }
-                // Without the name of the file, the next try fails with the same words.
+                // The file name is removed, so that the message is the same for each retry.
                 Err(error) => {
                     return Err(BackupError {
                         message: error.message.replace(&files.stem, ".."),
@@ -129,33 +136,38 @@ impl<'a> Folder<'a> {
         }
     }
 
-    /// Ends when the primary knows of a newer election. A running backup may keep it from giving up
-    /// its role, and an election stores its epoch there before it asks for that.
+    /// Returns when the primary has an epoch above `epoch`, so that the caller cancels its backup.
+    /// A running backup may block the primary's demotion, and an election stores the new epoch on
+    /// the primary before demoting it.
     async fn election_after(&self, epoch: u64) {
         loop {
-            sleep(ELECTION).await;
+            sleep(ELECTION_POLL_INTERVAL).await;
             if Box::pin(self.pod.primary()).await.is_ok_and(|(_, now)| now.epoch > epoch) {
                 return;
             }
         }
     }
 
-    /// Writes a receipt. One for a log backup that was passed over has no header.
-    pub async fn confirm(
+    /// Writes a backup's manifest. `header` is `None` for a log backup that was skipped because the
+    /// database was idle.
+    pub async fn write_manifest(
         &self,
         receipt: &Receipt,
         header: Option<&Header>,
     ) -> Result<(), BackupError> {
         let content = serde_json::to_vec(&header).unwrap_or_default();
-        self.pod.stored(self.pod.bucket()?.put(&self.path, &receipt.name(), content).await)
+        self.pod.map_store_error(self.pod.bucket()?.put(&self.path, &receipt.name(), content).await)
     }
 
     pub async fn list(&self) -> Result<Catalogue, BackupError> {
-        Ok(Catalogue::new(&self.pod.stored(self.pod.bucket()?.list(&self.path, |_| true).await)?))
+        Ok(Catalogue::new(
+            &self.pod.map_store_error(self.pod.bucket()?.list(&self.path, |_| true).await)?,
+        ))
     }
 
-    /// An object in S3 appears when it is complete. A blob is there from the start, and a backup
-    /// that fails may leave a part of it, with a good header.
+    /// Reads the header of a backup, and fails if the backup is incomplete. An S3 object appears
+    /// only when complete. A failed backup to Azure may leave a partial blob with a valid header,
+    /// so blobs need RESTORE VERIFYONLY.
     async fn header_of_complete(
         &self,
         at: &SqlAddress,
@@ -164,19 +176,29 @@ impl<'a> Folder<'a> {
         let pod = self.pod;
         let media = self.media(files);
         if !pod.order.store.provider.is_s3() {
-            Box::pin(pod.long(at, &self.path, &take::verify(&media), STALL, &|_| ())).await?;
+            Box::pin(pod.execute_long(
+                at,
+                &self.path,
+                &take::verify(&media),
+                BACKUP_STALL_TIMEOUT,
+                &|_| (),
+            ))
+            .await?;
         }
-        let answer = pod.send(&pod.target(at, &self.path)?, &take::header(&media), HEADER).await?;
+        let answer = pod
+            .send(&pod.target(at, &self.path)?, &take::header(&media), HEADER_READ_TIMEOUT)
+            .await?;
         take::read_header(&answer).map_err(BackupError::unreadable)
     }
 
-    /// Lists the folder. Whole files that a failover or a killed pod left without a receipt get
-    /// one.
+    /// Lists the folder, and writes the missing manifest of each complete backup. A failover or a
+    /// killed pod can leave a backup without a manifest.
     pub async fn refresh(&self, at: &SqlAddress) -> Result<Catalogue, BackupError> {
         let pod = self.pod;
         let catalogue = self.list().await?;
         let mut changed = false;
-        // A blob has to be read to its end, which for data takes as long as a new backup.
+        // On Azure only log backups qualify: verifying a data backup takes as long as taking a new
+        // backup.
         let may_count = |orphan: &&Orphan| {
             orphan.whole
                 && (pod.order.store.provider.is_s3()
@@ -186,16 +208,17 @@ impl<'a> Folder<'a> {
             pod.set_credential(at, &self.credential).await?;
             match self.header_of_complete(at, files).await {
                 Ok(header) => {
-                    self.confirm(&Receipt::new(files.clone(), &header), Some(&header)).await?;
-                    pod.say(format!(
+                    self.write_manifest(&Receipt::new(files.clone(), &header), Some(&header))
+                        .await?;
+                    pod.log(format!(
                         "wrote the missing backup manifest for {}/{}",
                         self.path, files.stem
                     ));
                     changed = true;
                 }
-                // A file that can never be read must not stop all later backups. Each listing tries
-                // it again.
-                Err(error) => pod.say(format!(
+                // An unreadable file must not block all later backups. The next listing retries the
+                // file.
+                Err(error) => pod.log(format!(
                     "cannot write a backup manifest for {}/{}: {}",
                     self.path, files.stem, error.message
                 )),

@@ -1,5 +1,5 @@
-//! Lists the whole folder of the group now and then: its lines, and the backups that `Backup`
-//! objects stand for.
+//! Periodically lists the group's whole folder in the store, to report the backup lines and the
+//! backups that belong to `Backup` objects.
 
 use super::{
     backups::Backups, database::StreamContext, error::BackupError, line::write_record,
@@ -9,27 +9,29 @@ use crate::{decide::backup::lines::MOST_LINES, model::line::Inventory};
 use std::time::Duration;
 use tokio::time::timeout;
 
-const EVERY: Duration = Duration::from_hours(1);
-/// A report has room for the moments of so many `Backup` objects.
-const MOST_KEPT: usize = 2_000;
+const INVENTORY_INTERVAL: Duration = Duration::from_hours(1);
+/// A report has room for the points in time of this many `Backup` objects.
+const MAX_REPORTED_BACKUPS: usize = 2_000;
 
-/// Never ends. At first it soon looks again at other lines, to see whether somebody writes them.
+/// Never returns. If the store has other backup lines, the listing is repeated sooner at first,
+/// with exponential backoff, to see whether another group writes to them.
 pub(super) async fn run(pod: &BackupPod, shared: &StreamContext<'_>) {
     let mut changes = shared.line.subscribe();
-    let mut pause = EVERY;
+    let mut delay = INVENTORY_INTERVAL;
     loop {
-        let has_changed = timeout(pause, changes.changed()).await.is_ok();
-        let soon = EVERY.min(2 * if has_changed { shared.policy.log_interval } else { pause });
-        pause = match Box::pin(take(pod, shared)).await {
+        let has_changed = timeout(delay, changes.changed()).await.is_ok();
+        let soon = INVENTORY_INTERVAL
+            .min(2 * if has_changed { shared.policy.log_interval } else { delay });
+        delay = match Box::pin(take(pod, shared)).await {
             Ok(inventory) => {
                 let is_alone = inventory.lines.len() <= 1;
                 *shared.inventory.lock() = Some(inventory);
                 shared.wake.notify_one();
-                if is_alone { EVERY } else { soon }
+                if is_alone { INVENTORY_INTERVAL } else { soon }
             }
-            // The log backups report a store that fails.
-            Err(trouble) => {
-                pod.say(format!("listing backup lines: {}", trouble.message));
+            // An outage of the store is already reported as a failure of the log backups.
+            Err(error) => {
+                pod.log(format!("listing backup lines: {}", error.message));
                 soon
             }
         };
@@ -42,17 +44,22 @@ async fn take(pod: &BackupPod, shared: &StreamContext<'_>) -> Result<Inventory, 
     let mut backups = Backups::list(pod, &pod.order.group).await?;
     if let Some((name, record)) = own.and_then(|own| Some((own.name, own.record?))) {
         match backups.lines.get(&name).and_then(|line| line.record.as_ref()) {
-            // A lifecycle rule deletes old objects, whatever they are.
+            // The line's record is gone, for example through a lifecycle rule of the bucket, and is
+            // written again.
             None => {
                 write_record(pod, &name, &record).await?;
                 backups.lines.add_record(&name, record);
             }
-            // Two groups have taken over one line of format 2 at the same moment. The other one
-            // keeps it.
+            // Two groups have claimed the same backup line of format 2 at once, and the other
+            // group's record won. This group has to find a line again.
             Some(stored) if stored.owner != record.owner => *shared.checked.lock().await = None,
             Some(_) => {}
         }
     }
     let lines = backups.lines.newest().into_iter().take(MOST_LINES).cloned().collect();
-    Ok(Inventory { at, lines, kept: Some(backups.kept()).filter(|kept| kept.len() <= MOST_KEPT) })
+    Ok(Inventory {
+        at,
+        lines,
+        kept: Some(backups.kept()).filter(|kept| kept.len() <= MAX_REPORTED_BACKUPS),
+    })
 }

@@ -14,7 +14,7 @@ use crate::{
 
 #[derive(Default)]
 pub(super) struct BackupKeys {
-    /// What the instance calls the certificate that encrypts the backup.
+    /// The instance's name for the certificate that encrypts the backup.
     pub encrypts_with: Option<String>,
     /// The thumbprints that a restore will need.
     pub needed: Vec<String>,
@@ -24,7 +24,8 @@ fn file(pod: &BackupPod, secret: &str, key: &str) -> Vec<u8> {
     (pod.world.read)(&format!("{KEY_FOLDER}/{secret}/{key}")).unwrap_or_default()
 }
 
-/// A backup that should be encrypted fails rather than going out in the clear.
+/// Finds the certificates for a backup. If the encryption certificate is not installed, the backup
+/// fails instead of being written unencrypted.
 pub(super) async fn for_backup(
     pod: &BackupPod,
     at: &SqlAddress,
@@ -34,14 +35,19 @@ pub(super) async fn for_backup(
     if pod.order.certificates.is_empty() {
         return Ok(keys);
     }
-    let mut found = pod.ask(at, certificate::QUERY, certificate::read).await?;
+    let mut found = pod.query(at, certificate::QUERY, certificate::read).await?;
     keys.needed.extend(found.encryptors.remove(database));
     if let Some(secret) = &pod.order.encrypts_with {
         let thumbprint =
             key_files::public_thumbprint(|key| file(pod, secret, key)).map_err(|why| {
                 BackupError::new(BackupFault::BackupFailed, format!("in Secret {secret}, {why}"))
             })?;
-        let installed = found.certificates.remove(&thumbprint).filter(|it| it.is_granted).ok_or_else(|| BackupError::passing(format!("the certificate of Secret {secret} is not installed; see condition KeysAvailable")))?;
+        let Some(installed) = found.certificates.remove(&thumbprint).filter(|it| it.is_granted)
+        else {
+            return Err(BackupError::transient(format!(
+                "the certificate of Secret {secret} is not installed; see condition KeysAvailable"
+            )));
+        };
         keys.encrypts_with = Some(installed.name);
         keys.needed.push(thumbprint);
         keys.needed.dedup();
@@ -49,7 +55,7 @@ pub(super) async fn for_backup(
     Ok(keys)
 }
 
-/// Names a certificate that an instance lacks, before a restore begins.
+/// Fails before a restore begins if the instance lacks a needed certificate or its private key.
 pub(super) async fn require(
     pod: &BackupPod,
     at: &SqlAddress,
@@ -58,7 +64,7 @@ pub(super) async fn require(
     if needed.is_empty() {
         return Ok(());
     }
-    let found = pod.ask(at, certificate::QUERY, certificate::read).await?;
+    let found = pod.query(at, certificate::QUERY, certificate::read).await?;
     let Some(missing) = needed.iter().find(|it| !found.has_private_key(it)) else { return Ok(()) };
     let message = format!(
         "it needs certificate {missing:.40}. To fix: list its Secret in \
@@ -67,7 +73,8 @@ pub(super) async fn require(
     Err(BackupError::new(BackupFault::KeyNotInBackup, message))
 }
 
-/// A drill takes them from the Secrets and not from a replica, which proves that those are enough.
+/// Installs the certificates for a drill. They come from the Secrets and not from a replica, which
+/// proves that the Secrets are enough for a restore.
 pub(super) async fn install(pod: &BackupPod, at: &SqlAddress) -> Result<(), BackupError> {
     for secret in &pod.order.certificates {
         let during = |error: BackupError| error.during(format!("installing Secret {secret}"));

@@ -1,4 +1,12 @@
-//! Finds the line that this group writes to, and begins a new one where it cannot go on.
+//! Finds the backup line that this group writes to, or starts a new line.
+//!
+//! [`find`] first reads the records of all lines. The group's own line is continued if it belongs
+//! to the same availability group ID, and no folder has backups that the primary does not know.
+//! Such backups mean that the volumes were reverted, and new backups would reuse their LSNs.
+//! Otherwise `find` reads the parent line from the reports on the instances, picks an unused name,
+//! drops the credentials of the other lines, and writes the new line's record. The record comes
+//! last because a later search that finds it repeats none of these steps. No backup is taken before
+//! `find` has returned, so two histories never share a folder.
 
 use super::{error::BackupError, folder::Folder, pod::BackupPod};
 use crate::{
@@ -18,10 +26,10 @@ use futures::future::join_all;
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::timeout;
 
-/// Time for the instances to show their reports.
-const ASKED: Duration = Duration::from_secs(3);
-/// A larger object is no record.
-const LARGEST_RECORD: u64 = 4_096;
+/// How long a secondary may take to return its backup reports.
+const REPORT_QUERY_TIMEOUT: Duration = Duration::from_secs(3);
+/// A larger object is not downloaded, and counts as an unreadable line record.
+const MAX_RECORD_BYTES: u64 = 4_096;
 /// SQL Server's error for an unknown table.
 const NO_TABLE: i32 = 208;
 
@@ -31,14 +39,16 @@ type Unchecked = BTreeMap<DatabaseName, BackupError>;
 #[derive(Clone)]
 pub(super) struct OwnLine {
     pub name: String,
-    /// `None`: the order has format 2, and names no owner.
+    /// The line's record in the store. `None`: an operator of format 2 created this pod, and named
+    /// no owner.
     pub record: Option<LineRecord>,
-    /// The databases that could not be compared with their folders. They get no backup until then.
+    /// The databases that could not be compared with their folders, each with the error. These
+    /// databases get no backup until a comparison succeeds.
     pub unchecked: Unchecked,
 }
 
-/// Adds the records of a group's lines. A line whose record cannot be understood has none, but its
-/// name is taken.
+/// Reads the records of a group's backup lines into `lines`. A line with an unreadable record is
+/// added without a record, so that its name is not reused.
 pub(super) async fn read_records(
     pod: &BackupPod,
     group: &GroupName,
@@ -46,18 +56,18 @@ pub(super) async fn read_records(
 ) -> Result<(), BackupError> {
     let bucket = pod.bucket()?;
     let folder = format!("{group}/{RECORDS}");
-    for object in pod.stored(bucket.list(&folder, |it| !it.name.contains('/')).await)? {
+    for object in pod.map_store_error(bucket.list(&folder, |it| !it.name.contains('/')).await)? {
         let Some(name) = object.name.strip_suffix(".json") else { continue };
-        let is_small = object.bytes <= LARGEST_RECORD;
+        let is_small = object.bytes <= MAX_RECORD_BYTES;
         let content = if is_small {
-            pod.stored(bucket.get(&folder, &object.name).await)?
+            pod.map_store_error(bucket.get(&folder, &object.name).await)?
         } else {
             Default::default()
         };
         lines.entry(name).record = match serde_json::from_slice::<LineRecord>(&content) {
             Ok(record) => Some(LineRecord { began: record.began.min(object.stored), ..record }),
             Err(error) => {
-                pod.say(format!("{folder}/{} cannot be read: {error}", object.name));
+                pod.log(format!("{folder}/{} cannot be read: {error}", object.name));
                 None
             }
         };
@@ -72,7 +82,7 @@ pub(super) async fn write_record(
 ) -> Result<(), BackupError> {
     let folder = format!("{}/{RECORDS}", pod.order.group);
     let content = serde_json::to_vec_pretty(record).unwrap_or_default();
-    pod.stored(pod.bucket()?.put(&folder, &format!("{name}.json"), content).await)
+    pod.map_store_error(pod.bucket()?.put(&folder, &format!("{name}.json"), content).await)
 }
 
 pub(super) async fn find(
@@ -93,7 +103,7 @@ pub(super) async fn find(
     {
         return Ok(OwnLine { name: own.name.clone(), record: own.record.clone(), unchecked });
     }
-    let (written, restored) = origins(pod, life).await?;
+    let (written, restored) = parent_lines(pod, life).await?;
     let began = (pod.world.now)();
     let mut record = LineRecord {
         owner: owner.clone(),
@@ -102,15 +112,16 @@ pub(super) async fn find(
         began,
         parent: restored,
     };
-    // The first line of a life has its name. Format 2 has written there without a record.
+    // An availability group's first backup line is named after the group's ID (`life`). Format 2
+    // wrote backups under that name without a record.
     let mut name = life.clone();
     let mut is_free =
         lines.get(life).is_none() && written.as_ref().is_none_or(|it| it.line == *life);
     loop {
         if is_free && let Some(unchecked) = compare(pod, &name, primary, databases).await? {
-            forget_keys(pod, &name, &lines, life).await;
+            drop_other_credentials(pod, &name, &lines, life).await;
             write_record(pod, &name, &record).await?;
-            pod.say(format!("using backup line {name}"));
+            pod.log(format!("using backup line {name}"));
             return Ok(OwnLine { name, record: Some(record), unchecked });
         }
         record.number = record.number.wrapping_add(u32::from(name != *life));
@@ -120,8 +131,9 @@ pub(super) async fn find(
     }
 }
 
-/// Compares each database with its folder in a line. `None`: a folder is ahead, so the line cannot
-/// go on.
+/// Compares each database with its folder in a backup line, and returns the databases that could
+/// not be compared. `None`: a folder has backups that the primary does not know, so the line cannot
+/// be continued.
 async fn compare(
     pod: &BackupPod,
     line: &str,
@@ -130,8 +142,8 @@ async fn compare(
 ) -> Result<Option<Unchecked>, BackupError> {
     let mut unchecked = Unchecked::new();
     for (name, database) in databases {
-        let trouble = match Folder::new(pod, line, name, database).list().await {
-            Err(trouble) if trouble.cause == Some(BackupFault::Unsupported) => trouble,
+        let error = match Folder::new(pod, line, name, database).list().await {
+            Err(error) if error.cause == Some(BackupFault::Unsupported) => error,
             listed => match lines::is_ahead(
                 &Chain::new(&listed?.receipts),
                 primary,
@@ -139,37 +151,38 @@ async fn compare(
                 (pod.world.now)(),
             ) {
                 Some(true) => {
-                    pod.say(format!(
+                    pod.log(format!(
                         "skipping backup line {line}: it has backups of {name} unknown to the \
                          primary"
                     ));
                     return Ok(None);
                 }
                 Some(false) => continue,
-                None => BackupError::passing(format!(
+                None => BackupError::transient(format!(
                     "{name} reports no log position; it may be recovering"
                 )),
             },
         };
-        unchecked.insert(name.clone(), trouble);
+        unchecked.insert(name.clone(), error);
     }
     Ok(Some(unchecked))
 }
 
-/// What the reports on the volumes say: the line that they were backed up to last, and one that
-/// they were restored from. The primary has to answer. A secondary that is down must not stop the
-/// backups.
-async fn origins(
+/// Reads from the instances' reports the backup line that the databases were last backed up to, and
+/// the line that they were last restored from. Only the primary has to respond: a secondary that is
+/// down must not stop the backups.
+async fn parent_lines(
     pod: &BackupPod,
     life: &str,
 ) -> Result<(Option<Parent>, Option<Parent>), BackupError> {
     let (primary, _) = pod.primary().await?;
-    let own = match pod.ask(primary, reports::ALL, reports::read).await {
-        Err(trouble) if trouble.is(&[NO_TABLE]) => BTreeMap::new(),
+    let own = match pod.query(primary, reports::ALL, reports::read).await {
+        Err(error) if error.is(&[NO_TABLE]) => BTreeMap::new(),
         answer => answer?,
     };
     let others = pod.order.instances.iter().filter(|at| *at != primary);
-    let asked = others.map(|at| timeout(ASKED, pod.ask(at, reports::ALL, reports::read)));
+    let asked =
+        others.map(|at| timeout(REPORT_QUERY_TIMEOUT, pod.query(at, reports::ALL, reports::read)));
     let mut written = Vec::new();
     let mut restored = Vec::new();
     for report in join_all(asked)
@@ -199,9 +212,9 @@ async fn origins(
     Ok((latest(written), latest(restored)))
 }
 
-/// Drops the credentials for other lines. Nothing renews their keys, and a restore from such a line
-/// would use them.
-async fn forget_keys(pod: &BackupPod, own: &str, lines: &Lines, life: &str) {
+/// Drops the SQL Server credentials of other backup lines. Nothing renews their keys, and a restore
+/// from such a line would use the stale credential.
+async fn drop_other_credentials(pod: &BackupPod, own: &str, lines: &Lines, life: &str) {
     let credential = |line: &str| url::writing_credential(&pod.order.store, &pod.order.group, line);
     let others =
         lines.newest().into_iter().map(|line| line.name.as_str()).chain([life]).map(credential);
@@ -210,6 +223,6 @@ async fn forget_keys(pod: &BackupPod, own: &str, lines: &Lines, life: &str) {
         .map(|it| url::drop_credential(&it) + "\n")
         .collect();
     if !batch.is_empty() {
-        join_all(pod.order.instances.iter().map(|at| pod.mention(at, &batch))).await;
+        join_all(pod.order.instances.iter().map(|at| pod.execute_best_effort(at, &batch))).await;
     }
 }

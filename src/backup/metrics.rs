@@ -1,4 +1,4 @@
-//! The metrics of the backup pod. Each is that of the group's worst database.
+//! The metrics of the backup pod. Each metric shows the worst value among the group's databases.
 
 use crate::model::{GroupName, backup::BackupKind};
 use prometheus_client::{
@@ -9,14 +9,14 @@ use prometheus_client::{
 use std::{collections::BTreeMap, fmt, time::Duration};
 use tokio::{sync::watch, time::Instant};
 
-/// What was true at the last probe of the primary.
+/// The metric values at the last probe of the primary.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Figures {
     pub unprotected: Duration,
-    /// Seconds.
+    /// The length of the point-in-time restore window, in seconds.
     pub window: u64,
     pub key_expires: Option<jiff::Timestamp>,
-    /// Seconds and bytes of the last backups, by kind.
+    /// Duration in seconds and size in bytes of the last backup, by kind.
     pub last: BTreeMap<BackupKind, (u64, u64)>,
 }
 
@@ -28,8 +28,8 @@ impl BackupMetrics {
         self.0.send_replace(Some((group.clone(), Instant::now(), figures)));
     }
 
-    /// As OpenMetrics. The unprotected time goes on from the last probe, so it grows while nothing
-    /// answers.
+    /// The metrics as OpenMetrics text. `unprotected_seconds` keeps counting from the last probe,
+    /// so it also grows while no primary responds.
     pub fn text(&self) -> Result<String, fmt::Error> {
         let mut registry = Registry::with_prefix("quorate_backup");
         if let Some((group, at, figures)) = &*self.0.borrow() {
@@ -45,7 +45,8 @@ impl BackupMetrics {
                 }
                 registry.register(name, help, family);
             };
-            // Rounded up, so that it never promises a moment that cannot be restored.
+            // Rounded up, so that the metric never promises a point in time that cannot be
+            // restored.
             let unprotected = (figures.unprotected + at.elapsed()).as_secs_f64().ceil() as u64;
             gauge(
                 "unprotected_seconds",

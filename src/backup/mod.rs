@@ -1,8 +1,12 @@
-//! What runs in the backup pod and in the Jobs that back up and restore. It knows SQL Server and
-//! the store, but not Kubernetes. `docs/design/backup.md` explains it.
+//! The code of the backup pod, and of the Jobs that back up, restore and import. This code talks to
+//! SQL Server and the object store, but not to Kubernetes. See `docs/design/backup.md`.
+//!
+//! A *backup line* is one group's backup history in the store. A *manifest* (`Receipt`) is the JSON
+//! file that describes one backup. A *report* is a database's row in `master.dbo.quorate_backup`,
+//! which the operator reads.
 //!
 //! Nothing here spawns a task: when the future of [`run`] is dropped, every connection closes, and
-//! SQL Server ends the statements that ran on them.
+//! SQL Server ends the running statements.
 
 mod all_replicas;
 mod apply;
@@ -30,7 +34,8 @@ pub use printed::restore_script;
 use crate::model::backup::{BackupFault, JobOutcome, PodOrder, PodTask};
 use pod::BackupPod;
 
-/// Carries out an order. That of a stream never ends.
+/// Runs the task in the pod's job specification. `PodTask::Stream`, the scheduled backups, never
+/// returns.
 pub async fn run(order: PodOrder, world: World) -> JobOutcome {
     let pod = BackupPod::new(order, world);
     let (ended, otherwise) = match &pod.order.task {
@@ -48,5 +53,5 @@ pub async fn run(order: PodOrder, world: World) -> JobOutcome {
             (Box::pin(drill::run(&pod, databases, verify)).await, BackupFault::RestoreFailed)
         }
     };
-    ended.unwrap_or_else(|trouble| JobOutcome::Failed(trouble.problem(otherwise)))
+    ended.unwrap_or_else(|error| JobOutcome::Failed(error.problem(otherwise)))
 }

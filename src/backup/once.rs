@@ -1,4 +1,4 @@
-//! One full backup of every database, because a user asked for it.
+//! The Job of a `Backup` object: one full backup of every database.
 
 use super::{
     error::{BUSY, BackupError},
@@ -16,16 +16,21 @@ use crate::{
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
+/// The delay before another attempt while a different backup of the database is running.
+const BUSY_RETRY_DELAY: Duration = Duration::from_secs(15);
+/// A backup's end time is rounded up to a second. After this delay, that time has passed.
+const END_ROUNDING_DELAY: Duration = Duration::from_millis(1100);
+
 pub(super) async fn run(
     pod: &BackupPod,
     keep_days: Option<u32>,
 ) -> Result<JobOutcome, BackupError> {
     let began = Instant::now();
-    let databases = pod.patiently(|| async { pod.databases(pod.primary().await?.0).await }).await?;
+    let databases = pod.retry(|| async { pod.databases(pod.primary().await?.0).await }).await?;
     let mut taken = Vec::new();
     for name in databases.keys() {
-        let (folder, receipt, header) = pod.patiently(|| full(pod, name)).await?;
-        pod.patiently(|| folder.confirm(&receipt, Some(&header))).await?;
+        let (folder, receipt, header) = pod.retry(|| full(pod, name)).await?;
+        pod.retry(|| folder.write_manifest(&receipt, Some(&header))).await?;
         taken.push((folder, receipt, header));
     }
     if taken.iter().any(|(folder, ..)| taken.iter().any(|(other, ..)| other.line != folder.line)) {
@@ -38,16 +43,17 @@ pub(super) async fn run(
     let moment = moment.ok_or_else(|| {
         BackupError::new(BackupFault::BackupFailed, "the group has no database. To fix: add one")
     })?;
-    // A second receipt for each says the same moment, so that this one moment finds them all when
-    // the logs are gone.
+    // Each full backup gets a second manifest with one common point in time. A restore to that
+    // point then finds all of these backups, even after the log backups have expired.
     for (folder, receipt, header) in &taken {
         let kept =
             Receipt { ended: moment, keep: Some(keep_days.unwrap_or_default()), ..receipt.clone() };
-        pod.patiently(|| folder.confirm(&kept, Some(header))).await?;
+        pod.retry(|| folder.write_manifest(&kept, Some(header))).await?;
     }
     let seconds = began.elapsed().as_secs();
-    // The moment was rounded up. What a user does after seeing the Job end must lie behind it.
-    sleep(Duration::from_millis(1100)).await;
+    // Whatever a user writes after seeing the Job end must be later than the reported point in
+    // time.
+    sleep(END_ROUNDING_DELAY).await;
     Ok(JobOutcome::Done(JobResult {
         moment,
         bytes: taken.iter().map(|(_, receipt, _)| receipt.bytes).sum(),
@@ -59,7 +65,8 @@ pub(super) async fn run(
     }))
 }
 
-/// Waits for a nightly backup that is running, however long that takes.
+/// Takes a full backup of one database. Waits without a timeout while another backup of the
+/// database is running.
 async fn full<'a>(
     pod: &'a BackupPod,
     name: &DatabaseName,
@@ -69,17 +76,17 @@ async fn full<'a>(
         let databases = pod.databases(at).await?;
         let database = databases
             .get(name)
-            .ok_or_else(|| BackupError::passing(format!("{name} has left the group")))?;
+            .ok_or_else(|| BackupError::transient(format!("{name} has left the group")))?;
         let mut line =
             line::find(pod, &primary, &[(name.clone(), database.clone())].into()).await?;
         line.unchecked.remove(name).map_or(Ok(()), Err)?;
         let folder = Folder::new(pod, &line.name, name, database);
         match folder.take(at, &primary, database, BackupKind::Full).await {
-            Err(trouble) if trouble.is(&[BUSY]) => {
-                pod.say(format!("waiting for another backup of {name}"))
+            Err(error) if error.is(&[BUSY]) => {
+                pod.log(format!("waiting for another backup of {name}"))
             }
             taken => return taken.map(|(receipt, header)| (folder, receipt, header)),
         }
-        sleep(Duration::from_secs(15)).await;
+        sleep(BUSY_RETRY_DELAY).await;
     }
 }

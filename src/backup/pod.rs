@@ -1,5 +1,5 @@
-//! How a pod reaches the instances and the store. Files are read again each time, because Secrets
-//! change while it runs.
+//! A pod's access to the SQL Server instances and the object store. Mounted Secrets are read again
+//! for each use, because they can change while the pod runs.
 
 use super::{BackupMetrics, error::BackupError};
 use crate::{
@@ -23,32 +23,32 @@ use parking_lot::Mutex;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep, timeout};
 
-/// Time for an instance to say whether it is the primary, and for any other short batch.
-const ROLE: Duration = Duration::from_secs(3);
-const SHORT: Duration = Duration::from_secs(30);
-/// Longer than any statement takes.
-pub(super) const ENDLESS: Duration = Duration::from_hours(30 * 24);
-/// Time between two probes of a long statement.
-const WATCH: Duration = Duration::from_secs(10);
-/// A long statement is given up when the instance has not shown it for so long.
-const UNOBSERVED: Duration = Duration::from_mins(2);
-/// How long a Job waits for errors to pass, and the pause between its tries.
-const PATIENCE: Duration = Duration::from_mins(5);
-const PAUSE: Duration = Duration::from_secs(3);
+/// How long an instance may take to report its role, or to run a best-effort batch.
+const ROLE_QUERY_TIMEOUT: Duration = Duration::from_secs(3);
+const SHORT_BATCH_TIMEOUT: Duration = Duration::from_secs(30);
+/// In effect no timeout: longer than any BACKUP, RESTORE or DBCC takes.
+pub(super) const LONG_STATEMENT_TIMEOUT: Duration = Duration::from_hours(30 * 24);
+/// Time between two queries for the progress of a long statement.
+const PROGRESS_POLL_INTERVAL: Duration = Duration::from_secs(10);
+/// A long statement is cancelled when its progress could not be read for this long.
+const PROGRESS_POLL_TIMEOUT: Duration = Duration::from_mins(2);
+/// How long a Job retries after transient errors.
+const JOB_RETRY_TIMEOUT: Duration = Duration::from_mins(5);
+const JOB_RETRY_DELAY: Duration = Duration::from_secs(3);
 
-/// How long before its end the key of a store is warned of.
-const KEY_NOTICE: SignedDuration = SignedDuration::from_hours(14 * 24);
+/// The warning about the store's SAS token begins this long before the token expires.
+const KEY_EXPIRY_WARNING_PERIOD: SignedDuration = SignedDuration::from_hours(14 * 24);
 
 type ReadFile = dyn Fn(&str) -> Result<Vec<u8>, String> + Send + Sync;
 
-/// Everything outside of the process.
+/// The pod's network, files, clock, log and metrics. Tests replace them.
 #[derive(Clone)]
 pub struct World {
     pub dialer: Arc<dyn Dial>,
-    /// The content of the file with this path.
+    /// Reads the file at a path.
     pub read: Arc<ReadFile>,
     pub now: Arc<dyn Fn() -> Timestamp + Send + Sync>,
-    /// Writes a line into the log.
+    /// Writes a line to the pod's log.
     pub say: Arc<dyn Fn(&str) + Send + Sync>,
     pub metrics: BackupMetrics,
 }
@@ -58,7 +58,7 @@ pub(super) struct BackupPod {
     /// Where the Secret of the store is mounted.
     store_folder: &'static str,
     pub world: World,
-    /// A sentence about each database that this pod has dropped.
+    /// A message for each half-restored database that this pod has dropped.
     pub dropped: Mutex<Vec<String>>,
     servers: Servers,
     bucket: Mutex<Option<(StoreCredentials, Arc<Bucket>)>>,
@@ -76,17 +76,18 @@ impl BackupPod {
         }
     }
 
-    /// The same pod, for the store of `spec.backup` during an import.
+    /// A copy of this pod that reads the store of `spec.backup` instead of the import's source
+    /// store.
     pub fn for_own_store(&self, store: Store) -> Self {
         let order = PodOrder { store, ..self.order.clone() };
         Self { store_folder: OWN_STORE_FOLDER, ..Self::new(order, self.world.clone()) }
     }
 
-    pub fn say(&self, line: impl AsRef<str>) {
+    pub fn log(&self, line: impl AsRef<str>) {
         (self.world.say)(line.as_ref());
     }
 
-    fn access(&self) -> Result<StoreCredentials, BackupError> {
+    fn credentials(&self) -> Result<StoreCredentials, BackupError> {
         let file = |key: &str| {
             (self.world.read)(&format!("{}/{key}", self.store_folder)).unwrap_or_default()
         };
@@ -97,29 +98,30 @@ impl BackupPod {
     }
 
     pub fn bucket(&self) -> Result<Arc<Bucket>, BackupError> {
-        let access = self.access()?;
+        let credentials = self.credentials()?;
         let mut kept = self.bucket.lock();
-        if let Some((_, bucket)) = kept.as_ref().filter(|(known, _)| *known == access) {
+        if let Some((_, bucket)) = kept.as_ref().filter(|(known, _)| *known == credentials) {
             return Ok(bucket.clone());
         }
-        let bucket = Arc::new(self.stored(Bucket::new(
+        let bucket = Arc::new(self.map_store_error(Bucket::new(
             &self.order.store,
-            &access,
+            &credentials,
             self.world.dialer.clone(),
         ))?);
-        *kept = Some((access, bucket.clone()));
+        *kept = Some((credentials, bucket.clone()));
         Ok(bucket)
     }
 
     pub fn key_expires(&self) -> Option<Timestamp> {
-        self.access().ok()?.expires()
+        self.credentials().ok()?.expires()
     }
 
-    /// Whether the key has not begun, ends soon, or has ended. It is tried anyway: the store's clock
-    /// decides.
+    /// Reports a SAS token that is not valid yet, expires soon, or has expired. The token is used
+    /// anyway, because the store's clock decides.
     pub fn key_problem(&self) -> Option<Problem> {
         let secret = &self.order.store.secret;
-        if let Some(start) = self.access().ok()?.starts().filter(|it| *it > (self.world.now)()) {
+        if let Some(start) = self.credentials().ok()?.starts().filter(|it| *it > (self.world.now)())
+        {
             let message = format!(
                 "the {SAS_TOKEN} in Secret {secret} is valid only from {start:.0}. To fix: make \
                  one without a start time"
@@ -128,7 +130,7 @@ impl BackupPod {
         }
         let end = self.key_expires()?;
         let (cause, verb) = match end.duration_since((self.world.now)()) {
-            left if left > KEY_NOTICE => return None,
+            left if left > KEY_EXPIRY_WARNING_PERIOD => return None,
             left if left.is_positive() => (BackupFault::StoreKeyExpires, "expires"),
             _ => (BackupFault::StoreRefused, "expired"),
         };
@@ -137,7 +139,9 @@ impl BackupPod {
         Some(Problem::new(cause, message))
     }
 
-    pub fn stored<T>(&self, answer: Result<T, store::Error>) -> Result<T, BackupError> {
+    /// Converts an error of the store. If the SAS token's validity explains the error, the message
+    /// says so.
+    pub fn map_store_error<T>(&self, answer: Result<T, store::Error>) -> Result<T, BackupError> {
         answer.map_err(|error| match self.key_problem() {
             Some(Problem { cause, message, .. }) if cause == error.cause() => {
                 BackupError::new(cause, message)
@@ -146,10 +150,11 @@ impl BackupPod {
         })
     }
 
-    /// Batches of one `lane` share a session, and wait for each other.
+    /// The connection settings for an instance. Batches with the same `lane` share a session, and
+    /// run one after another.
     pub fn target(&self, at: &SqlAddress, lane: &str) -> Result<Target, BackupError> {
         let file = |path: &str| {
-            (self.world.read)(path).map_err(|why| BackupError::passing(format!("{path}: {why}")))
+            (self.world.read)(path).map_err(|why| BackupError::transient(format!("{path}: {why}")))
         };
         Ok(Target {
             key: format!("{} {:?} {lane}", at.host, at.address),
@@ -180,16 +185,15 @@ impl BackupPod {
 
     /// Runs a short batch.
     pub async fn execute(&self, at: &SqlAddress, batch: &str) -> Result<Answer, BackupError> {
-        self.send(&self.target(at, "short")?, batch, SHORT).await
+        self.send(&self.target(at, "short")?, batch, SHORT_BATCH_TIMEOUT).await
     }
 
-    /// Runs a short batch on which nothing depends, and does not wait long for an instance that is
-    /// down.
-    pub async fn mention(&self, at: &SqlAddress, batch: &str) {
-        let _ = timeout(ROLE, self.execute(at, batch)).await;
+    /// Runs a short batch and ignores errors, with a short timeout in case the instance is down.
+    pub async fn execute_best_effort(&self, at: &SqlAddress, batch: &str) {
+        let _ = timeout(ROLE_QUERY_TIMEOUT, self.execute(at, batch)).await;
     }
 
-    pub async fn ask<T>(
+    pub async fn query<T>(
         &self,
         at: &SqlAddress,
         batch: &str,
@@ -204,40 +208,44 @@ impl BackupPod {
         at: &SqlAddress,
     ) -> Result<BTreeMap<DatabaseName, BackupHistory>, BackupError> {
         let mut databases =
-            self.ask(at, &probe::databases(&self.order.group), probe::read_databases).await?;
+            self.query(at, &probe::databases(&self.order.group), probe::read_databases).await?;
         for (name, database) in databases.iter_mut().filter(|(_, database)| database.has_containers)
         {
-            // The backup of a database that cannot be entered fails, and says why.
-            match self.ask(at, &probe::size(name), probe::read_size).await {
+            // An inaccessible database keeps its estimated size. Its backup will fail and report
+            // the cause.
+            match self.query(at, &probe::size(name), probe::read_size).await {
                 Ok(bytes) => database.bytes = bytes,
                 Err(error) => {
-                    self.say(format!("the size of {name} is estimated: {}", error.message))
+                    self.log(format!("the size of {name} is estimated: {}", error.message))
                 }
             }
         }
         Ok(databases)
     }
 
-    /// Gives an instance the key of the store.
+    /// Creates or updates the SQL Server credential with the store's key on an instance.
     pub async fn set_credential(&self, at: &SqlAddress, name: &str) -> Result<(), BackupError> {
-        let batch =
-            url::set_credential(self.order.store.provider, name, &self.access()?.for_sql_server());
+        let batch = url::set_credential(
+            self.order.store.provider,
+            name,
+            &self.credentials()?.for_sql_server(),
+        );
         self.execute(at, &batch).await.map(drop)
     }
 
-    /// Takes the key away again after a restore, unless the group's backups use that credential.
+    /// Drops the credential of a restore, unless the group's backups use the same credential.
     pub async fn drop_reading_credential(&self, at: &SqlAddress, name: &str) {
         if !self.order.keeps_credential {
-            self.mention(at, &url::drop_credential(name)).await;
+            self.execute_best_effort(at, &url::drop_credential(name)).await;
         }
     }
 
-    /// Asks every instance, because one that is cut off may still call itself primary. The newest
-    /// epoch counts.
+    /// Finds the primary. Every instance is queried, because a partitioned former primary may still
+    /// report that role. The highest epoch wins.
     pub async fn primary(&self) -> Result<(&SqlAddress, Primary), BackupError> {
         let batch = &probe::primary(&self.order.group);
         let asked = self.order.instances.iter().map(|at| async move {
-            let answer = self.send(&self.target(at, "role")?, batch, ROLE).await?;
+            let answer = self.send(&self.target(at, "role")?, batch, ROLE_QUERY_TIMEOUT).await?;
             probe::read_primary(&answer).map_err(BackupError::unreadable)
         });
         let mut primaries = Vec::new();
@@ -251,12 +259,12 @@ impl BackupPod {
         primaries
             .into_iter()
             .max_by_key(|(_, primary)| primary.epoch)
-            .ok_or_else(|| BackupError::passing(why))
+            .ok_or_else(|| BackupError::transient(why))
     }
 
-    /// Runs a statement for as long as it makes progress within `stall`. `progress` receives the
-    /// percentage.
-    pub async fn long(
+    /// Runs a BACKUP or RESTORE, and cancels the statement if its percentage does not change for
+    /// `stall`. `progress` receives the percentage.
+    pub async fn execute_long(
         &self,
         at: &SqlAddress,
         lane: &str,
@@ -265,19 +273,21 @@ impl BackupPod {
         progress: &(dyn Fn(f64) + Sync),
     ) -> Result<Answer, BackupError> {
         let target = self.target(at, lane)?;
-        let session = probe::read_session(&self.send(&target, probe::SESSION, SHORT).await?)
-            .map_err(BackupError::unreadable)?;
+        let session =
+            probe::read_session(&self.send(&target, probe::SESSION, SHORT_BATCH_TIMEOUT).await?)
+                .map_err(BackupError::unreadable)?;
         let watch = async {
             let mut percent = 0.0;
-            let mut moved = Instant::now();
+            let mut progressed = Instant::now();
             let mut observed = Instant::now();
-            while moved.elapsed() < stall && observed.elapsed() < UNOBSERVED {
-                sleep(WATCH).await;
-                if let Ok(now) = self.ask(at, &probe::progress(session), probe::read_progress).await
+            while progressed.elapsed() < stall && observed.elapsed() < PROGRESS_POLL_TIMEOUT {
+                sleep(PROGRESS_POLL_INTERVAL).await;
+                if let Ok(now) =
+                    self.query(at, &probe::progress(session), probe::read_progress).await
                 {
                     observed = Instant::now();
                     if now != Some(percent) {
-                        (percent, moved) = (now.unwrap_or(percent), observed);
+                        (percent, progressed) = (now.unwrap_or(percent), observed);
                         progress(percent);
                     }
                 }
@@ -285,22 +295,22 @@ impl BackupPod {
         };
         tokio::select! {
             biased;
-            answer = self.send(&target, batch, ENDLESS) => answer,
-            () = watch => Err(BackupError::passing("cancelled for lack of progress")),
+            answer = self.send(&target, batch, LONG_STATEMENT_TIMEOUT) => answer,
+            () = watch => Err(BackupError::transient("cancelled for lack of progress")),
         }
     }
 
-    /// Tries a part of a Job again while its error may pass.
-    pub async fn patiently<T, F: Future<Output = Result<T, BackupError>>>(
+    /// Retries `attempt` after transient errors, for up to [`JOB_RETRY_TIMEOUT`].
+    pub async fn retry<T, F: Future<Output = Result<T, BackupError>>>(
         &self,
         attempt: impl Fn() -> F,
     ) -> Result<T, BackupError> {
-        self.for_up_to(PATIENCE, attempt).await
+        self.retry_for(JOB_RETRY_TIMEOUT, attempt).await
     }
 
-    pub async fn for_up_to<T, F: Future<Output = Result<T, BackupError>>>(
+    pub async fn retry_for<T, F: Future<Output = Result<T, BackupError>>>(
         &self,
-        patience: Duration,
+        limit: Duration,
         attempt: impl Fn() -> F,
     ) -> Result<T, BackupError> {
         let mut waited = Duration::ZERO;
@@ -308,14 +318,15 @@ impl BackupPod {
         loop {
             let began = Instant::now();
             match Box::pin(attempt()).await {
-                Err(error) if error.is_transient && waited < patience => {
+                Err(error) if error.is_transient && waited < limit => {
                     if reported != error.message {
-                        self.say(format!("retrying: {}", error.message));
+                        self.log(format!("retrying: {}", error.message));
                         reported = error.message;
                     }
-                    // Hours of work before a failover do not use up the patience.
-                    waited += PAUSE + began.elapsed().min(PATIENCE / 5);
-                    sleep(PAUSE).await;
+                    // An attempt counts for at most a minute, so that a failover after hours of
+                    // work is still followed by retries.
+                    waited += JOB_RETRY_DELAY + began.elapsed().min(JOB_RETRY_TIMEOUT / 5);
+                    sleep(JOB_RETRY_DELAY).await;
                 }
                 ended => return ended,
             }
@@ -323,7 +334,7 @@ impl BackupPod {
     }
 }
 
-/// Refuses versions that cannot reach the store.
+/// Refuses S3 on SQL Server versions before 2022, which cannot use it.
 pub(super) fn supported(store: &Store, major: u32) -> Result<(), BackupError> {
     let message =
         "S3 needs SQL Server 2022 or later. To fix: use a newer image, or Azure Blob Storage";

@@ -1,4 +1,5 @@
-//! Plans a restore as a Job does, and returns it as a script. It only reads the store.
+//! Plans a restore as a restore Job does, and returns the plan as a T-SQL script. Only the object
+//! store is read.
 
 use super::{
     backups::Backups,
@@ -26,7 +27,8 @@ pub async fn restore_script(
     databases: &BTreeMap<DatabaseName, Source>,
     world: World,
 ) -> Result<String, Problem> {
-    // It has no instances, and its task is never run.
+    // This job specification only gives access to the store: it has no instances, and its task is
+    // never run.
     let order = PodOrder {
         group,
         owner: Some(owner),
@@ -40,7 +42,7 @@ pub async fn restore_script(
         keeps_credential: false,
     };
     let pod = BackupPod::new(order, world);
-    script(&pod, databases).await.map_err(|trouble| trouble.problem(BackupFault::RestoreFailed))
+    script(&pod, databases).await.map_err(|error| error.problem(BackupFault::RestoreFailed))
 }
 
 async fn script(

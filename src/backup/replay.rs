@@ -1,4 +1,11 @@
-//! Restores the backups of one plan into one database, and leaves it RESTORING.
+//! Restores one database's restore chain WITH NORECOVERY.
+//!
+//! [`Replay::preflight`] first checks certificates, version and size, before anything is written.
+//! [`Replay::run`] then restores the full backup, the differential backup if there is one, and the
+//! log backups in LSN order, as SQL Server requires. Log backups that may contain the point in time
+//! get STOPAT. The database's report is written before the full backup is restored, because the
+//! report marks the copy as Quorate's, and only such a copy is resumed or dropped later. The
+//! database stays RESTORING, so that `restore.rs` can recover all databases together.
 
 use super::{
     apply::{self, Destination},
@@ -29,9 +36,10 @@ use jiff::{SignedDuration, Timestamp};
 use parking_lot::Mutex;
 use std::collections::BTreeSet;
 
-/// A log begins after the place where the restore stands, or after the moment.
+/// SQL Server's errors for a log backup that begins after the database's redo point, or after the
+/// STOPAT time.
 const TOO_LATE: &[i32] = &[4305, ROLLED_BEYOND, 4338];
-/// What is restored already has a commit with a later time than the moment.
+/// SQL Server's error when the restored log already has a commit later than the STOPAT time.
 const ROLLED_BEYOND: i32 = 4335;
 
 pub(super) struct Replay<'a> {
@@ -39,19 +47,20 @@ pub(super) struct Replay<'a> {
     pub name: DatabaseName,
     folder: String,
     pub plan: RestorePlan,
-    /// The moment that was asked for.
-    pub named: Option<Timestamp>,
-    /// The moment that the database gets. It is that of the plan, unless an earlier try has
-    /// recovered it.
+    /// The requested point in time. `None`: the end of the backups.
+    pub requested: Option<Timestamp>,
+    /// The point in time that the database is restored to: the plan's, unless an earlier attempt
+    /// has already recovered the database.
     pub moment: Mutex<Timestamp>,
     progress: Mutex<String>,
-    /// Whether the plan has only log backups, for a copy that is there.
-    pub goes_on: bool,
-    /// Whether it gets another name, so that its original may live beside it.
+    /// Whether the chain has only log backups, which continue an existing copy.
+    pub is_log_only: bool,
+    /// Whether the database is restored under another name, so that the original may exist beside
+    /// it.
     pub is_renamed: bool,
 }
 
-/// Each instance has its own progress.
+/// A clone has its own progress, for the restore on another instance.
 impl Clone for Replay<'_> {
     fn clone(&self) -> Self {
         Self {
@@ -74,18 +83,18 @@ impl<'a> Replay<'a> {
     ) -> Self {
         let moment = Mutex::new(plan.moment);
         let progress = Mutex::new("waiting".into());
-        let goes_on =
+        let is_log_only =
             plan.steps.first().is_none_or(|step| step.receipt.files.kind == BackupKind::Log);
         let is_renamed = source.database != *name;
         Self {
             pod,
             name: name.clone(),
-            named: source.moment,
+            requested: source.moment,
             folder,
             plan,
             moment,
             progress,
-            goes_on,
+            is_log_only,
             is_renamed,
         }
     }
@@ -102,8 +111,8 @@ impl<'a> Replay<'a> {
         *self.progress.lock() = progress.into();
     }
 
-    /// The batch that writes its row.
-    pub fn row(&self) -> String {
+    /// The batch that writes this database's report, with the progress of the restore.
+    pub fn report_batch(&self) -> String {
         let report = BackupReport::Restoring {
             progress: self.progress.lock().clone(),
             moment: *self.moment.lock(),
@@ -124,17 +133,17 @@ impl<'a> Replay<'a> {
         format!("{} from the {} backup {}/{}", self.name, files.kind, self.folder, files.stem)
     }
 
-    async fn receipt(&self, step: &RestoreStep) -> Result<Vec<u8>, BackupError> {
-        self.pod.stored(self.pod.bucket()?.get(&self.folder, &step.receipt.name()).await)
+    async fn read_manifest(&self, step: &RestoreStep) -> Result<Vec<u8>, BackupError> {
+        self.pod.map_store_error(self.pod.bucket()?.get(&self.folder, &step.receipt.name()).await)
     }
 
     async fn header(&self, step: &RestoreStep) -> Result<Header, BackupError> {
-        serde_json::from_slice(&self.receipt(step).await?)
+        serde_json::from_slice(&self.read_manifest(step).await?)
             .map_err(|error| BackupError::unreadable(format!("backup manifest: {error}")))
     }
 
-    /// The batch that brings the database online. A drill and a renamed copy capture no changes and
-    /// deliver no messages.
+    /// The batch that recovers the database. In a drill or under another name, change data capture
+    /// and Service Broker stay off.
     pub async fn recovery(&self, in_group: bool) -> Result<String, BackupError> {
         let is_original = in_group && !self.is_renamed;
         Ok(restore::recover(&self.name, is_original, is_original && self.had_broker().await?))
@@ -142,15 +151,16 @@ impl<'a> Replay<'a> {
 
     pub async fn had_broker(&self) -> Result<bool, BackupError> {
         let mut broker = None;
-        // The last receipt may have been written after a failover, without this fact.
+        // The last manifest lacks the Service Broker flag if it was written afterwards, as after a
+        // failover. The full backup's manifest is the fallback.
         for step in self.plan.steps.last().into_iter().chain(self.plan.steps.first()) {
             if broker.is_none() {
-                let header = serde_json::from_slice::<Header>(&self.receipt(step).await?);
+                let header = serde_json::from_slice::<Header>(&self.read_manifest(step).await?);
                 broker = header.ok().and_then(|header| header.broker);
             }
         }
         if broker.is_none() {
-            self.pod.say(format!(
+            self.pod.log(format!(
                 "the backups of {} do not record whether Service Broker was enabled; it stays off",
                 self.name
             ));
@@ -159,29 +169,30 @@ impl<'a> Replay<'a> {
     }
 
     fn destination<'b>(&'b self, at: &'b SqlAddress, site: &'b Site) -> Destination<'b> {
-        // With the moment in their names, the files of an earlier restore that was renamed since
-        // are not in the way.
+        // The file names include the point in time, so that they do not collide with the files of
+        // an earlier restore whose database was renamed since.
         let stem = format!("{}-{}", plain(&self.name), self.plan.moment.as_second());
         Destination { pod: self.pod, at, site, stem, progress: &drop }
     }
 
-    /// The oldest version that restores the backups, and the thumbprints of their certificates.
+    /// The lowest major version of SQL Server that can restore the chain, and the thumbprints of
+    /// the certificates that the chain needs.
     async fn requirements(&self) -> Result<(u32, BTreeSet<String>), BackupError> {
         let Some(last) = self.plan.steps.last() else { return Ok(Default::default()) };
         let header = self.header(last).await.map_err(|it| it.during(self.title(last)))?;
         let mut certificates = BTreeSet::from_iter(header.certificates);
         for data in self.plan.steps.iter().filter(|step| step.receipt.files.kind != BackupKind::Log)
         {
-            // Without its receipt's content, SQL Server names the certificate itself.
+            // An unreadable manifest is skipped: RESTORE itself then names a missing certificate.
             certificates.extend(self.header(data).await.unwrap_or_default().certificates);
         }
         self.check_clock_change().await?;
         Ok((header.major, certificates))
     }
 
-    /// The bytes that the database will take on the volume. Errors: among others, the instance is
-    /// older than the backups.
-    pub async fn needs(&self, at: &SqlAddress, site: &Site) -> Result<u64, BackupError> {
+    /// Checks that the instance has the version and certificates for the chain, and returns the
+    /// bytes that the database will take on the data volume.
+    pub async fn preflight(&self, at: &SqlAddress, site: &Site) -> Result<u64, BackupError> {
         let Some(last) = self.plan.steps.last() else { return Ok(0) };
         let during = |error: BackupError| error.during(self.title(last));
         let (major, certificates) = self.requirements().await?;
@@ -191,7 +202,7 @@ impl<'a> Replay<'a> {
         Ok(files.map_err(during)?.iter().map(|file| file.bytes).sum())
     }
 
-    /// The same restore, for a script.
+    /// The restore chain in the form that the printed T-SQL script needs.
     pub async fn printed(&self) -> Result<PrintedDatabase, BackupError> {
         let (major, certificates) = self.requirements().await?;
         let mut backups = Vec::new();
@@ -200,10 +211,14 @@ impl<'a> Replay<'a> {
             let stop = self.stop(step).await?;
             backups.push(PrintedBackup { kind, media, last: step.receipt.last, stop });
         }
-        let named = self.named.map(|moment| moment.to_string()).unwrap_or_default();
+        let requested = self.requested.map(|moment| moment.to_string()).unwrap_or_default();
         Ok(PrintedDatabase {
             name: self.name.clone(),
-            stem: format!("{}-{}", plain(&self.name), short(&format!("{} {named}", self.folder))),
+            stem: format!(
+                "{}-{}",
+                plain(&self.name),
+                short(&format!("{} {requested}", self.folder))
+            ),
             moment: self.plan.moment,
             backups,
             major,
@@ -213,7 +228,8 @@ impl<'a> Replay<'a> {
         })
     }
 
-    /// The STOPAT of a step, as the clock of the instance that wrote it showed it.
+    /// The STOPAT time for a backup, in the local time of the instance that took the backup.
+    /// `None`: the whole backup is restored.
     async fn stop(&self, step: &RestoreStep) -> Result<Option<Timestamp>, BackupError> {
         if !step.stops {
             return Ok(None);
@@ -223,8 +239,9 @@ impl<'a> Replay<'a> {
         local.map(Some).map_err(|error| BackupError::unreadable(error.to_string()))
     }
 
-    /// STOPAT takes local time. In a log backup during which the offset from UTC changed, that of
-    /// the moment is not known. A drill may stop anywhere.
+    /// Refuses a point in time in a log backup during which the UTC offset changed. STOPAT takes
+    /// local time, and the offset at that point is unknown. A drill is exempt, because any point in
+    /// time will do.
     async fn check_clock_change(&self) -> Result<(), BackupError> {
         let steps = &self.plan.steps;
         let Some((before, step)) = steps.iter().zip(steps.iter().skip(1)).find(|(_, it)| it.stops)
@@ -244,15 +261,18 @@ impl<'a> Replay<'a> {
         Err(BackupError::new(BackupFault::RestoreFailed, message))
     }
 
-    /// How many steps an earlier try has done, as the instance shows it. `row` is what that try
-    /// wrote.
-    pub fn done(&self, site: &Site, row: Option<&BackupReport>) -> usize {
-        let is_same = matches!(row, Some(BackupReport::Restoring { moment, .. }) if *moment == self.plan.moment);
+    /// How many backups of the chain an earlier attempt has restored, judged by the copy's redo
+    /// LSN. `row` is the report that the earlier attempt wrote.
+    pub fn restored_steps(&self, site: &Site, row: Option<&BackupReport>) -> usize {
+        let is_same = matches!(
+            row,
+            Some(BackupReport::Restoring { moment, .. }) if *moment == self.plan.moment
+        );
         let base = self.plan.steps.first().map(|full| &full.receipt.base);
         let present = site
             .databases
             .get(&self.name)
-            .filter(|present| self.goes_on || is_same && Some(&present.base) == base);
+            .filter(|present| self.is_log_only || is_same && Some(&present.base) == base);
         let redo = present.and_then(|present| present.redo);
         self.plan.steps.iter().take_while(|step| Some(step.receipt.last) <= redo).count()
     }
@@ -273,12 +293,12 @@ impl<'a> Replay<'a> {
             };
             progress(0.0);
             if index <= data {
-                self.pod.execute(at, &self.row()).await?;
+                self.pod.execute(at, &self.report_batch()).await?;
             }
-            self.pod.say(format!("restoring {}", self.title(step)));
+            self.pod.log(format!("restoring {}", self.title(step)));
             match self.apply(at, site, step, &progress).await {
-                // The moment lies within the time that the log backup before took, and was found in
-                // that one.
+                // The point in time fell while the previous log backup was running, and the restore
+                // has already reached it in that backup.
                 Err(error) if may_have_stopped && error.is(TOO_LATE) => break,
                 Err(error) if error.is(&[ROLLED_BEYOND]) => {
                     let remedy = "a primary's clock was ahead. To fix: choose an earlier or later \

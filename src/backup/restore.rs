@@ -1,11 +1,20 @@
-//! Restores databases together. It may be started again at any point: how far it is, it reads from
-//! the instance.
+//! The restore Job, which restores several databases together.
+//!
+//! The Job first plans a restore chain for every database. On the instance, it then checks version,
+//! certificates and free space for all databases, so that these errors come before any data is
+//! written. Next it restores each chain WITH NORECOVERY. Databases are recovered only after all
+//! chains are restored, because a recovered database accepts no more log backups. Copies for a
+//! cutover or for a follower stay RESTORING. Last, the Job drops its credential.
+//!
+//! The Job can be killed and restarted at any point. A database's report is written before its
+//! first RESTORE, and marks the copy as Quorate's. A restarted Job reads the reports and the redo
+//! LSNs from the instance, and resumes from there.
 
 use super::{
     all_replicas, apply,
     backups::Backups,
     error::BackupError,
-    pod::{BackupPod, ENDLESS, supported},
+    pod::{BackupPod, LONG_STATEMENT_TIMEOUT, supported},
     replay::Replay,
 };
 use crate::{
@@ -31,23 +40,24 @@ use jiff::Timestamp;
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::{Instant, sleep};
 
-/// Databases with the ways to them.
+/// The databases to restore, each with its restore chain.
 #[derive(Clone)]
 pub(super) struct RestoreWork<'a> {
     pod: &'a BackupPod,
     credential: String,
+    /// The number of the distributed AG that a follower's copies will join.
     link: Option<i64>,
     /// Whether the copies stay RESTORING for a cutover.
     on_all_replicas: bool,
     replays: Vec<Replay<'a>>,
-    /// Those to which there is no way, and why. That is no error for one that is in the group
-    /// already.
-    missing: Vec<(DatabaseName, String)>,
+    /// The databases without a restore chain, each with the reason. A missing chain is no error for
+    /// a database that is already in the group.
+    without_chain: Vec<(DatabaseName, String)>,
 }
 
-/// The copy of a twin can join only if it has the newest log backup. After a round that took
-/// longer, there may be another.
-const LAST_ROUND: Duration = Duration::from_secs(10);
+/// A follower's copy can join the distributed AG only with the leader's newest log backup. After a
+/// round that took this long, a newer log backup may exist, so another round follows.
+const EXTRA_ROUND_THRESHOLD: Duration = Duration::from_secs(10);
 
 pub(super) async fn run(pod: &BackupPod, order: &Restore) -> Result<JobOutcome, BackupError> {
     let ended = rounds(pod, order).await;
@@ -55,20 +65,20 @@ pub(super) async fn run(pod: &BackupPod, order: &Restore) -> Result<JobOutcome, 
 }
 
 async fn rounds(pod: &BackupPod, order: &Restore) -> Result<JobOutcome, BackupError> {
-    let mut before = Duration::MAX;
+    let mut previous = Duration::MAX;
     loop {
         let began = Instant::now();
         let outcome = round(pod, order, began).await?;
         let took = began.elapsed();
-        // It gets no nearer to the end once the rounds get no shorter.
-        if order.link.is_none() || took < LAST_ROUND || took >= std::mem::replace(&mut before, took)
-        {
+        // Once the rounds stop getting shorter, more rounds will not catch up with the leader.
+        if order.link.is_none() || took < EXTRA_ROUND_THRESHOLD || took >= previous {
             return Ok(outcome);
         }
+        previous = took;
     }
 }
 
-/// Restores what the store has now.
+/// One round: lists the store, and restores the backups that it has now.
 async fn round(
     pod: &BackupPod,
     order: &Restore,
@@ -86,7 +96,7 @@ async fn round(
     let work = RestoreWork::new(pod, order, &backups).await?;
     let ended = match order.on_all_replicas {
         true => Box::pin(work.for_cutover(began)).await,
-        false => pod.patiently(|| work.on_the_primary()).await.map(|()| work.done(began)),
+        false => pod.retry(|| work.restore_on_primary()).await.map(|()| work.result(began)),
     };
     join_all(
         pod.order.instances.iter().map(|at| pod.drop_reading_credential(at, &work.credential)),
@@ -108,15 +118,12 @@ impl<'a> RestoreWork<'a> {
             link: order.link,
             on_all_replicas: order.on_all_replicas,
             replays: Vec::new(),
-            missing: Vec::new(),
+            without_chain: Vec::new(),
         };
         let site =
-            || async { pod.ask(pod.primary().await?.0, restore::SITE, restore::read_site).await };
-        let copies = if order.link.is_some() {
-            pod.patiently(site).await?.databases
-        } else {
-            BTreeMap::new()
-        };
+            || async { pod.query(pod.primary().await?.0, restore::SITE, restore::read_site).await };
+        let copies =
+            if order.link.is_some() { pod.retry(site).await?.databases } else { BTreeMap::new() };
         for (name, sources) in &order.databases {
             let mut source = &Source::latest(name);
             let mut history = History::new();
@@ -131,18 +138,18 @@ impl<'a> RestoreWork<'a> {
             let logs =
                 copies.get(name).and_then(|copy| archive.after(&source.database, copy.redo?));
             match logs.map_or_else(|| archive.plan(&source.database, source.moment), Ok) {
-                Ok(way) => work.replays.push(Replay::new(pod, name, source, way)),
+                Ok(chain) => work.replays.push(Replay::new(pod, name, source, chain)),
                 Err(why) => {
                     let place = url::url(&pod.order.store, order.group.as_str());
                     let era = source.era.map(|era| format!(" for era {era}")).unwrap_or_default();
-                    work.missing.push((name.clone(), format!("in {place}{era}, {why}")));
+                    work.without_chain.push((name.clone(), format!("in {place}{era}, {why}")));
                 }
             }
         }
         Ok(work)
     }
 
-    pub fn done(&self, began: Instant) -> JobResult {
+    pub fn result(&self, began: Instant) -> JobResult {
         let moment: Option<Timestamp> =
             self.replays.iter().map(|replay| *replay.moment.lock()).min();
         let moment = second(moment.unwrap_or_else(|| (self.pod.world.now)()));
@@ -162,21 +169,24 @@ impl<'a> RestoreWork<'a> {
         let pod = self.pod;
         let mut done = all_replicas::restore(pod, |at| async move {
             let work = self.clone();
-            pod.patiently(|| work.on(at, false)).await.map(|()| work.done(began))
+            pod.retry(|| work.restore_on(at, false)).await.map(|()| work.result(began))
         })
         .await?;
         for (index, replay) in self.replays.iter().enumerate().filter(|(_, it)| !it.is_renamed) {
             done.keep_cdc.push(index);
-            done.enable_broker
-                .extend(pod.patiently(|| replay.had_broker()).await?.then_some(index));
+            if pod.retry(|| replay.had_broker()).await? {
+                done.enable_broker.push(index);
+            }
         }
         Ok(done)
     }
 
-    /// A database in no group does not notice a failover, so the primary is watched meanwhile.
-    async fn on_the_primary(&self) -> Result<(), BackupError> {
+    /// Restores on the primary, and fails with a transient error after a failover. A failover does
+    /// not interrupt the RESTORE of a database outside the group, so the primary is polled
+    /// meanwhile.
+    async fn restore_on_primary(&self) -> Result<(), BackupError> {
         let (at, primary) = self.pod.primary().await?;
-        let moved = async {
+        let failover = async {
             loop {
                 sleep(HEARTBEAT).await;
                 if self
@@ -185,30 +195,30 @@ impl<'a> RestoreWork<'a> {
                     .await
                     .is_ok_and(|(now, its)| now != at && its.epoch >= primary.epoch)
                 {
-                    return Err(BackupError::passing("the primary has changed"));
+                    return Err(BackupError::transient("the primary has changed"));
                 }
             }
         };
         tokio::select! {
             biased;
-            ended = Box::pin(self.on(at, true)) => ended,
-            ended = moved => ended,
+            ended = Box::pin(self.restore_on(at, true)) => ended,
+            ended = failover => ended,
         }?;
-        self.is_primary(at).await?;
+        self.require_primary(at).await?;
         let others = self.pod.order.instances.iter().filter(|other| *other != at);
         join_all(others.map(|other| self.discard_all(other))).await;
         Ok(())
     }
 
-    async fn is_primary(&self, at: &SqlAddress) -> Result<(), BackupError> {
+    async fn require_primary(&self, at: &SqlAddress) -> Result<(), BackupError> {
         if self.pod.primary().await?.0 == at {
             Ok(())
         } else {
-            Err(BackupError::passing("the primary has changed"))
+            Err(BackupError::transient("the primary has changed"))
         }
     }
 
-    /// Drops the half-restored copies on a former primary. They would be in the way of seeding.
+    /// Drops the half-restored copies on a former primary, which would block automatic seeding.
     async fn discard_all(&self, at: &SqlAddress) {
         let all = async {
             self.pod.execute(at, TABLE).await?;
@@ -224,28 +234,29 @@ impl<'a> RestoreWork<'a> {
             Ok::<_, BackupError>(())
         };
         if let Err(error) = all.await {
-            self.pod.say(format!(
+            self.pod.log(format!(
                 "cannot clean up half-restored copies on {}: {}",
                 at.host, error.message
             ));
         }
     }
 
-    /// Restores every database on this instance. `in_group`: only as long as it is the primary.
-    pub async fn on(&self, at: &SqlAddress, in_group: bool) -> Result<(), BackupError> {
+    /// Restores every database on one instance. With `in_group`, databases are recovered only if
+    /// the instance is still the primary.
+    pub async fn restore_on(&self, at: &SqlAddress, in_group: bool) -> Result<(), BackupError> {
         let pod = self.pod;
         pod.execute(at, TABLE).await?;
-        let site = pod.ask(at, restore::SITE, restore::read_site).await?;
-        let rows = pod.ask(at, reports::ALL, reports::read).await?;
+        let site = pod.query(at, restore::SITE, restore::read_site).await?;
+        let rows = pod.query(at, reports::ALL, reports::read).await?;
         let state =
             |name: &DatabaseName| site.databases.get(name).map(|present| present.state.as_str());
         let has_joined =
             |name: &DatabaseName| site.databases.get(name).is_some_and(|present| present.in_group);
-        if let Some((_, why)) = self.missing.iter().find(|(name, _)| !has_joined(name)) {
+        if let Some((_, why)) = self.without_chain.iter().find(|(name, _)| !has_joined(name)) {
             return Err(BackupError::new(BackupFault::BackupMissing, why));
         }
-        let mut open = Vec::new();
-        let mut own = Vec::new();
+        let mut unfinished = Vec::new();
+        let mut restored = Vec::new();
         for replay in &self.replays {
             let name = &replay.name;
             let row = rows.get(&replay.name);
@@ -258,18 +269,18 @@ impl<'a> RestoreWork<'a> {
                 (Some("ONLINE"), Some(BackupReport::Restoring { moment, line, .. }))
                     if self.link.is_none()
                         && (line.is_none() || *line == replay.line())
-                        && replay.named.is_none_or(|named| named == *moment) => {}
-                // The operator has left this copy of a twin to the Job.
+                        && replay.requested.is_none_or(|requested| requested == *moment) => {}
+                // A follower's RESTORING copy that the operator has kept, for this Job to continue.
                 (Some("RESTORING"), _) if self.link.is_some() => {
-                    pod.execute(at, &replay.row()).await?;
-                    open.push((replay, replay.done(&site, row)))
+                    pod.execute(at, &replay.report_batch()).await?;
+                    unfinished.push((replay, replay.restored_steps(&site, row)))
                 }
-                (None, _) => open.push((replay, 0)),
+                (None, _) => unfinished.push((replay, 0)),
                 (Some("RESTORING"), Some(report)) if report.marks_copy() => {
-                    open.push((replay, replay.done(&site, row)))
+                    unfinished.push((replay, replay.restored_steps(&site, row)))
                 }
                 (Some("RECOVERING"), _) => {
-                    return Err(BackupError::passing(format!("{name} is recovering")));
+                    return Err(BackupError::transient(format!("{name} is recovering")));
                 }
                 (Some(state), _) => {
                     let remedy = "this restore did not create it. To fix: drop it, or restore \
@@ -281,99 +292,117 @@ impl<'a> RestoreWork<'a> {
                     return Err(BackupError::new(BackupFault::RestoreFailed, message));
                 }
             }
-            own.push(replay);
+            restored.push(replay);
         }
-        if !open.is_empty() {
-            self.check(at, &site, &open).await?;
-            self.restore(at, &site, &open, in_group).await?;
+        if !unfinished.is_empty() {
+            self.preflight(at, &site, &unfinished).await?;
+            self.restore(at, &site, &unfinished, in_group).await?;
         }
-        for replay in own.into_iter().filter(|_| self.link.is_none() && !self.on_all_replicas) {
-            replay.set_progress(RESTORED);
-            pod.execute(at, &replay.row()).await?;
+        if self.link.is_none() && !self.on_all_replicas {
+            for replay in restored {
+                replay.set_progress(RESTORED);
+                pod.execute(at, &replay.report_batch()).await?;
+            }
         }
         Ok(())
     }
 
-    /// What can be known before a database is written.
-    async fn check(
+    /// Checks version, certificates and free space before any database is written.
+    async fn preflight(
         &self,
         at: &SqlAddress,
         site: &Site,
-        open: &[(&Replay<'a>, usize)],
+        unfinished: &[(&Replay<'a>, usize)],
     ) -> Result<(), BackupError> {
         supported(&self.pod.order.store, site.major)?;
         self.pod.set_credential(at, &self.credential).await?;
         let mut needed = 0;
-        for (replay, _) in open {
-            let bytes = replay.needs(at, site).await?;
+        for (replay, _) in unfinished {
+            let bytes = replay.preflight(at, site).await?;
             needed += if site.databases.contains_key(&replay.name) { 0 } else { bytes };
         }
-        apply::check_room(at, site, needed)
+        apply::check_free_space(at, site, needed)
     }
 
-    /// Recovers no database before all have arrived. `open` has the number of steps that each has
-    /// behind it.
+    /// Restores all chains, and only then recovers the databases. `unfinished` has, for each
+    /// database, the number of backups that are already restored. The reports are rewritten
+    /// meanwhile as a heartbeat.
     async fn restore(
         &self,
         at: &SqlAddress,
         site: &Site,
-        open: &[(&Replay<'a>, usize)],
+        unfinished: &[(&Replay<'a>, usize)],
         in_group: bool,
     ) -> Result<(), BackupError> {
         let pod = self.pod;
-        for (replay, done) in open {
+        for (replay, done) in unfinished {
             replay.set_progress("waiting");
-            // A copy that cannot go on must be gone before its row names this plan.
-            if *done == 0 && !replay.goes_on && site.databases.contains_key(&replay.name) {
+            // A copy that cannot be resumed is dropped before its report names the new restore
+            // chain. Otherwise a restarted Job could resume the wrong copy.
+            if *done == 0 && !replay.is_log_only && site.databases.contains_key(&replay.name) {
                 apply::discard(self.pod, at, &replay.name, "this restore needs other backups")
                     .await?;
             }
         }
         let work = async {
-            for (replay, done) in open {
-                self.or_from_scratch(at, replay, *done, replay.run(at, site, *done).await).await?;
+            for (replay, done) in unfinished {
+                self.discard_if_resume_refused(
+                    at,
+                    replay,
+                    *done,
+                    replay.run(at, site, *done).await,
+                )
+                .await?;
             }
             if in_group {
-                self.is_primary(at).await?;
+                self.require_primary(at).await?;
             }
-            for (replay, done) in open.iter().filter(|_| !self.on_all_replicas) {
+            if self.on_all_replicas {
+                return Ok(());
+            }
+            for (replay, done) in unfinished {
                 if let Some(link) = self.link {
                     replay.set_progress(format!("{WAITS}{link}"));
-                    pod.execute(at, &replay.row()).await?;
+                    pod.execute(at, &replay.report_batch()).await?;
                     continue;
                 }
                 replay.set_progress("recovering");
                 let batch = replay.recovery(in_group).await?;
-                let answer = pod.send(&pod.target(at, "restore")?, &batch, ENDLESS).await;
+                let answer =
+                    pod.send(&pod.target(at, "restore")?, &batch, LONG_STATEMENT_TIMEOUT).await;
                 let answer = answer
                     .map(drop)
                     .map_err(|error| error.during(format!("recovery of {}", replay.name)));
-                self.or_from_scratch(at, replay, *done, answer).await?;
-                pod.say(format!("{} is restored as of {}", replay.name, replay.plan.moment));
+                self.discard_if_resume_refused(at, replay, *done, answer).await?;
+                pod.log(format!("{} is restored as of {}", replay.name, replay.plan.moment));
             }
             Ok(())
         };
         let mut work = Box::pin(work);
         loop {
-            let beat = async {
+            let heartbeat = async {
                 sleep(HEARTBEAT * 2 / 3).await;
-                pod.mention(
+                pod.execute_best_effort(
                     at,
-                    &open.iter().map(|(replay, _)| replay.row()).collect::<Vec<_>>().join("\n"),
+                    &unfinished
+                        .iter()
+                        .map(|(replay, _)| replay.report_batch())
+                        .collect::<Vec<_>>()
+                        .join("\n"),
                 )
                 .await;
             };
             tokio::select! {
                 biased;
                 ended = &mut work => return ended,
-                () = beat => {}
+                () = heartbeat => {}
             }
         }
     }
 
-    /// If SQL Server refuses to go on with the copy of an earlier try, it is dropped, so that the
-    /// next try starts over.
-    async fn or_from_scratch(
+    /// Drops the copy from an earlier attempt if SQL Server refuses to resume its restore, so that
+    /// the next attempt starts from the full backup.
+    async fn discard_if_resume_refused(
         &self,
         at: &SqlAddress,
         replay: &Replay<'a>,
@@ -382,12 +411,15 @@ impl<'a> RestoreWork<'a> {
     ) -> Result<(), BackupError> {
         match ended {
             Err(error)
-                if (done > 0 || replay.goes_on) && !error.is_transient && error.cause.is_none() =>
+                if (done > 0 || replay.is_log_only)
+                    && !error.is_transient
+                    && error.cause.is_none() =>
             {
                 apply::discard(self.pod, at, &replay.name, "SQL Server refused to resume it")
                     .await?;
-                // Log backups alone make no database. The next Job has another plan.
-                Err(BackupError { is_transient: !replay.goes_on, ..error })
+                // A chain of only log backups cannot create the database again, so this Job fails.
+                // The next Job plans a chain with a full backup.
+                Err(BackupError { is_transient: !replay.is_log_only, ..error })
             }
             ended => ended,
         }

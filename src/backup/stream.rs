@@ -1,5 +1,10 @@
-//! The loop of the backup pod: probe the primary, show that to the [`DatabaseLoops`] of each
-//! database, and write down how they stand.
+//! The main loop of the backup pod, which drives the scheduled backups.
+//!
+//! Each iteration probes the primary, starts and stops the [`DatabaseLoops`] to match the group's
+//! databases, publishes the probe to those loops, and then writes each database's report on the
+//! primary. The loops are updated first, so that no loop acts on a probe of a re-created database
+//! with the old database's folder. The reports are written last, so that a failed write holds up no
+//! backup. The reports are also the pod's heartbeat for the operator.
 
 use super::{
     database::{DatabaseLoops, PrimaryProbe, StreamContext},
@@ -32,11 +37,11 @@ use tokio::{
     time::{Instant, sleep, timeout_at},
 };
 
-/// Time from one probe to the next. With the wait for an instance that is down, it is that of the
-/// heartbeat.
-const PROBE_PERIOD: Duration = Duration::from_secs(12);
-/// The same while there is no primary.
-const SEARCH: Duration = Duration::from_secs(3);
+/// Time between two full probes of the primary. Together with the timeout for an instance that is
+/// down, this makes the 15 s of the reports' heartbeat.
+const FULL_PROBE_INTERVAL: Duration = Duration::from_secs(12);
+/// Time between two probes after an error, such as while there is no primary.
+const PROBE_RETRY_DELAY: Duration = Duration::from_secs(3);
 /// Requests from several databases within this time share one probe.
 const MIN_PROBE_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -44,7 +49,7 @@ struct Running<'a> {
     loops: Arc<DatabaseLoops<'a>>,
     since: Instant,
     report: Coverage,
-    /// The loops end when this is dropped.
+    /// Dropping this sender stops the database's loops.
     _alive: oneshot::Sender<()>,
 }
 
@@ -52,9 +57,9 @@ struct BackupLoop<'a> {
     pod: &'a BackupPod,
     shared: &'a StreamContext<'a>,
     began: Instant,
-    /// The last probe at which everything was asked and every report was written. Those between
-    /// only follow up on backups.
-    beat: Option<Arc<PrimaryProbe>>,
+    /// The last full probe, which also read the log sizes and rewrote every report. The probes in
+    /// between only follow up on backups.
+    full_probe: Option<Arc<PrimaryProbe>>,
     running: BTreeMap<DatabaseName, Running<'a>>,
     start: mpsc::UnboundedSender<BoxFuture<'a, ()>>,
 }
@@ -75,7 +80,7 @@ pub(super) async fn run(pod: &BackupPod, policy: &Policy) -> Infallible {
     let stream = BackupLoop {
         pod,
         shared: &shared,
-        beat: None,
+        full_probe: None,
         began: Instant::now(),
         running: BTreeMap::new(),
         start,
@@ -93,14 +98,16 @@ impl BackupLoop<'_> {
             let began = Instant::now();
             let round = u32::try_from((began - self.began).as_millis() / interval.as_millis())
                 .unwrap_or_default();
-            let (state, next) = match Box::pin(self.pass(began, round)).await {
-                Ok(state) => {
-                    (state, self.beat.as_ref().map_or(began, |beat| beat.began) + PROBE_PERIOD)
-                }
-                Err(trouble) => (Some(trouble.message), began + SEARCH),
+            let (state, next) = match Box::pin(self.probe_and_report(began, round)).await {
+                Ok(state) => (
+                    state,
+                    self.full_probe.as_ref().map_or(began, |full_probe| full_probe.began)
+                        + FULL_PROBE_INTERVAL,
+                ),
+                Err(error) => (Some(error.message), began + PROBE_RETRY_DELAY),
             };
             if let Some(state) = state.filter(|state| *state != logged) {
-                self.pod.say(&state);
+                self.pod.log(&state);
                 logged = state;
             }
             let next = next.min(self.began + interval * round.saturating_add(1));
@@ -109,10 +116,14 @@ impl BackupLoop<'_> {
         }
     }
 
-    /// Returns a line for the log, once for each beat.
-    async fn pass(&mut self, began: Instant, round: u32) -> Result<Option<String>, BackupError> {
+    /// One iteration of the main loop. Returns a message for the pod's log after a full probe.
+    async fn probe_and_report(
+        &mut self,
+        began: Instant,
+        round: u32,
+    ) -> Result<Option<String>, BackupError> {
         let pod = self.pod;
-        let beat = self.beat.take();
+        let full_probe = self.full_probe.take();
         let (at, primary) = pod.primary().await?;
         let mut state = format!(
             "the primary of {} is {}, in epoch {}",
@@ -121,45 +132,45 @@ impl BackupLoop<'_> {
             primary.epoch % EPOCHS
         );
         let mut databases = pod.databases(at).await?;
-        let beat = beat.filter(|beat| {
-            began < beat.began + PROBE_PERIOD
-                && (beat.round, &beat.at) == (round, at)
-                && beat.databases.keys().eq(databases.keys())
+        let full_probe = full_probe.filter(|full_probe| {
+            began < full_probe.began + FULL_PROBE_INTERVAL
+                && (full_probe.round, &full_probe.at) == (round, at)
+                && full_probe.databases.keys().eq(databases.keys())
         });
-        if let Some(beat) = &beat {
-            for (now, then) in databases.values_mut().zip(beat.databases.values()) {
+        if let Some(full_probe) = &full_probe {
+            for (now, then) in databases.values_mut().zip(full_probe.databases.values()) {
                 let unsaved =
                     if now.backed_up == then.backed_up { then.pressure.unsaved } else { 0 };
                 now.pressure = Pressure { unsaved, ..then.pressure.clone() };
             }
         } else {
-            match pod.ask(at, probe::PRESSURE, probe::read_pressure).await {
+            match pod.query(at, probe::PRESSURE, probe::read_pressure).await {
                 Ok(mut all) => databases
                     .iter_mut()
                     .for_each(|(name, it)| it.pressure = all.remove(name).unwrap_or_default()),
-                Err(trouble) => {
-                    state = format!("{state}; log sizes are unknown: {}", trouble.message)
-                }
+                Err(error) => state = format!("{state}; log sizes are unknown: {}", error.message),
             }
         }
         let observed = Arc::new(PrimaryProbe { began, round, at: at.clone(), primary, databases });
-        self.admit(&observed).await;
+        self.update_loops(&observed).await;
         self.shared.observed.send_replace(Some(observed.clone()));
-        let batch = self.report(&observed, beat.is_none());
+        let batch = self.report(&observed, full_probe.is_none());
         pod.world.metrics.set(&pod.order.group, self.figures(&observed));
         if !batch.is_empty() {
             pod.execute(at, &batch)
                 .await
-                .map_err(|trouble| trouble.during("writing the backup report"))?;
+                .map_err(|error| error.during("writing the backup report"))?;
         }
-        let state = beat.is_none().then_some(state);
-        self.beat = beat.or(Some(observed));
+        let state = full_probe.is_none().then_some(state);
+        self.full_probe = full_probe.or(Some(observed));
         Ok(state)
     }
 
-    /// Starts the loops of each database of the group, and ends all others.
-    async fn admit(&mut self, observed: &PrimaryProbe) {
-        // Loops write nothing until the line is known.
+    /// Starts the loops of each database in the group, and stops loops whose folder is no longer in
+    /// use.
+    async fn update_loops(&mut self, observed: &PrimaryProbe) {
+        // Until the backup line is known, the group's ID stands in for its name. The loops check
+        // the line before they write anything.
         let line =
             self.shared.line.borrow().clone().unwrap_or_else(|| observed.primary.life.clone());
         let folders = observed
@@ -174,9 +185,10 @@ impl BackupLoop<'_> {
         if folders.is_empty() {
             return;
         }
-        // Until the store answers, what the pod before this one wrote is the best that is known.
+        // Until the store has been listed, the reports of the previous backup pod are the best
+        // information.
         let mut rows =
-            self.pod.ask(&observed.at, reports::ALL, reports::read).await.unwrap_or_default();
+            self.pod.query(&observed.at, reports::ALL, reports::read).await.unwrap_or_default();
         for folder in folders {
             let name = folder.name.clone();
             let place = self.pod.order.store.place();
@@ -192,15 +204,15 @@ impl BackupLoop<'_> {
             let loops = Arc::new(DatabaseLoops::new(folder, self.shared));
             let (_alive, dropped) = oneshot::channel();
             let work = select(dropped, loops.clone().run().boxed()).map(drop);
-            // It cannot fail: the receiver lives as long as this.
+            // Sending cannot fail, because the receiver lives as long as the main loop.
             let _ = self.start.unbounded_send(work.boxed());
             self.running.insert(name, Running { loops, since: Instant::now(), report, _alive });
         }
         self.shared.wake.notify_one();
     }
 
-    /// Renews the reports, and returns the batch that writes `all` of them, or those that have
-    /// changed.
+    /// Updates the reports in memory, and returns the batch that writes the changed reports, or
+    /// every report with `all`.
     fn report(&mut self, observed: &PrimaryProbe, all: bool) -> String {
         let mut batch = Vec::from_iter(all.then(|| reports::keep_only(observed.databases.keys())));
         let mut inventory = self.shared.inventory.lock().clone();
@@ -212,7 +224,7 @@ impl BackupLoop<'_> {
             let known = running.loops.known.lock();
             if known.chain.is_none()
                 && known.failures.log.is_none()
-                && running.since.elapsed() < PROBE_PERIOD / 2
+                && running.since.elapsed() < FULL_PROBE_INTERVAL / 2
             {
                 continue;
             }
@@ -228,14 +240,17 @@ impl BackupLoop<'_> {
             }
             let line = line.or(running.report.line.as_ref()).cloned();
             running.report.certificates.extend(known.certificates.clone());
-            // Condition KeysAvailable says whether the spec has the certificate.
+            // If the spec lists certificates, condition `KeysAvailable` reports a missing TDE
+            // certificate, so the backup report does not.
             let mut database = database.clone();
-            database.pressure.encryptor.take_if(|_| !self.pod.order.certificates.is_empty());
+            if !self.pod.order.certificates.is_empty() {
+                database.pressure.encryptor = None;
+            }
             let situation = Situation {
                 name,
                 database: &database,
                 chain: known.chain.as_deref(),
-                strangers: &known.strangers,
+                strangers: &known.foreign_backups,
                 failures: &known.failures,
                 before: &running.report,
                 policy: self.shared.policy,
@@ -246,7 +261,7 @@ impl BackupLoop<'_> {
             let mut report = Coverage { line, inventory, deleted, ..situation.coverage() };
             report.warnings.extend(expiry.take());
             for new in report.warnings.iter().filter(|it| !running.report.warnings.contains(it)) {
-                self.pod.say(&new.message);
+                self.pod.log(&new.message);
             }
             if all || report != running.report {
                 batch.push(reports::write(name, &BackupReport::Protection(report.clone())));

@@ -1,4 +1,5 @@
-//! Looks in the store of `spec.backup` for an earlier group of this namespace.
+//! Searches the store of `spec.backup` for backups of an earlier group in this namespace, which may
+//! be newer than the import's source.
 
 use super::state::Import;
 use crate::{
@@ -9,9 +10,10 @@ use crate::{
 use std::{convert::Infallible, future::pending, time::Duration};
 use tokio::time::sleep;
 
-const RETRY: Duration = Duration::from_secs(10);
+const LISTING_RETRY_DELAY: Duration = Duration::from_secs(10);
 
-/// Reads the lines in that store, until that succeeds.
+/// Lists the backup lines in the store of `spec.backup`, and retries until the listing succeeds.
+/// Never returns.
 pub(super) async fn read(import: &Import<'_>) -> Infallible {
     let Some(store) = &import.order.own_store else { return pending().await };
     let pod = import.pod.for_own_store(store.clone());
@@ -24,11 +26,12 @@ pub(super) async fn read(import: &Import<'_>) -> Infallible {
             import.facts().earlier_line = line;
             return pending().await;
         }
-        sleep(RETRY).await;
+        sleep(LISTING_RETRY_DELAY).await;
     }
 }
 
-/// A line without a record may be of this namespace.
+/// The newest backup line of an earlier group in this namespace. A line without a record counts,
+/// because its namespace is unknown.
 fn last_earlier(lines: &Lines, own: Option<&Owner>) -> EarlierLine {
     let is_earlier = |line: &&Line| match line.namespace().zip(own) {
         Some((namespace, own)) => namespace == own.namespace && !line.is_of(own),

@@ -1,5 +1,11 @@
-//! Keeps the copies on one instance as far as the backups reach. Each round reads from the instance
-//! where they stand, so a restart of either side loses nothing.
+//! Keeps the copies on one instance restored up to the source's newest backup, as log shipping
+//! does.
+//!
+//! Each round first reads every copy's redo LSN from the instance, so the Job stores no position,
+//! and a restart of the Job or the instance loses nothing. The round then chooses the next backups,
+//! and checks version, certificates and free space for all databases before it restores any. Before
+//! a full backup, the old copy is dropped and then the report is written: the report marks the new
+//! copy as Quorate's, and a database without that mark is never touched.
 
 use super::{report, state::Import};
 use crate::{
@@ -34,11 +40,13 @@ use crate::{
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
-const PAUSE: Duration = Duration::from_secs(5);
-/// A backup that was refused is tried again after this time, or after as long as the attempt took.
-const AGAIN: Duration = Duration::from_secs(60);
+/// Time between two rounds while there is nothing to restore. New headers end the wait early.
+const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(5);
+/// A backup that SQL Server refused is retried after this delay, or after the duration of the
+/// failed attempt if that is longer.
+const REFUSED_BACKUP_RETRY_DELAY: Duration = Duration::from_secs(60);
 
-/// Ends only if the instance has a database that this import must not touch.
+/// Returns only if the instance has a database of the same name that this import must not touch.
 pub(super) async fn run(import: &Import<'_>, at: &SqlAddress) -> BackupError {
     loop {
         let read = import.read.notified();
@@ -55,7 +63,7 @@ pub(super) async fn run(import: &Import<'_>, at: &SqlAddress) -> BackupError {
             }
         }
         import.restored.notify_one();
-        let _ = timeout(PAUSE, read).await;
+        let _ = timeout(IDLE_POLL_INTERVAL, read).await;
     }
 }
 
@@ -74,8 +82,8 @@ fn failed(error: BackupError) -> Activity {
 
 async fn round(import: &Import<'_>, at: &SqlAddress) -> Result<Round, BackupError> {
     let pod = import.pod;
-    let site = &pod.ask(at, restore::SITE, restore::read_site).await?;
-    let rows = pod.ask(at, &format!("{TABLE}\n{}", reports::ALL), reports::read).await?;
+    let site = &pod.query(at, restore::SITE, restore::read_site).await?;
+    let rows = pod.query(at, &format!("{TABLE}\n{}", reports::ALL), reports::read).await?;
     let mut work = Vec::new();
     for name in &import.order.databases {
         let present = site.databases.get(name);
@@ -113,7 +121,7 @@ async fn round(import: &Import<'_>, at: &SqlAddress) -> Result<Round, BackupErro
     restore_all(at, site, work).await
 }
 
-/// Checks all databases before it writes one.
+/// Checks all databases, then restores those that passed the checks.
 async fn restore_all(
     at: &SqlAddress,
     site: &Site,
@@ -121,15 +129,16 @@ async fn restore_all(
 ) -> Result<Round, BackupError> {
     let mut checked = Vec::new();
     for pending in work {
-        match pending.needs().await {
+        match pending.preflight().await {
             Ok(bytes) => checked.push((pending, bytes)),
             Err(error) => pending.set(failed(error)),
         }
     }
-    let room = apply::check_room(at, site, checked.iter().map(|(_, bytes)| bytes).sum());
+    let space = apply::check_free_space(at, site, checked.iter().map(|(_, bytes)| bytes).sum());
     let mut round = Round::Idle;
     for (pending, bytes) in checked {
-        let ended = if bytes > 0 && room.is_err() { room.clone() } else { pending.restore().await };
+        let ended =
+            if bytes > 0 && space.is_err() { space.clone() } else { pending.restore().await };
         match ended {
             Ok(()) => round = Round::Restored,
             Err(error) => pending.set(failed(error)),
@@ -138,7 +147,7 @@ async fn restore_all(
     Ok(round)
 }
 
-/// Backups that one copy is about to get.
+/// The backups to restore next into one copy.
 struct Pending<'a> {
     import: &'a Import<'a>,
     to: Destination<'a>,
@@ -164,8 +173,9 @@ impl Pending<'_> {
         }
     }
 
-    /// The room that a new copy takes. Errors: what can be known before it is written.
-    async fn needs(&self) -> Result<u64, BackupError> {
+    /// Checks version, recovery model and certificates before the restore. Returns the bytes that a
+    /// new copy needs, or 0 if the copy exists.
+    async fn preflight(&self) -> Result<u64, BackupError> {
         let Destination { pod, at, site, .. } = self.to;
         let major = self.sets.iter().map(|it| it.major).max();
         apply::check_version(site, self.name, major.unwrap_or_default())?;
@@ -177,11 +187,17 @@ impl Pending<'_> {
                            to FULL and take a full backup, or set spec.importFrom.cutover to Now";
             return Err(BackupError::new(BackupFault::RestoreFailed, message));
         }
-        let files = self.to.files(&mut self.statement(data)).await.map_err(|it| about(data, it))?;
+        let files = self
+            .to
+            .files(&mut self.statement(data))
+            .await
+            .map_err(|it| with_backup_context(data, it))?;
         let certificates: Vec<_> = files.iter().filter_map(|it| it.certificate.clone()).collect();
-        keys::require(pod, at, &certificates).await.map_err(|it| about(data, it))?;
-        let is_new = !site.databases.contains_key(self.name);
-        Ok(files.iter().filter(|_| is_new).map(|it| it.bytes).sum())
+        keys::require(pod, at, &certificates).await.map_err(|it| with_backup_context(data, it))?;
+        if site.databases.contains_key(self.name) {
+            return Ok(0);
+        }
+        Ok(files.iter().map(|it| it.bytes).sum())
     }
 
     async fn restore(&self) -> Result<(), BackupError> {
@@ -204,13 +220,13 @@ impl Pending<'_> {
                 self.change(|copy| copy.point = None);
                 pod.execute(at, &report::row(self.import, self.name)).await?;
             }
-            pod.say(format!("restoring {} on {} from {}", self.name, at.replica(), set.title()));
+            pod.log(format!("restoring {} on {} from {}", self.name, at.replica(), set.title()));
             let to = Destination { progress: &progress, stem: self.to.stem.clone(), ..self.to };
             if let Err(error) = to.apply(self.statement(set)).await {
-                if error.is(WAS_INTERRUPTED) && self.may_begin_again() {
+                if error.is(WAS_INTERRUPTED) && self.may_restart_from_full() {
                     apply::discard(pod, at, self.name, "SQL Server refused to resume it").await?;
                 }
-                let error = about(set, error);
+                let error = with_backup_context(set, error);
                 self.note_refusal(set, &error, began.elapsed());
                 return Err(error);
             }
@@ -223,8 +239,9 @@ impl Pending<'_> {
         Ok(())
     }
 
-    /// Not if a damaged file has interrupted the restore: an intact one would continue it.
-    fn may_begin_again(&self) -> bool {
+    /// Whether an interrupted copy may be dropped and restored from a full backup. The copy is kept
+    /// if a damaged file interrupted the restore, because an intact file would continue it.
+    fn may_restart_from_full(&self) -> bool {
         let mut state = self.import.facts();
         let copy = state.copy(self.name, self.to.at.replica()).clone();
         refusals(&state, self.name, &copy).is_empty()
@@ -236,7 +253,7 @@ impl Pending<'_> {
             let now = self.import.began.elapsed();
             let refused = RefusedSet {
                 problem: error.clone().problem(BackupFault::RestoreFailed),
-                until: now + AGAIN.max(took),
+                until: now + REFUSED_BACKUP_RETRY_DELAY.max(took),
                 stored: self.import.facts().files.stored(set),
             };
             self.change(|copy| {
@@ -247,7 +264,7 @@ impl Pending<'_> {
     }
 }
 
-fn about(set: &BackupSet, mut error: BackupError) -> BackupError {
+fn with_backup_context(set: &BackupSet, mut error: BackupError) -> BackupError {
     if !error.is_transient && error.cause.is_none() {
         error.message += match set.position {
             Some(_) => ". To fix: take a new full backup, and write each backup to its own file",

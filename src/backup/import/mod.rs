@@ -1,5 +1,10 @@
-//! The Job of `spec.importFrom`. It restores another server's backups on every instance as they
+//! The Job of `spec.importFrom`, which restores another server's backups on every instance as they
 //! arrive, and ends when the operator can cut over (docs/design/import.md).
+//!
+//! The Job's loops run concurrently. `scan.rs` lists the files and reads their headers, `follow.rs`
+//! restores the backups, and `report.rs` writes the reports. Once enough replicas have the last
+//! backup, the Job still waits for a recent listing, because a backup that had arrived unseen would
+//! be lost in the cutover.
 
 mod earlier;
 mod follow;
@@ -21,12 +26,12 @@ use state::Import;
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
-/// A replica that is still restoring gets this long, and a quarter of the others' time, once there
-/// are enough copies. Then it is left to seeding.
-const GRACE: Duration = Duration::from_secs(5);
-/// A cutover relies on no listing that began longer than this before the last backup was restored.
-const LISTED: Duration = Duration::from_secs(3);
-const CHECK: Duration = Duration::from_secs(2);
+/// Once enough replicas have complete copies, a replica that is still restoring gets this long,
+/// plus a quarter of the restore's duration. After that, the replica is seeded instead.
+const SLOW_REPLICA_GRACE_PERIOD: Duration = Duration::from_secs(5);
+/// The cutover needs a listing that began at most this long before the copies were complete.
+const MAX_LISTING_AGE: Duration = Duration::from_secs(3);
+const COMPLETION_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 pub(super) async fn run(pod: &BackupPod, order: &ImportOrder) -> Result<JobOutcome, BackupError> {
     let import = &Import {
@@ -40,7 +45,7 @@ pub(super) async fn run(pod: &BackupPod, order: &ImportOrder) -> Result<JobOutco
         read: Default::default(),
         restored: Default::default(),
         list_now: Default::default(),
-        look_ahead_now: Default::default(),
+        list_partially_now: Default::default(),
     };
     let instances = &pod.order.instances;
     let followers: Vec<_> = instances.iter().map(|at| Box::pin(follow::run(import, at))).collect();
@@ -50,7 +55,7 @@ pub(super) async fn run(pod: &BackupPod, order: &ImportOrder) -> Result<JobOutco
         done = Box::pin(completion(import)) => Ok(JobOutcome::Done(done)),
         never = Box::pin(earlier::read(import)) => match never {},
         never = Box::pin(scan::keep_listing(import)) => match never {},
-        never = Box::pin(scan::keep_looking_ahead(import)) => match never {},
+        never = Box::pin(scan::keep_listing_partially(import)) => match never {},
         never = Box::pin(scan::keep_reading(import)) => match never {},
         never = Box::pin(report::keep_writing(import)) => match never {},
     };
@@ -62,31 +67,41 @@ pub(super) async fn run(pod: &BackupPod, order: &ImportOrder) -> Result<JobOutco
 async fn completion(import: &Import<'_>) -> JobResult {
     let mut complete_since = None;
     loop {
-        let _ = timeout(CHECK, import.restored.notified()).await;
+        let _ = timeout(COMPLETION_POLL_INTERVAL, import.restored.notified()).await;
         let Some((done, is_one_late)) = result(import) else {
-            // A source that goes on with its backups must not put `Now` off for ever.
-            complete_since = complete_since.filter(|_| import.order.cutover == CutoverMode::Now);
+            // With `cutover: Now` the start of the wait is kept, so that new backups of the source
+            // cannot postpone the cutover for ever.
+            if import.order.cutover != CutoverMode::Now {
+                complete_since = None;
+            }
             continue;
         };
         let since = *complete_since.get_or_insert_with(Instant::now);
-        // A tail proves that no earlier file is missing, so only newer ones matter then.
+        // A restored tail-log backup proves that no earlier file is missing, so the partial listing
+        // of new files is then enough.
         let seen_at = {
             let state = import.state.lock();
-            state.listed_at.max(state.looked_ahead_at.filter(|_| done.tail_log))
+            if done.tail_log {
+                state.listed_at.max(state.partially_listed_at)
+            } else {
+                state.listed_at
+            }
         };
-        if seen_at.is_none_or(|at| at + LISTED < since) {
+        if seen_at.is_none_or(|at| at + MAX_LISTING_AGE < since) {
             import.list_now.notify_one();
-            import.look_ahead_now.notify_one();
+            import.list_partially_now.notify_one();
             continue;
         }
-        if is_one_late && since.elapsed() < GRACE + Duration::from_secs(done.seconds / 4) {
+        if is_one_late
+            && since.elapsed() < SLOW_REPLICA_GRACE_PERIOD + Duration::from_secs(done.seconds / 4)
+        {
             continue;
         }
         if let Ok((primary, _)) = import.pod.primary().await
             && let Some((done, _)) = result(import)
             && done.copies.iter().any(|it| it == primary.replica())
         {
-            import.pod.mention(primary, &report::rows(import)).await;
+            import.pod.execute_best_effort(primary, &report::rows(import)).await;
             return done;
         }
     }

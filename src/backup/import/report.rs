@@ -1,4 +1,4 @@
-//! What an import tells the operator about a database.
+//! The report that an import writes for the operator about each database.
 
 use super::state::Import;
 use crate::{
@@ -29,10 +29,11 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use std::{convert::Infallible, time::Duration};
 use tokio::time::{Instant, sleep};
 
-const PAUSE: Duration = Duration::from_secs(1);
+const REPORT_UPDATE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// An observation with more files would not fit into a line of the log.
-const MOST_SAVED: usize = 1_000;
+/// An observation with more files than this is not logged, because it would not fit into one line
+/// of the pod's log.
+const MAX_LOGGED_FILES: usize = 1_000;
 
 fn folder(import: &Import<'_>, state: &ImportObservation, name: &DatabaseName) -> String {
     let store = &import.pod.order.store;
@@ -41,10 +42,12 @@ fn folder(import: &Import<'_>, state: &ImportObservation, name: &DatabaseName) -
 }
 
 fn problem(import: &Import<'_>, state: &ImportObservation, name: &DatabaseName) -> Option<Problem> {
-    let lasts = |error: &&BackupError| error.cause.is_some() || !error.is_transient;
+    let is_reportable = |error: &&BackupError| error.cause.is_some() || !error.is_transient;
     let folder = folder(import, state, name);
     let errors = import.state.lock();
-    if let Some(error) = errors.listing_error.iter().chain(&errors.reading_error).find(lasts) {
+    if let Some(error) =
+        errors.listing_error.iter().chain(&errors.reading_error).find(is_reportable)
+    {
         return Some(error.clone().problem(BackupFault::RestoreFailed));
     }
     let failed = state.copies(name).find_map(|(replica, copy)| match &copy.activity {
@@ -59,7 +62,7 @@ fn problem(import: &Import<'_>, state: &ImportObservation, name: &DatabaseName) 
             .map(|error| error.during(what).problem(BackupFault::RestoreFailed));
         return last_backup(state, name).err().or(unread);
     };
-    // What is missing may be in a file that cannot be read.
+    // The missing backup may be in an unreadable file, so the message names those files.
     let unreadable =
         state.files.unreadable(name, None).map(|why| format!("; also: {why}")).unwrap_or_default();
     let message = match cause {
@@ -105,8 +108,8 @@ fn progress(
     parts.join(", ")
 }
 
-/// The batch that writes the report. A report marks a copy as Quorate's, so none is written beside
-/// somebody else's database.
+/// The batch that writes a database's report. A report marks a copy as Quorate's, so the batch
+/// writes nothing if the instance has somebody else's database of that name.
 pub(super) fn row(import: &Import<'_>, name: &DatabaseName) -> String {
     let state = &*import.facts();
     let backups = state.backups(name);
@@ -152,31 +155,33 @@ pub(super) fn rows(import: &Import<'_>) -> String {
     import.order.databases.iter().map(|name| row(import, name) + "\n").collect()
 }
 
-/// Every instance gets the reports, because any may become the primary.
+/// Writes the reports on every instance, because any instance may become the primary. Unchanged
+/// reports are rewritten as a heartbeat.
 pub(super) async fn keep_writing(import: &Import<'_>) -> Infallible {
     let pod = import.pod;
     let mut written = String::new();
     let mut written_at = Instant::now();
     let mut causes = Vec::new();
     loop {
-        sleep(PAUSE).await;
+        sleep(REPORT_UPDATE_INTERVAL).await;
         log_observation(import, &mut causes);
         let batch = rows(import);
         if batch != written || written_at.elapsed() >= HEARTBEAT / 2 {
-            join_all(pod.order.instances.iter().map(|at| pod.mention(at, &batch))).await;
+            join_all(pod.order.instances.iter().map(|at| pod.execute_best_effort(at, &batch)))
+                .await;
             written = batch;
             written_at = Instant::now();
         }
     }
 }
 
-/// Writes the observation for `quorate explain` when the causes of the problems have changed.
+/// Logs the observation for `quorate explain` when the causes of the problems have changed.
 fn log_observation(import: &Import<'_>, causes: &mut Vec<BackupFault>) {
     let state = import.facts();
     let problems = import.order.databases.iter().filter_map(|name| problem(import, &state, name));
     let now: Vec<_> = problems.map(|problem| problem.cause).collect();
-    if now != *causes && !now.is_empty() && state.files.count() <= MOST_SAVED {
-        import.pod.say(format!("observation: {}", saved::write(&*state)));
+    if now != *causes && !now.is_empty() && state.files.count() <= MAX_LOGGED_FILES {
+        import.pod.log(format!("observation: {}", saved::write(&*state)));
     }
     *causes = now;
 }

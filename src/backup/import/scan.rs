@@ -2,7 +2,7 @@
 
 use super::state::Import;
 use crate::{
-    backup::{error::BackupError, folder::HEADER, pod::supported},
+    backup::{error::BackupError, folder::HEADER_READ_TIMEOUT, pod::supported},
     decide::backup::receipt::StoredObject,
     model::{
         DatabaseName,
@@ -25,24 +25,30 @@ use std::{
 };
 use tokio::time::{Instant, sleep, timeout};
 
-const PAUSE: Duration = Duration::from_secs(2);
-/// One request lists so many files.
-const PAGE: usize = 1_000;
-/// A look ahead also takes so many files from the beginning of a folder.
-const FIRST: usize = 100;
+/// The least time between two listings, and the time after which a batch of header reads ends.
+const SCAN_INTERVAL: Duration = Duration::from_secs(2);
+/// How long an instance may take to respond before the next instance reads the headers.
+const INSTANCE_QUERY_TIMEOUT: Duration = Duration::from_secs(4);
+const HEADER_RETRY_DELAY: Duration = Duration::from_millis(500);
+/// One listing request returns at most this many files.
+const MAX_PAGE_FILES: usize = 1_000;
+/// A partial listing also reads this many files from the start of the log backups' folder.
+const MAX_LEADING_FILES: usize = 100;
 const CANNOT_OPEN: &[i32] = &[3201];
-/// After so many errors that usually pass, a file counts as unreadable, and the next has its turn.
-const TRIES: u32 = 3;
+/// After this many retries for transient errors, a file counts as unreadable, and the next file is
+/// read.
+const MAX_HEADER_RETRIES: u32 = 3;
 
 async fn list(
     import: &Import<'_>,
     folder: &str,
     after: Option<&str>,
-    most: usize,
+    limit: usize,
 ) -> Result<Vec<StoredObject>, BackupError> {
     let pod = import.pod;
-    let mut found =
-        pod.stored(pod.bucket()?.list_foreign(folder.trim_end_matches('/'), after, most).await)?;
+    let mut found = pod.map_store_error(
+        pod.bucket()?.list_foreign(folder.trim_end_matches('/'), after, limit).await,
+    )?;
     // Some stores list each folder as an empty file.
     found.retain(|it| it.bytes > 0 || std::path::Path::new(&it.name).extension().is_some());
     found.iter_mut().for_each(|it| it.name.insert_str(0, folder));
@@ -79,35 +85,40 @@ pub(super) async fn keep_listing(import: &Import<'_>) -> Infallible {
         import.state.lock().listing_error = error;
         import.listed.notify_one();
         import.restored.notify_one();
-        let _ = timeout(PAUSE.max(began.elapsed()), import.list_now.notified()).await;
+        let _ = timeout(SCAN_INTERVAL.max(began.elapsed()), import.list_now.notified()).await;
     }
 }
 
-/// A large folder takes long to list, so the pages where new files appear are asked for meanwhile.
-/// Whole listings find what this misses, and report errors.
-pub(super) async fn keep_looking_ahead(import: &Import<'_>) -> Infallible {
+/// Makes partial listings of the pages where new files appear, because a full listing of a large
+/// folder is slow. The full listings find any other files, and report errors.
+pub(super) async fn keep_listing_partially(import: &Import<'_>) -> Infallible {
     loop {
-        let _ = timeout(PAUSE, import.look_ahead_now.notified()).await;
+        let _ = timeout(SCAN_INTERVAL, import.list_partially_now.notified()).await;
         let began = Instant::now();
         let mut is_complete = true;
         for name in &import.order.databases {
-            is_complete &= look_ahead(import, name).await.is_some();
+            is_complete &= list_partially(import, name).await.is_some();
         }
         if is_complete {
-            import.state.lock().looked_ahead_at = Some(began);
+            import.state.lock().partially_listed_at = Some(began);
             import.restored.notify_one();
         }
     }
 }
 
-/// The next log backup sorts right after the last. A tail that somebody names by hand sorts after
-/// all of them, or before.
-async fn look_ahead(import: &Import<'_>, name: &DatabaseName) -> Option<()> {
+/// Lists the page after the last restored log backup, where the next log backup sorts, and the
+/// start of that backup's folder. A tail-log backup that was named by hand usually sorts after all
+/// log backups or before them.
+async fn list_partially(import: &Import<'_>, name: &DatabaseName) -> Option<()> {
     let (folder, last) = {
         let state = import.facts();
-        let point = state.furthest(name).filter(|_| state.files.count() > PAGE)?;
+        if state.files.count() <= MAX_PAGE_FILES {
+            return None;
+        }
+        let point = state.furthest(name)?;
         let backups = state.backups(name);
-        // Full backups often have a folder of their own.
+        // The listing starts at a log backup if possible, because full backups often have a
+        // separate folder.
         let logs = backups.own().iter().copied().filter(|it| it.kind == BackupKind::Log);
         let log = logs.filter(|it| it.last <= point.lsn && !it.is_tail).max_by_key(|it| it.last);
         let file = log.or_else(|| backups.last_in(point))?.files.values().min()?;
@@ -115,25 +126,33 @@ async fn look_ahead(import: &Import<'_>, name: &DatabaseName) -> Option<()> {
         (folder.clone(), file.strip_prefix(folder)?.to_string())
     };
     let beside = last.rsplit_once('/').map(|(directory, _)| format!("{directory}/"));
-    for (after, most) in [(Some(last.as_str()), PAGE), (beside.as_deref(), FIRST)] {
-        let found = list(import, &folder, after, most).await.ok()?;
+    for (after, limit) in
+        [(Some(last.as_str()), MAX_PAGE_FILES), (beside.as_deref(), MAX_LEADING_FILES)]
+    {
+        let found = list(import, &folder, after, limit).await.ok()?;
         import.facts().files.add(found);
         import.listed.notify_one();
     }
     Some(())
 }
 
-/// The newest files first, so that a long backlog delays no new log.
+/// The files whose headers are read next. The newest come first, so that a long backlog delays no
+/// new log backup.
 fn due(import: &Import<'_>) -> Vec<(Timestamp, String)> {
     let state = import.facts();
     let names = import.order.databases.iter();
     let all: BTreeSet<_> =
         names.flat_map(|it| state.files.to_read(it, state.horizon(it), state.now)).collect();
-    all.into_iter().rev().take(PAGE / 2).map(|(_, stored, name)| (stored, name.clone())).collect()
+    all.into_iter()
+        .rev()
+        .take(MAX_PAGE_FILES / 2)
+        .map(|(_, stored, name)| (stored, name.clone()))
+        .collect()
 }
 
-/// The folder of a named instance has a `$`. Whether SQL Server escapes such signs itself is not
-/// documented, so both ways are tried.
+/// Reads a file's header, with a plain URL and, if that fails, an escaped URL. The folder of a
+/// named instance contains `$`, and whether SQL Server escapes such characters itself is not
+/// documented.
 async fn header(import: &Import<'_>, at: &SqlAddress, file: &str) -> Result<Answer, BackupError> {
     let [plain, escaped] = [false, true].map(|escapes| import.media(&[file.into()], escapes));
     let escapes = import.state.lock().escapes;
@@ -160,9 +179,9 @@ async fn header_of(
     }
     let pod = import.pod;
     let target = pod.target(at, "headers")?;
-    match pod.send(&target, &header::query(media, false), HEADER).await {
+    match pod.send(&target, &header::query(media, false), HEADER_READ_TIMEOUT).await {
         Err(error) if error.is(NOT_ALIGNED) => {
-            pod.send(&target, &header::query(media, true), HEADER).await
+            pod.send(&target, &header::query(media, true), HEADER_READ_TIMEOUT).await
         }
         answer => answer,
     }
@@ -175,9 +194,10 @@ async fn read(
     failures: &mut u32,
 ) -> Result<(), BackupError> {
     let pod = import.pod;
-    let site = timeout(PAUSE * 2, pod.ask(at, restore::SITE, restore::read_site)).await;
     let site =
-        site.map_err(|_| BackupError::passing(format!("{} does not answer", at.replica())))??;
+        timeout(INSTANCE_QUERY_TIMEOUT, pod.query(at, restore::SITE, restore::read_site)).await;
+    let site =
+        site.map_err(|_| BackupError::transient(format!("{} does not answer", at.replica())))??;
     supported(&pod.order.store, site.major)?;
     pod.set_credential(at, &import.credential).await?;
 
@@ -186,7 +206,7 @@ async fn read(
         let sets = match header(import, at, &name).await {
             Ok(answer) => header::read(&answer, &name),
             Err(error)
-                if error.is_transient && *failures < TRIES
+                if error.is_transient && *failures < MAX_HEADER_RETRIES
                     || error.cause == Some(BackupFault::StoreNotTrusted) =>
             {
                 *failures += 1;
@@ -195,23 +215,26 @@ async fn read(
             Err(error) => Err(error.message),
         };
         *failures = 0;
-        // A full backup may make the older files needless.
+        // After a full backup the batch ends, because the headers of older files may no longer be
+        // needed.
         let has_full = sets.iter().flatten().any(|it| it.kind == BackupKind::Full);
         import.facts().files.set_header(&name, stored, sets, import.began.elapsed());
-        if began.elapsed() > PAUSE || has_full {
+        if began.elapsed() > SCAN_INTERVAL || has_full {
             break;
         }
     }
     Ok(())
 }
 
-/// Any instance can read headers. After an error, the next one does.
+/// Reads the headers of new files on one instance, and switches to the next instance after an
+/// error.
 pub(super) async fn keep_reading(import: &Import<'_>) -> Infallible {
     let mut instances = import.pod.order.instances.iter().cycle().peekable();
     let mut failures = 0;
     loop {
         let files = due(import);
-        let Some(at) = instances.peek().copied().filter(|_| !files.is_empty()) else {
+        let reader = if files.is_empty() { None } else { instances.peek().copied() };
+        let Some(at) = reader else {
             import.state.lock().reading_error = None;
             import.listed.notified().await;
             continue;
@@ -221,7 +244,7 @@ pub(super) async fn keep_reading(import: &Import<'_>) -> Infallible {
         import.read.notify_waiters();
         if error.is_some() {
             instances.next();
-            sleep(PAUSE / 4).await;
+            sleep(HEADER_RETRY_DELAY).await;
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What the loops of an import share.
+//! The state that the loops of an import share.
 
 use crate::{
     backup::{error::BackupError, pod::BackupPod},
@@ -16,23 +16,25 @@ pub(super) struct Import<'a> {
     pub began: Instant,
     pub observation: Mutex<ImportObservation>,
     pub state: Mutex<ImportState>,
-    /// There are new files, or new headers.
+    /// Signals that a listing has ended, so that new files may need their headers read.
     pub listed: Notify,
+    /// Signals that headers were read, so that new backups may be ready to restore.
     pub read: Notify,
-    /// A copy has moved on.
+    /// Signals that a copy or a listing has changed, so that the import may be complete.
     pub restored: Notify,
-    /// The cutover waits for one more listing.
+    /// Requests a full listing, for which the cutover waits.
     pub list_now: Notify,
-    pub look_ahead_now: Notify,
+    /// Requests a partial listing, for which the cutover waits.
+    pub list_partially_now: Notify,
 }
 
-/// What no rule depends on.
+/// The state of the loops that is not part of the policy's `ImportObservation`.
 #[derive(Default)]
 pub(super) struct ImportState {
-    /// When the last whole listing began.
+    /// When the last successful full listing began.
     pub listed_at: Option<Instant>,
-    /// When the last look ahead began that covered every database.
-    pub looked_ahead_at: Option<Instant>,
+    /// When the last partial listing that covered every database began.
+    pub partially_listed_at: Option<Instant>,
     /// Whether SQL Server was seen to need escapes in a URL, such as `%24` for `$`.
     pub escapes: bool,
     pub listing_error: Option<BackupError>,
@@ -42,7 +44,7 @@ pub(super) struct ImportState {
 }
 
 impl Import<'_> {
-    /// The observation as of now.
+    /// Locks the observation, and sets its clock to the present time.
     pub fn facts(&self) -> MutexGuard<'_, ImportObservation> {
         let mut observation = self.observation.lock();
         observation.now = self.began.elapsed();
