@@ -1,7 +1,13 @@
-//! Where a follower gets its copies from. If its `spec.restoreFrom` names the leader, a Job
-//! restores that group's backups on the primary without recovery, and the copies then join the link
-//! (SQL Server docs, "Configure an Always On distributed availability group": manual seeding).
-//! Otherwise automatic seeding sends them over the link.
+//! How a follower gets its copies. If its `spec.restoreFrom` names the leader, a Job restores the
+//! leader's backups on the primary WITH NORECOVERY (SQL Server docs, "Configure an Always On
+//! distributed availability group": manual seeding). Otherwise automatic seeding sends the
+//! databases over the distributed AG.
+//!
+//! Old copies are dropped first ([`to_drop`]), because they block both seeding and a restore. The
+//! Job runs next ([`to_restore`]). The follower joins the distributed AG only after the Job
+//! ([`may_link`]), or automatic seeding would send the databases in full. Last, the restored copies
+//! join ([`joining`]). That has to happen soon after the Job, because SQL Server refuses a copy
+//! that lacks the leader's newest log backup.
 
 use super::pair::Pair;
 use crate::{
@@ -23,14 +29,14 @@ use crate::{
 };
 use std::time::Duration;
 
-/// Restored copies try to join for this long after the Job has ended. If they cannot, the leader
-/// has backed up more log meanwhile, and the Job runs again.
-const JOINS: Duration = Duration::from_secs(30);
+/// Restored copies try to join for this long after the Job has ended. If the join fails, the leader
+/// has taken another log backup meanwhile, and the Job runs again.
+const COPY_JOIN_WINDOW: Duration = Duration::from_secs(30);
 
-/// A copy that cannot follow is re-created when it has made no progress for this long.
-const STUCK: Duration = Duration::from_secs(600);
+/// A copy that cannot replicate is re-created after this long without progress.
+const STUCK_COPY_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// Whether this group follows, and makes its copies from the backups of its leader.
+/// Whether this group is a follower that restores its copies from the leader's backups.
 pub fn from_backups(observation: &Observation) -> bool {
     let both = super::record(observation).zip(observation.restore_from());
     both.is_some_and(|(record, from)| {
@@ -38,52 +44,56 @@ pub fn from_backups(observation: &Observation) -> bool {
     })
 }
 
-/// Whether the Job has begun this copy, and it has not joined yet. One that an earlier link has
-/// refused does not count.
+/// Whether the Job is restoring or has restored this copy, and the copy has not joined yet. A copy
+/// that was restored for an earlier distributed AG does not count.
 fn is_restored(pair: &Pair<'_>, name: &DatabaseName) -> bool {
     let phase = pair.observation.backups.report(name).and_then(BackupReport::restore_phase);
     let is_due = [Some(RestorePhase::Running), Some(RestorePhase::AwaitsLink(pair.record.link))]
         .contains(&phase);
     from_backups(pair.observation)
         && is_due
-        && pair.own().is_some_and(|own| outside(own).any(|there| there == name))
+        && pair.own().is_some_and(|own| restoring_unjoined(own).any(|there| there == name))
 }
 
-/// Whether a Job has made this copy on the primary, for any link.
+/// Whether a restore Job created this unjoined copy on the primary, for any distributed AG.
 pub fn is_from_backups(pair: &Pair<'_>, instance: &OwnInstance, name: &DatabaseName) -> bool {
     let is_marked = pair.observation.backups.report(name).is_some_and(BackupReport::marks_copy);
-    is_marked && instance.facts.leads() && outside(instance).any(|there| there == name)
+    is_marked && instance.facts.leads() && restoring_unjoined(instance).any(|there| there == name)
 }
 
-/// Copies that are RESTORING and in no group.
-pub fn outside(instance: &OwnInstance) -> impl Iterator<Item = &DatabaseName> {
+/// The databases on an instance that are RESTORING and in no availability group.
+pub fn restoring_unjoined(instance: &OwnInstance) -> impl Iterator<Item = &DatabaseName> {
     let all = instance.facts.databases.iter();
     all.filter(|(_, database)| database.group.is_none() && database.state == "RESTORING")
         .map(|(name, _)| name)
 }
 
-/// The copies on an instance of a follower without a link that have to go: those of its group on
-/// the primary, and what is left of them.
-pub fn in_the_way<'a>(
+/// The copies that a follower's instance has to drop before the follower joins a new distributed
+/// AG: on the primary the databases in the group, and on any instance their RESTORING leftovers.
+pub fn to_drop<'a>(
     pair: &Pair<'_>,
     leader: &Heartbeat,
     instance: &'a OwnInstance,
 ) -> Vec<&'a DatabaseName> {
     let observation = pair.observation;
     let is_primary = instance.facts.leads();
-    // The Job starts when nothing is in the way, so whatever appears while it exists is its own.
-    let may_run = !matches!(observation.backups.jobs.get(&JobKind::Restore), Some(None));
-    // If the leader has dropped the link only to free its log, the copies lack nothing but that
-    // log.
+    // The Job starts only after all old copies are dropped, so while the Job may exist, any
+    // RESTORING copy is the Job's.
+    let job_may_exist = !matches!(observation.backups.jobs.get(&JobKind::Restore), Some(None));
+    // If the leader dropped the distributed AG only to free its log, the copies can catch up from
+    // log backups.
     let theirs = observation.twin.reading.as_ref().and_then(|reading| reading.row.record.as_ref());
-    let goes_on = theirs.is_some_and(|theirs| theirs.freed_log && theirs.link == pair.record.link);
+    let can_catch_up =
+        theirs.is_some_and(|theirs| theirs.freed_log && theirs.link == pair.record.link);
     let is_kept = |name| {
-        is_primary && from_backups(observation) && (may_run || goes_on || is_restored(pair, name))
+        is_primary
+            && from_backups(observation)
+            && (job_may_exist || can_catch_up || is_restored(pair, name))
     };
-    let is_given_up = pair.record.discards() || role::permissions(observation).is_disposable;
+    let may_discard = pair.record.discards() || role::permissions(observation).is_disposable;
     let is_copy = |name: &DatabaseName| {
         leader.commits.contains_key(name)
-            || is_given_up && observation.known_databases.contains(name)
+            || may_discard && observation.known_databases.contains(name)
     };
     let joined = instance
         .facts
@@ -92,24 +102,26 @@ pub fn in_the_way<'a>(
         .filter(|(_, database)| is_primary && database.group.is_some());
     joined
         .map(|(name, _)| name)
-        .chain(outside(instance).filter(|name| is_copy(name) && !is_kept(name)))
+        .chain(restoring_unjoined(instance).filter(|name| is_copy(name) && !is_kept(name)))
         .collect()
 }
 
-/// Whether no instance has a link to the twin, or a copy that has to go.
+/// Whether the primary has no distributed AG with the twin and no database in the group, and no
+/// instance has a copy to drop.
 fn is_clear(pair: &Pair<'_>, leader: &Heartbeat) -> bool {
     let mut instances = pair.observation.twin.instances.values();
     pair.links().next().is_none()
         && !pair.has_databases()
-        && instances.all(|it| in_the_way(pair, leader, it).is_empty())
+        && instances.all(|it| to_drop(pair, leader, it).is_empty())
 }
 
-/// What the Job has to restore. The outer `None`: that is not known now, and a Job that runs goes
-/// on.
+/// What the restore Job has to restore. `Some(None)`: nothing. `None`: unknown in this reconcile,
+/// so a running Job continues.
 pub fn to_restore(observation: &Observation) -> Option<Option<Restore>> {
     let pair = Pair::observed(observation)?;
     let leader = pair.own().and(observation.twin.reading.as_ref())?.heartbeat.as_ref()?;
-    // Once there is a link, a database that the leader adds is seeded over it.
+    // Once the distributed AG exists, a database that the leader adds is seeded instead of
+    // restored.
     let has_joined = |name: &DatabaseName| pair.databases().any(|joined| joined == name);
     let names = leader
         .commits
@@ -133,30 +145,35 @@ pub fn to_restore(observation: &Observation) -> Option<Option<Restore>> {
     }))
 }
 
-/// Whether the Job has just ended well, so that the copies are as far as the leader's backups.
-fn are_in_sync(pair: &Pair<'_>) -> bool {
+/// Whether the restore Job has just succeeded, so that the copies probably have the leader's newest
+/// log backup.
+fn is_restore_recent(pair: &Pair<'_>) -> bool {
     let job = pair.observation.backups.jobs.get(&JobKind::Restore).and_then(Option::as_ref);
     job.is_some_and(|job| {
-        matches!(job.state, JobState::Ended(JobOutcome::Done(_))) && job.lasting < JOINS
+        matches!(job.state, JobState::Ended(JobOutcome::Done(_))) && job.lasting < COPY_JOIN_WINDOW
     })
 }
 
-/// Whether the follower may join the link. Databases that it has not restored by then cross the
-/// link whole.
+/// Whether the follower may join the distributed AG. Databases that are not restored by then are
+/// sent in full by automatic seeding.
 pub fn may_link(pair: &Pair<'_>, leader: &Heartbeat) -> bool {
-    let has_all = || are_in_sync(pair) && leader.commits.keys().all(|name| is_restored(pair, name));
+    let has_all =
+        || is_restore_recent(pair) && leader.commits.keys().all(|name| is_restored(pair, name));
     is_clear(pair, leader)
         && (!from_backups(pair.observation) || leader.commits.is_empty() || has_all())
 }
 
-/// The restored copies that join the link now.
+/// The restored copies to join to the distributed AG in this reconcile.
 pub fn joining<'a>(pair: &Pair<'a>) -> Vec<&'a DatabaseName> {
-    let own = pair.fresh().filter(|_| pair.is_connected() && are_in_sync(pair));
-    own.into_iter().flat_map(outside).filter(|name| is_restored(pair, name)).collect()
+    if !pair.is_connected() || !is_restore_recent(pair) {
+        return vec![];
+    }
+    let Some(own) = pair.fresh_primary() else { return vec![] };
+    restoring_unjoined(own).filter(|name| is_restored(pair, name)).collect()
 }
 
-/// Copies of the leader's databases that are in no group, and keep these from being seeded over the
-/// present link.
+/// Unjoined copies of the leader's databases that have made automatic seeding over the current
+/// distributed AG fail.
 fn blocks_seeding<'a>(pair: &Pair<'a>) -> Vec<&'a DatabaseName> {
     let (Some(own), Some((link, _))) = (pair.own(), pair.link()) else { return vec![] };
     let is_refused = |name: &&DatabaseName| {
@@ -164,7 +181,7 @@ fn blocks_seeding<'a>(pair: &Pair<'a>) -> Vec<&'a DatabaseName> {
         let last = seedings.rfind(|it| it.database.as_ref().is_none_or(|of| of == *name));
         last.is_some_and(|it| it.found_copy)
     };
-    outside(own).filter(|name| is_of_leader(pair, name)).filter(is_refused).collect()
+    restoring_unjoined(own).filter(|name| is_of_leader(pair, name)).filter(is_refused).collect()
 }
 
 fn is_of_leader(pair: &Pair<'_>, name: &DatabaseName) -> bool {
@@ -175,8 +192,8 @@ fn is_of_leader(pair: &Pair<'_>, name: &DatabaseName) -> bool {
     })
 }
 
-/// The leader's databases that the primary has outside its group, in this state. A disaster may
-/// leave nothing else.
+/// The leader's databases that are on the follower's primary in `state`, but not in the group.
+/// After a disaster, these databases may be all that is left.
 pub fn not_joined<'a>(pair: &Pair<'a>, state: &str) -> Vec<&'a DatabaseName> {
     let all = pair.own().into_iter().flat_map(|own| &own.facts.databases);
     let is_wanted = |name| {
@@ -188,11 +205,15 @@ pub fn not_joined<'a>(pair: &Pair<'a>, state: &str) -> Vec<&'a DatabaseName> {
         .collect()
 }
 
-/// The copies of a follower that undo their own commits, or have not joined, although the link is
-/// connected. The text changes when they make progress. `None`: there are none.
+/// A fingerprint of a follower's copies that are REVERTING or block seeding although the
+/// distributed AG is connected. The fingerprint changes when a copy makes progress. `None`: there
+/// are no such copies.
 pub fn waiting(observation: &Observation) -> Option<String> {
     let pair = Pair::observed(observation)?;
-    let own = pair.own().filter(|_| pair.is_following() && pair.is_connected())?;
+    if !pair.is_following() || !pair.is_connected() {
+        return None;
+    }
+    let own = pair.own()?;
     let copies = own.facts.databases.values().filter_map(|database| database.own.as_ref());
     let reverting: Vec<_> = copies
         .filter(|copy| copy.state == "REVERTING")
@@ -203,13 +224,13 @@ pub fn waiting(observation: &Observation) -> Option<String> {
         .then(|| format!("{} {reverting:?} {outside:?}", pair.record.link))
 }
 
-/// A sentence about copies that have made no progress for a while.
-pub fn stuck_in_words(pair: &Pair<'_>) -> Option<String> {
+/// The status message about copies that have made no progress for [`COPY_JOIN_WINDOW`].
+pub fn stuck_message(pair: &Pair<'_>) -> Option<String> {
     let since = pair
         .observation
         .twin
         .waiting_since
-        .filter(|since| pair.observation.since(*since) >= JOINS)?;
+        .filter(|since| pair.observation.since(*since) >= COPY_JOIN_WINDOW)?;
     let what = match blocks_seeding(pair).first() {
         Some(name) => {
             format!(
@@ -221,11 +242,14 @@ pub fn stuck_in_words(pair: &Pair<'_>) -> Option<String> {
     };
     Some(format!(
         "{what}; if this persists, all copies are re-created at {}",
-        utc(since + STUCK.as_secs() as i64)
+        utc(since + STUCK_COPY_TIMEOUT.as_secs() as i64)
     ))
 }
 
-/// Whether only a new link, with new copies, helps.
+/// Whether copies have been stuck long enough to be re-created with a new distributed AG.
 pub fn is_stuck(pair: &Pair<'_>) -> bool {
-    pair.observation.twin.waiting_since.is_some_and(|since| pair.observation.since(since) >= STUCK)
+    pair.observation
+        .twin
+        .waiting_since
+        .is_some_and(|since| pair.observation.since(since) >= STUCK_COPY_TIMEOUT)
 }

@@ -1,5 +1,15 @@
-//! How the record changes without a request: by what the twin reports, and by what the own
-//! instances show.
+//! How the twin record changes without a new `Failover`: from what the twin publishes, and from the
+//! state of this group's instances.
+//!
+//! `mod.rs` applies the first rule that gives a new record. A newer record on the voters
+//! ([`stored`]) comes first, because a restored status may be stale. A higher era at the twin
+//! ([`heard`]) comes before requests and before the state machine ([`next`]), so that a superseded
+//! leader stops taking writes before anything else happens.
+//!
+//! A handover takes the leader through Offering (synchronous commit), Fencing (no clients, then a
+//! barrier in each database) and SteppingDown, and the follower through TakingOver. The leader
+//! gives away the era only after the follower has the barrier, so no commit is lost. Until then a
+//! timeout returns the leader to Leading; afterwards the handover cannot be undone.
 
 use super::{
     lag, objects,
@@ -18,20 +28,22 @@ use crate::{
 };
 use std::time::Duration;
 
-/// A hand-over is given up if one of its two first states lasts this long.
-pub const HAND_OVER: Duration = Duration::from_secs(60);
-/// A superseded leader has ended the sessions of its writers after this time.
-const SHUTS_OUT: Duration = Duration::from_secs(10);
-/// The leader drops the link when the log that it holds for the twin has filled its volume to this
-/// percentage.
-pub const LOG_LIMIT: i64 = 70;
-/// The same while the volume can grow, which it tries first.
-const LIMIT_WHILE_GROWING: i64 = 90;
-/// SQL Server 2022 is the first in which a link can demand the other side for every commit.
-pub const WITH_REQUIRED: u32 = 16;
+/// A handover is cancelled if state Offering or Fencing lasts this long. Other waits for the twin
+/// use the same limit.
+pub const HANDOVER_TIMEOUT: Duration = Duration::from_secs(60);
+/// A superseded leader is assumed to have ended all client sessions after this time.
+const SESSION_KILL_MARGIN: Duration = Duration::from_secs(10);
+/// The leader drops the distributed AG when log that is retained for the follower has filled the
+/// volume to this percentage.
+pub const MAX_LOG_VOLUME_PERCENT: i64 = 70;
+/// The limit instead of [`MAX_LOG_VOLUME_PERCENT`] while the volume can still be expanded.
+const MAX_GROWABLE_LOG_VOLUME_PERCENT: i64 = 90;
+/// SQL Server 2022 is the first version in which a distributed AG can require the other group for
+/// every commit.
+pub const MIN_VERSION_FOR_REQUIRED_COMMIT: u32 = 16;
 
-/// A newer record than that of the object, which was restored from a backup. It counts if the
-/// primary or a majority of the voters has stored it.
+/// A twin record on the instances that is newer than the status, as after the object was restored
+/// from a backup. The record counts if the primary or a majority of the voters has stored it.
 pub fn stored<'a>(view: &View<'a>) -> Option<&'a TwinRecord> {
     let of = |name| view.facts(name)?.stored.settled.as_ref()?.twin.as_deref();
     let voters = &view.record.voters;
@@ -48,8 +60,9 @@ pub fn stored<'a>(view: &View<'a>) -> Option<&'a TwinRecord> {
         .max_by_key(|it| it.serial)
 }
 
-/// The first record, when the group reads its twin for the first time. If the twin has a record
-/// already, this group is the newer one and follows, whatever its spec says.
+/// The first twin record, when the group reads its twin for the first time, or again after state
+/// Alone. A group without a record follows a twin that already has a record, whatever
+/// `spec.twin.firstLeader` says.
 pub fn first(view: &View<'_>) -> Option<TwinRecord> {
     let observation = view.observation;
     let spec = observation.twin_spec()?;
@@ -98,24 +111,28 @@ pub fn first(view: &View<'_>) -> Option<TwinRecord> {
     }
 }
 
-/// The record after the twin has reported a higher era. The higher era always wins.
+/// The next twin record if the twin publishes a higher era. The higher era always wins.
 pub fn heard(pair: &Pair<'_>) -> Option<TwinRecord> {
     let ours = pair.record;
-    let theirs = pair.theirs()?;
-    let era = Some(theirs.era).filter(|era| *era > ours.era && ours.state != TwinState::Alone)?;
+    let theirs = pair.twin_record()?;
+    let era = theirs.era;
+    if era <= ours.era || ours.state == TwinState::Alone {
+        return None;
+    }
     match (theirs.state.leads(), ours.state.leads()) {
         (true, true) => Some(TwinRecord { era, change: None, ..pair.to(TwinState::Superseded) }),
         (true, false) => Some(TwinRecord { era, ..ours.clone() }),
-        // The twin has given up a leadership that this group has taken by force.
+        // This group was forced to lead, and the twin has since stepped down with a higher era.
         (false, true) => Some(TwinRecord { era, led: era, ..ours.clone() }),
-        (false, false) => given(pair, theirs),
+        (false, false) => accept_handover(pair, theirs),
     }
 }
 
-/// Takes an era that the twin has handed over. The barrier proves that everything before it is
-/// here. A copy that has restarted may not show it while no group leads, so its log counts too.
-fn given(pair: &Pair<'_>, theirs: &TwinRecord) -> Option<TwinRecord> {
-    let own = pair.fresh()?;
+/// Accepts an era that the twin has handed over, if every database has all of the twin's commits.
+/// The barrier proves that. A copy that has restarted may not redo the barrier while no group
+/// leads, so hardened log beyond the last commit counts too.
+fn accept_handover(pair: &Pair<'_>, theirs: &TwinRecord) -> Option<TwinRecord> {
+    let own = pair.fresh_primary()?;
     let change = theirs.change.as_ref().filter(|change| !change.forced)?;
     let shows = |name| {
         own.facts.marks(name).is_some_and(|marks| marks.barrier.as_ref() == Some(&change.request))
@@ -132,10 +149,10 @@ fn given(pair: &Pair<'_>, theirs: &TwinRecord) -> Option<TwinRecord> {
     })
 }
 
-/// Whether the primary has the twin's log on disk beyond this commit.
+/// Whether this group's primary has hardened the twin's log beyond `commit`.
 fn has_hardened(pair: &Pair<'_>, name: &DatabaseName, commit: &Commit) -> bool {
-    let Some(own) = pair.fresh() else { return false };
-    let is_same_log = pair.theirs().is_some_and(|theirs| theirs.link == pair.record.link)
+    let Some(own) = pair.fresh_primary() else { return false };
+    let is_same_log = pair.twin_record().is_some_and(|theirs| theirs.link == pair.record.link)
         && has_twins_fork(pair, name);
     let hardened = own.facts.copy(name).filter(|copy| !copy.suspended).and_then(|it| it.hardened);
     let is_known = commit.lsn != Lsn::default();
@@ -143,34 +160,35 @@ fn has_hardened(pair: &Pair<'_>, name: &DatabaseName, commit: &Commit) -> bool {
 }
 
 fn has_twins_fork(pair: &Pair<'_>, name: &DatabaseName) -> bool {
-    let ours = pair.fresh().and_then(|own| own.facts.position(name).fork);
-    let theirs = pair.attended().and_then(|(_, heartbeat)| find(&heartbeat.positions, name));
+    let ours = pair.fresh_primary().and_then(|own| own.facts.position(name).fork);
+    let theirs = pair.twin_heartbeat().and_then(|(_, heartbeat)| find(&heartbeat.positions, name));
     ours.is_some() && theirs.is_some_and(|theirs| theirs.fork == ours)
 }
 
-/// The next record of a group whose twin has no higher era.
+/// The next twin record by the state machine, for a group whose twin has no higher era.
 pub fn next(pair: &Pair<'_>) -> Option<TwinRecord> {
     match pair.record.state {
         TwinState::Leading => leading(pair),
         TwinState::Offering | TwinState::Fencing => handing_over(pair),
-        TwinState::TakingOver => taken_over(pair),
+        TwinState::TakingOver => finish_takeover(pair),
         TwinState::Superseded => superseded(pair),
         TwinState::SteppingDown => {
-            let is_done =
-                pair.fresh().is_some() && (pair.has_role(Role::Secondary) || !pair.has_databases());
+            let is_done = pair.fresh_primary().is_some()
+                && (pair.has_role(Role::Secondary) || !pair.has_databases());
             if is_done { Some(pair.to(TwinState::Following)) } else { take_link(pair) }
         }
-        TwinState::Following => take_link(pair).or_else(|| consent_ends(pair)),
+        TwinState::Following => take_link(pair).or_else(|| end_discard_permission(pair)),
         TwinState::Alone => None,
     }
 }
 
 fn leading(pair: &Pair<'_>) -> Option<TwinRecord> {
     let record = pair.record;
-    let own = pair.fresh()?;
+    let own = pair.fresh_primary()?;
     let wanted = pair.observation.twin_spec().map(|spec| spec.commit);
     if record.required {
-        // Only a forced change ends this while the twin is away, because the twin relies on it.
+        // While the twin is disconnected, only a forced failover turns off commit mode `Required`,
+        // because the twin relies on having every commit.
         if wanted != Some(CommitMode::Required) && pair.is_connected() {
             return Some(TwinRecord { required: false, ..record.clone() });
         }
@@ -181,34 +199,39 @@ fn leading(pair: &Pair<'_>) -> Option<TwinRecord> {
     }
     let (_, link) = pair.link()?;
     let twin = pair.twin_is(TwinState::Following);
-    if pair.is_emptied()
+    if pair.is_being_emptied()
         || twin.is_some_and(|heartbeat| heartbeat.diverged && heartbeat.link == Some(record.link))
     {
         return Some(record.with_new_link());
     }
     let receives =
         |name| pair.is_connected() && link.databases.get(name).is_some_and(|copy| !copy.suspended);
-    let limit =
-        if growth::logs_can_grow(pair.observation) { LIMIT_WHILE_GROWING } else { LOG_LIMIT };
+    let limit = if growth::logs_can_grow(pair.observation) {
+        MAX_GROWABLE_LOG_VOLUME_PERCENT
+    } else {
+        MAX_LOG_VOLUME_PERCENT
+    };
     let is_full = own.held.iter().any(|(name, held)| held.percent >= limit && !receives(name));
-    // A link that was made a moment ago has not had the time to connect.
+    // A distributed AG that was just created gets time to connect before it is dropped.
     let unlinked = pair.observation.twin.unlinked_since.map(|since| pair.observation.since(since));
-    let is_hopeless =
-        unlinked.is_none_or(|time| time >= HAND_OVER) && !record.required && !is_copying(pair);
-    (is_full && is_hopeless).then(|| TwinRecord { freed_log: true, ..record.with_new_link() })
+    let may_drop_link = unlinked.is_none_or(|time| time >= HANDOVER_TIMEOUT)
+        && !record.required
+        && !is_seeding(pair);
+    (is_full && may_drop_link).then(|| TwinRecord { freed_log: true, ..record.with_new_link() })
 }
 
-fn is_copying(pair: &Pair<'_>) -> bool {
+fn is_seeding(pair: &Pair<'_>) -> bool {
     pair.own().is_some_and(|own| pair.databases().any(|name| own.facts.sent(name).is_some()))
 }
 
 pub fn can_require(pair: &Pair<'_>) -> bool {
     pair.own().is_some_and(|own| {
-        major(&own.facts.server.version).is_some_and(|major| major >= WITH_REQUIRED)
+        major(&own.facts.server.version)
+            .is_some_and(|major| major >= MIN_VERSION_FOR_REQUIRED_COMMIT)
     })
 }
 
-/// Whether every instance has forgotten the twin.
+/// Whether no instance has a distributed AG, login or certificate of the twin any more.
 fn is_released(observation: &Observation) -> bool {
     observation.replicas.keys().all(|name| {
         let instance = observation.twin.instances.get(name).filter(|instance| instance.is_fresh);
@@ -221,11 +244,11 @@ fn handing_over(pair: &Pair<'_>) -> Option<TwinRecord> {
     let change = pair.record.change.clone().unwrap_or_default();
     let is_wanted =
         pair.observation.twin.request.as_ref().is_some_and(|request| request.uid == change.request);
-    let waits = hand_over_waits(pair);
-    if !is_wanted || pair.has_lasted(HAND_OVER) {
+    let waits = handover_waits(pair);
+    if !is_wanted || pair.has_lasted(HANDOVER_TIMEOUT) {
         let waited = format!(
             "timed out after {} s waiting {}",
-            HAND_OVER.as_secs(),
+            HANDOVER_TIMEOUT.as_secs(),
             waits.unwrap_or_default()
         );
         let note = if is_wanted { waited } else { "the Failover was withdrawn".into() };
@@ -234,7 +257,10 @@ fn handing_over(pair: &Pair<'_>) -> Option<TwinRecord> {
             ..pair.to(TwinState::Leading)
         });
     }
-    let own = pair.fresh().filter(|_| waits.is_none())?;
+    if waits.is_some() {
+        return None;
+    }
+    let own = pair.fresh_primary()?;
     if record.state == TwinState::Offering {
         return Some(pair.to(TwinState::Fencing));
     }
@@ -245,11 +271,11 @@ fn handing_over(pair: &Pair<'_>) -> Option<TwinRecord> {
     Some(TwinRecord { era: record.next_era(false), change, ..pair.to(TwinState::SteppingDown) })
 }
 
-/// What a hand-over waits for, as the end of a sentence. `None`: it can go on.
-pub fn hand_over_waits(pair: &Pair<'_>) -> Option<String> {
+/// What a handover is waiting for, as the words after "waiting". `None`: the handover can proceed.
+pub fn handover_waits(pair: &Pair<'_>) -> Option<String> {
     let record = pair.record;
     let twin = &record.twin;
-    let Some(own) = pair.fresh() else { return Some("for its own primary".into()) };
+    let Some(own) = pair.fresh_primary() else { return Some("for its own primary".into()) };
     let Some(heartbeat) = pair.twin_is(TwinState::Following) else {
         return Some(format!("for {twin} to respond"));
     };
@@ -260,12 +286,14 @@ pub fn hand_over_waits(pair: &Pair<'_>) -> Option<String> {
         let is_ready = heartbeat.heard == record.serial && pair.is_synchronized();
         return (!is_ready).then(|| format!("for synchronous commit to {twin}"));
     }
-    // A replica without the trigger would take writers after a failover.
+    // A replica without the logon trigger would admit clients after a local failover.
     let mut replicas =
         pair.observation.replicas.iter().filter(|(_, replica)| replica.mode.holds_data());
     let unfenced =
         replicas.find(|(_, replica)| replica.facts().is_none_or(|facts| facts.fence.is_none()));
-    if let Some((name, _)) = unfenced.filter(|_| pair.has_databases()) {
+    if pair.has_databases()
+        && let Some((name, _)) = unfenced
+    {
         return Some(format!("for the logon trigger on {name}"));
     }
     if !pair.is_quiesced() {
@@ -281,22 +309,24 @@ pub fn hand_over_waits(pair: &Pair<'_>) -> Option<String> {
         .map(|name| format!("for the last commit of {name} to reach {twin}"))
 }
 
-/// Clients are let in when the databases can be written, and the link demands what it should.
-fn taken_over(pair: &Pair<'_>) -> Option<TwinRecord> {
+/// Moves from TakingOver to Leading, which admits clients. The distributed AG must have this group
+/// as primary and the recorded commit mode, and the databases must be writable.
+fn finish_takeover(pair: &Pair<'_>) -> Option<TwinRecord> {
     let record = pair.record;
-    let own = pair.fresh()?;
+    let own = pair.fresh_primary()?;
     let is_set =
         |(name, _)| pair.has_role(Role::Primary) && own.required.contains(name) == record.required;
     let is_writable =
         |name| own.facts.databases.get(name).is_some_and(|database| database.writable);
-    // Commits that were noted before the promotion stay. Later ones may be SQL Server's own, which
-    // the twin never had.
+    // The last commits that were recorded before the promotion take precedence. Later commits may
+    // be SQL Server's internal ones, which the twin never had.
     let commits = |noted| own.commits.clone().into_iter().chain::<Commits>(noted).collect();
     let change = record
         .change
         .clone()
         .map(|change| LeaderChange { commits: commits(change.commits), ..change });
-    // With `Required` the databases open only when the twin follows.
+    // With commit mode `Required`, the databases become writable only when the twin follows, so the
+    // takeover does not wait for them.
     let is_open = record.required || pair.databases().all(is_writable);
     let diverged = change.as_ref().is_some_and(|change| change.diverged);
     let leading = TwinRecord { change, ..pair.to(TwinState::Leading) };
@@ -304,12 +334,12 @@ fn taken_over(pair: &Pair<'_>) -> Option<TwinRecord> {
         .then(|| if diverged { leading.with_new_link() } else { leading })
 }
 
-/// A former leader follows only after a `Failover` here, because a twin that lies must not be able
-/// to destroy its data. If it has commits that the twin lacks, that request has to allow their
-/// loss.
+/// Moves a former leader from Superseded to SteppingDown. That takes a `Failover` in this cluster,
+/// because a compromised twin must not be able to destroy this group's data. If this group has
+/// commits that the twin lacks, the `Failover` has to allow their loss.
 fn superseded(pair: &Pair<'_>) -> Option<TwinRecord> {
     let (theirs, heartbeat) = pair
-        .attended()
+        .twin_heartbeat()
         .filter(|(theirs, _)| theirs.state.takes_writes() && theirs.era == pair.record.era)?;
     let proven = heartbeat
         .positions
@@ -317,11 +347,12 @@ fn superseded(pair: &Pair<'_>) -> Option<TwinRecord> {
         .filter(|it| pair.databases().any(|name| *name == it.database))
         .cloned()
         .collect();
-    let may = pair.record.discards() && !awaits_backup(pair);
+    let may_discard = pair.record.discards() && !awaits_backup(pair);
     let loses_nothing =
         pair.record.change.is_some() && lag::only_here(pair).is_some_and(|names| names.is_empty());
-    let is_safe = pair.has_role(Role::Secondary) || may || loses_nothing;
-    // SQL Server's own commits have to be discarded like any others.
+    let is_safe = pair.has_role(Role::Secondary) || may_discard || loses_nothing;
+    // SQL Server's internal commits lose no client data, but still have to be discarded before the
+    // group can follow.
     let has_own_commits = loses_nothing && pair.own().is_some_and(|own| !own.facts.logs.is_empty());
     let change = pair
         .record
@@ -336,33 +367,35 @@ fn superseded(pair: &Pair<'_>) -> Option<TwinRecord> {
     })
 }
 
-/// Whether the backups of a former leader still lack its last commits. If they fail, it does not
-/// wait for ever: a user has allowed it to discard those.
+/// Whether a former leader waits for a log backup of its last commits before discarding them. The
+/// wait has a limit in case backups fail, because a user has allowed the loss.
 pub fn awaits_backup(pair: &Pair<'_>) -> bool {
     let (Some(backup), facts) = (&pair.observation.group.backups.backup, &pair.observation.backups)
     else {
         return false;
     };
-    let limit = backup.policy.log_interval * 2 + HAND_OVER;
-    let last_commit = pair.record.since.saturating_add(SHUTS_OUT.as_millis() as i64);
+    let limit = backup.policy.log_interval * 2 + HANDOVER_TIMEOUT;
+    let last_commit = pair.record.since.saturating_add(SESSION_KILL_MARGIN.as_millis() as i64);
     let is_saved = |name| {
-        let report = facts.report(name);
-        matches!(report, Some(BackupReport::Protection(it)) if it.to.is_some_and(|to| to.as_millisecond() >= last_commit))
+        let Some(BackupReport::Protection(report)) = facts.report(name) else { return false };
+        report.to.is_some_and(|to| to.as_millisecond() >= last_commit)
     };
     !pair.databases().all(is_saved) && (facts.expected_for < limit || !pair.has_lasted(limit))
 }
 
-/// A user allows one loss, not all later ones. It has happened when every copy follows.
-fn consent_ends(pair: &Pair<'_>) -> Option<TwinRecord> {
-    let own = pair.fresh()?;
+/// Clears the permission to discard commits once every copy follows the leader. A user allows one
+/// loss, not all later losses.
+fn end_discard_permission(pair: &Pair<'_>) -> Option<TwinRecord> {
+    let own = pair.fresh_primary()?;
     let change = pair.record.change.clone().filter(|change| change.discards)?;
     let follows = |name| own.facts.copy(name).is_some_and(|copy| copy.follows());
-    let is_over = pair.agrees(TwinState::takes_writes).is_some()
+    let is_over = pair.heartbeat_if(TwinState::takes_writes).is_some()
         && pair.is_connected()
         && pair.databases().all(follows);
-    // A copy of another fork may seem to follow for a moment.
+    // A copy on another recovery fork may briefly appear to follow, so the forks have to match, or
+    // a timeout has to pass.
     let is_new = pair.has_databases() && pair.databases().all(|name| has_twins_fork(pair, name));
-    (is_over && (is_new || pair.has_lasted(HAND_OVER))).then(|| TwinRecord {
+    (is_over && (is_new || pair.has_lasted(HANDOVER_TIMEOUT))).then(|| TwinRecord {
         change: Some(LeaderChange { discards: false, ..change }),
         ..pair.record.clone()
     })

@@ -10,9 +10,9 @@ use crate::{
 };
 use std::collections::BTreeMap;
 
-/// Milliseconds by which two views may differ in the time of one commit. A `datetime` counts in
-/// 1/300 s.
-const ROUNDING: u64 = 4;
+/// Milliseconds by which two system views may differ in the time of the same commit. A `datetime`
+/// counts in 1/300 s.
+const COMMIT_TIME_MARGIN: u64 = 4;
 
 /// The last commit of a database at the leader and at the follower.
 fn last_commits<'a>(pair: &Pair<'a>, name: &DatabaseName) -> Option<(&'a Commit, &'a Commit)> {
@@ -33,11 +33,12 @@ fn last_commits<'a>(pair: &Pair<'a>, name: &DatabaseName) -> Option<(&'a Commit,
     }
 }
 
-/// What `in_sync_at` is after this observation. A probe may wait for a commit, so its answer holds
-/// for `asked_at` only.
+/// For each database, the last time at which the follower had every commit, updated with this
+/// observation. A probe may wait for a commit, so the probe's result holds only for `asked_at`,
+/// when the probe was sent.
 pub fn in_sync_at(observation: &Observation, asked_at: i64) -> BTreeMap<DatabaseName, i64> {
     let Some((pair, own)) =
-        Pair::observed(observation).and_then(|pair| Some((pair, pair.fresh()?)))
+        Pair::observed(observation).and_then(|pair| Some((pair, pair.fresh_primary()?)))
     else {
         return observation.twin.in_sync_at.clone();
     };
@@ -53,14 +54,15 @@ pub fn in_sync_at(observation: &Observation, asked_at: i64) -> BTreeMap<Database
     own.commits.keys().filter_map(|name| Some((name.clone(), at(name)?))).collect()
 }
 
-/// The lag of each database that both groups have: the seconds between their last commits. It is at
-/// most the time since the follower last had everything, so that neither an idle database nor its
-/// next commit looks late.
+/// The lag of each database that both groups have: the seconds between their last commits. The lag
+/// is capped at the time since the follower last had every commit, so that the first commit after
+/// an idle period does not look late.
 pub fn seconds<'a>(pair: &Pair<'a>) -> BTreeMap<&'a DatabaseName, i64> {
     let facts = &pair.observation.twin;
     let since = |at| pair.observation.since(at).as_secs() as i64;
-    // What the leader has committed since it was last heard of is unknown.
-    let is_cut_off = !pair.leads() && !pair.is_connected() && pair.attended().is_none();
+    // A disconnected follower does not know the leader's newer commits, so its lag is at least the
+    // time since the last contact.
+    let is_cut_off = !pair.leads() && !pair.is_connected() && pair.twin_heartbeat().is_none();
     let heard = facts.reading.as_ref().map(|reading| reading.written_at).or(facts.unlinked_since);
     let lag = |name| {
         let known =
@@ -69,7 +71,8 @@ pub fn seconds<'a>(pair: &Pair<'a>) -> BTreeMap<&'a DatabaseName, i64> {
                 false => (leader.at.saturating_sub(follower.at) / 1_000).max(0),
             });
         let most = facts.in_sync_at.get(name).copied().map_or(i64::MAX, since);
-        known.map(|known| known.min(most)).max(heard.filter(|_| is_cut_off).map(since))
+        let cut_off_for = if is_cut_off { heard.map(since) } else { None };
+        known.map(|known| known.min(most)).max(cut_off_for)
     };
     pair.own()
         .into_iter()
@@ -78,10 +81,13 @@ pub fn seconds<'a>(pair: &Pair<'a>) -> BTreeMap<&'a DatabaseName, i64> {
         .collect()
 }
 
-/// What a follower knows about a leader that is gone, in sentences. Empty while the leader runs.
+/// The lines of `status.twin.evidence`: what a follower knows about the commits of a lost leader.
+/// Empty while the leader runs.
 pub fn evidence(pair: &Pair<'_>) -> Vec<String> {
-    let is_left = pair.is_following() && !pair.twin_runs();
-    let Some(own) = pair.own().filter(|_| is_left) else { return vec![] };
+    if !pair.is_following() || pair.twin_runs() {
+        return vec![];
+    }
+    let Some(own) = pair.own() else { return vec![] };
     let twin = &pair.record.twin;
     let facts = &pair.observation.twin;
     let since = |since: Option<i64>| {
@@ -91,7 +97,7 @@ pub fn evidence(pair: &Pair<'_>) -> Vec<String> {
     let sql = since(facts.silence.as_ref().map(|silence| silence.since));
     let mut lines =
         vec![format!("{twin} in era {}: port 5022 {link}, port 1433 {sql}", pair.record.era)];
-    if pair.theirs().is_some_and(|theirs| theirs.state.takes_writes()) {
+    if pair.twin_record().is_some_and(|theirs| theirs.state.takes_writes()) {
         lines.push(format!(
             "{twin} is reachable and may accept writes, but its operator is not responding and \
              will not fence it"
@@ -135,36 +141,38 @@ pub fn evidence(pair: &Pair<'_>) -> Vec<String> {
 }
 
 /// The last commits that the twin had when it took over.
-fn taken<'a>(pair: &Pair<'a>) -> Option<&'a Commits> {
-    Some(&pair.theirs().filter(|theirs| theirs.state.takes_writes())?.change.as_ref()?.commits)
+fn takeover_commits<'a>(pair: &Pair<'a>) -> Option<&'a Commits> {
+    Some(&pair.twin_record().filter(|theirs| theirs.state.takes_writes())?.change.as_ref()?.commits)
 }
 
-/// The commits after which a former leader has to read its logs, for [`only_here`].
+/// For each database of a former leader, the LSN after which the probe has to search the log for
+/// client writes. [`only_here`] uses the result.
 pub fn commits_to_check(observation: &Observation) -> BTreeMap<DatabaseName, Lsn> {
     let pair =
         Pair::observed(observation).filter(|pair| pair.record.state == TwinState::Superseded);
-    pair.and_then(|pair| taken(&pair))
+    pair.and_then(|pair| takeover_commits(&pair))
         .into_iter()
         .flatten()
         .map(|(name, commit)| (name.clone(), commit.lsn))
         .collect()
 }
 
-/// The databases of a former leader that may have a client's commit which the twin lacks. Each of
-/// the others has the commit with which the twin took over, and after it only SQL Server's own.
-/// `None`: those commits are not known.
+/// The databases of a former leader that may have a client's commit which the twin lacks. Every
+/// other database has the commit at which the twin took over, followed at most by SQL Server's
+/// internal commits. `None`: the commits of the takeover are not known.
 pub fn only_here<'a>(pair: &Pair<'a>) -> Option<Vec<&'a DatabaseName>> {
     let own = pair.own()?;
-    let taken = taken(pair)?;
+    let taken = takeover_commits(pair)?;
     let ends_with = |name: &DatabaseName, commit: &Commit| {
-        // Logs that have diverged have different commits at the same position.
+        // Diverged logs can have different commits at the same LSN, so the commit times are
+        // compared too.
         let at = own
             .facts
             .logs
             .get(name)
             .filter(|log| log.since == commit.lsn)
             .and_then(|log| log.since_at);
-        let has_it = at.is_some_and(|at| at.abs_diff(commit.at) <= ROUNDING);
+        let has_it = at.is_some_and(|at| at.abs_diff(commit.at) <= COMMIT_TIME_MARGIN);
         own.commits.get(name) == Some(commit)
             || has_it && own.facts.writes_since(name, commit.lsn) == Writes::None
     };

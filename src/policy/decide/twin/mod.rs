@@ -48,9 +48,9 @@ pub fn remember_missing(observation: &mut Observation) {
     let is_forced = |it: &TwinRecord| {
         it.state.takes_writes() && it.change.as_ref().is_some_and(|change| change.forced)
     };
-    if record(observation)
-        .is_some_and(|it| is_forced(it) && observation.since(it.since / 1_000) < eras::HAND_OVER)
-    {
+    if record(observation).is_some_and(|it| {
+        is_forced(it) && observation.since(it.since / 1_000) < eras::HANDOVER_TIMEOUT
+    }) {
         let sources = &observation.group.backups.sources;
         let names = observation.group.managed().filter(|name| !sources.contains_key(*name));
         observation.known_databases.extend(names.cloned());
@@ -91,9 +91,9 @@ pub fn is_urgent(observation: &Observation) -> bool {
 
 fn is_leader_changing(observation: &Observation) -> bool {
     let Some(pair) = Pair::observed(observation) else { return false };
-    let is_given = pair.is_following() && !pair.has_lasted(eras::HAND_OVER);
+    let is_given = pair.is_following() && !pair.has_lasted(eras::HANDOVER_TIMEOUT);
     let theirs = pair
-        .attended()
+        .twin_heartbeat()
         .is_some_and(|(it, _)| it.state.is_changing() || is_given && !it.state.leads());
     pair.record.state.is_changing() || theirs
 }
@@ -107,7 +107,7 @@ pub fn has_urgent_upgrade(observation: &Observation) -> bool {
 
 /// What the upgrades in the cluster of the twin report now.
 pub fn upgrades(observation: &Observation) -> Option<&ProgressByName> {
-    Some(&Pair::observed(observation)?.attended()?.1.upgrades)
+    Some(&Pair::observed(observation)?.twin_heartbeat()?.1.upgrades)
 }
 
 /// Whether the link is connected. `None`: there is no primary that could tell.

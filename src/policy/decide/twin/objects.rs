@@ -1,4 +1,5 @@
-//! What twins tell each other about logins, jobs and keys. No private key crosses.
+//! What twins publish to each other about logins, Agent jobs and certificates. No private key is
+//! sent.
 
 use super::pair::{self, Pair};
 use crate::{
@@ -17,26 +18,30 @@ use std::{
     time::Duration,
 };
 
-/// How long a hand-over waits for logins and jobs. A failed read is repeated within this time.
-const LAST_CHANGES: Duration = Duration::from_secs(40);
+/// How long a handover waits for changes of logins and jobs to reach the follower. A failed read is
+/// retried within this time.
+const OBJECT_SYNC_TIMEOUT: Duration = Duration::from_secs(40);
 
-/// What the leader of this follower reports now.
+/// The leader's row and recent heartbeat, if this group is a follower.
 pub fn leader(observation: &Observation) -> Option<(&Reading, &Heartbeat)> {
     let pair = Pair::observed(observation)
         .filter(|pair| pair.is_following() && pair::refused(observation).is_none())?;
-    let (_, heartbeat) = pair.attended().filter(|(theirs, _)| theirs.state.leads())?;
+    let (_, heartbeat) = pair.twin_heartbeat().filter(|(theirs, _)| theirs.state.leads())?;
     Some((pair::reading(observation)?, heartbeat))
 }
 
-/// A stage offers none, because its upgrade changes its logins and jobs.
+/// The version of each snapshot of server objects that this group offers to its twin, by kind. A
+/// stage offers no snapshots, because its upgrade changes its logins and jobs.
 pub(super) fn snapshots(pair: &Pair<'_>) -> BTreeMap<String, Option<String>> {
     let version = |kind| {
         let versions: Vec<_> =
             entries(pair, kind)?.iter().map(|(key, it)| (key, it.version)).collect();
         Some(hash(&format!("{versions:?}")))
     };
-    let offers = role::permissions(pair.observation).records_objects;
-    let kinds = pair.observation.group.managed.copied.keys().filter(|_| offers);
+    if !role::permissions(pair.observation).records_objects {
+        return BTreeMap::new();
+    }
+    let kinds = pair.observation.group.managed.copied.keys();
     kinds.map(|kind| (kind.to_string(), version(*kind))).collect()
 }
 
@@ -58,7 +63,8 @@ pub(super) fn stored_snapshots(pair: &Pair<'_>) -> BTreeMap<String, String> {
     stored.collect()
 }
 
-/// Whether the follower may lack a change of a login or job, which it would undo as the leader.
+/// Whether a handover has to wait because the follower may lack a change of a login or job. As the
+/// new leader, the follower would undo that change.
 pub(super) fn awaits_last_changes(pair: &Pair<'_>, follower: &Heartbeat) -> bool {
     let own = pair.observation.managed.instances.get(pair.primary());
     let is_settled = own.is_some_and(|it| it.is_settled);
@@ -67,7 +73,7 @@ pub(super) fn awaits_last_changes(pair: &Pair<'_>, follower: &Heartbeat) -> bool
     let is_behind = shared.any(|(kind, version)| {
         !is_settled || version.is_none_or(|it| follower.stored_snapshots.get(&kind) != Some(&it))
     });
-    is_behind && !pair.has_lasted(LAST_CHANGES)
+    is_behind && !pair.has_lasted(OBJECT_SYNC_TIMEOUT)
 }
 
 pub(super) fn encryptors(pair: &Pair<'_>) -> BTreeSet<String> {
@@ -75,12 +81,13 @@ pub(super) fn encryptors(pair: &Pair<'_>) -> BTreeSet<String> {
     pair.databases().filter_map(|name| keys?.encryptors.get(name).cloned()).collect()
 }
 
-/// The certificates that the leader's databases need.
+/// The thumbprints of the TDE certificates that the leader's databases need.
 pub fn needed(observation: &Observation) -> impl Iterator<Item = &String> {
     leader(observation).into_iter().flat_map(|(_, heartbeat)| &heartbeat.encryptors)
 }
 
-/// Whether no link may be defined yet. SQL Server does not repeat a seeding that has failed.
+/// Whether the distributed AG has to wait until every data replica has the TDE certificates. SQL
+/// Server does not retry a failed seeding.
 pub(super) fn awaits_certificates(pair: &Pair<'_>) -> bool {
     let observation = pair.observation;
     let facts = &observation.managed;
@@ -104,7 +111,7 @@ pub(super) fn missing_certificate(pair: &Pair<'_>) -> Option<String> {
     ))
 }
 
-/// A sentence about a twin in another time zone.
+/// A warning if the twin has a different time zone.
 pub fn other_time_zone(observation: &Observation) -> Option<String> {
     let theirs = pair::reading(observation)?.heartbeat.as_ref()?.time_zone.as_ref()?;
     let own = observation.group.time_zone();

@@ -1,4 +1,8 @@
-//! Answers the questions about a group and its twin that all rules ask.
+//! The queries about a group and its twin that all twin rules share.
+//!
+//! The *twin record* (`status.election.twin`) says which group leads. A *link* is the distributed
+//! availability group (AG) between the two. Each operator publishes a *row* with its twin record,
+//! and a *heartbeat* with its progress, which the other operator reads over SQL.
 
 use crate::{
     decide::{
@@ -15,22 +19,23 @@ use crate::{
 };
 use std::{collections::BTreeMap, time::Duration};
 
-/// What the twin has reported counts for this long. It is read, and its operator writes, every five
-/// seconds.
-const RECENT: Duration = Duration::from_secs(15);
+/// The twin's row and heartbeat are valid for this long. The heartbeat is written and read every
+/// five seconds.
+const MAX_READING_AGE: Duration = Duration::from_secs(15);
 
 pub fn record(observation: &Observation) -> Option<&TwinRecord> {
     observation.record.as_ref()?.twin.as_deref()
 }
 
-/// Whether the group has a twin, or still has something of one.
+/// Whether the spec names a twin, or the twin record still does.
 pub fn is_involved(observation: &Observation) -> bool {
     observation.twin_spec().is_some()
         || record(observation).is_some_and(|record| record.state != TwinState::Alone)
 }
 
-/// Whether clients may write, as far as the twin is concerned. A new group may be the successor of
-/// a lost one. If it has a card, it therefore asks the twin before it makes its first database.
+/// Whether the twin rules let clients write. A new first leader may be the replacement of a lost
+/// group. So if the new group has the twin's card, it reads the twin before creating its first
+/// database.
 pub fn takes_writes(observation: &Observation) -> bool {
     match (record(observation), observation.twin_spec()) {
         (Some(record), _) => record.state.takes_writes(),
@@ -52,7 +57,8 @@ fn is_successor(observation: &Observation) -> bool {
         })
 }
 
-/// The card that the twin has reported last, if it did so since a user gave the present one.
+/// The card that the twin published last. A stored card is ignored once a user has put a different
+/// card into the Secret.
 pub fn learned(observation: &Observation) -> Option<Learned> {
     let given = match &observation.twin.given {
         Given::Card(card) => Some(hash(&serde_json::to_string(card).unwrap_or_default())),
@@ -70,7 +76,7 @@ pub fn learned(observation: &Observation) -> Option<Learned> {
     Some(Learned { after, card: reading.row.card.clone() })
 }
 
-/// The card of the twin that counts.
+/// The twin's card in effect: the card that the twin published, or else the card in the Secret.
 pub fn card(observation: &Observation) -> Option<Card> {
     match (learned(observation), &observation.twin.given) {
         (Some(learned), _) => Some(learned.card),
@@ -79,13 +85,13 @@ pub fn card(observation: &Observation) -> Option<Card> {
     }
 }
 
-/// What the twin answers now.
+/// The twin's row and heartbeat, if the last query succeeded and is recent.
 pub fn reading(observation: &Observation) -> Option<&Reading> {
     observation
         .twin
         .reading
         .as_ref()
-        .filter(|reading| observation.twin.silence.is_none() && reading.age <= RECENT)
+        .filter(|reading| observation.twin.silence.is_none() && reading.age <= MAX_READING_AGE)
 }
 
 /// Why the two groups cannot be twins, with the remedy.
@@ -144,7 +150,7 @@ pub fn refused(observation: &Observation) -> Option<TwinRefusal<'_>> {
     })
 }
 
-/// The databases of a primary that an upgrade has marked as superseded, each with the name of that
+/// The databases on a primary that an upgrade has marked as superseded, each with the name of that
 /// upgrade.
 pub fn superseded(own: &OwnInstance) -> impl Iterator<Item = (&DatabaseName, String)> {
     own.facts.databases.keys().filter_map(|name| {
@@ -153,7 +159,7 @@ pub fn superseded(own: &OwnInstance) -> impl Iterator<Item = (&DatabaseName, Str
     })
 }
 
-/// A group that has met its twin.
+/// A group that has a twin record, with the observation of this reconcile.
 #[derive(Clone, Copy)]
 pub struct Pair<'a> {
     pub view: View<'a>,
@@ -195,7 +201,7 @@ impl<'a> Pair<'a> {
         self.record.state != TwinState::Alone
     }
 
-    /// The primary, if it serves.
+    /// This group's primary, if no election is running and the primary serves.
     pub fn own(&self) -> Option<&'a OwnInstance> {
         let serves = self.view.record.is_settled() && self.view.primary_serves();
         self.observation
@@ -205,25 +211,26 @@ impl<'a> Pair<'a> {
             .filter(|own| serves && own.facts.leads())
     }
 
-    /// The same, if steps may rely on its answer.
-    pub fn fresh(&self) -> Option<&'a OwnInstance> {
+    /// [`Self::own`], if the primary was probed in this reconcile, after its last statement. Steps
+    /// need such a probe.
+    pub fn fresh_primary(&self) -> Option<&'a OwnInstance> {
         self.own().filter(|own| own.is_fresh)
     }
 
-    /// The links between twins that the primary has, by their numbers.
+    /// The twins' distributed AGs that exist on the primary, each with its number and name.
     pub fn links(&self) -> impl Iterator<Item = (i64, &'a GroupName, &'a LinkFacts)> + use<'a> {
         let links = self.own().into_iter().flat_map(|own| &own.facts.links);
         links.filter_map(|(name, link)| Some((link_number(name)?, name, link)))
     }
 
-    /// The link of the record, if the primary has it.
+    /// The distributed AG that the twin record names, if it exists on the primary.
     pub fn link(&self) -> Option<(&'a GroupName, &'a LinkFacts)> {
         self.links()
             .find(|(number, ..)| *number == self.record.link)
             .map(|(_, name, link)| (name, link))
     }
 
-    /// Whether the primary's side of that link has this role.
+    /// Whether this group has `role` in the current distributed AG.
     pub fn has_role(&self, role: Role) -> bool {
         self.link().is_some_and(|(_, link)| link.role == role)
     }
@@ -238,7 +245,8 @@ impl<'a> Pair<'a> {
         })
     }
 
-    /// Whether this side leads a synchronous link, and the twin has every acknowledged commit.
+    /// Whether this group leads a synchronous distributed AG, and the follower has every
+    /// acknowledged commit.
     pub fn is_synchronized(&self) -> bool {
         self.link().is_some_and(|(_, link)| {
             let has =
@@ -256,41 +264,46 @@ impl<'a> Pair<'a> {
         self.databases().next().is_some()
     }
 
-    /// The record of the twin, as it answers now.
-    pub fn theirs(&self) -> Option<&'a TwinRecord> {
+    /// The twin record that the other group publishes, if it was read recently and the two groups
+    /// name each other.
+    pub fn twin_record(&self) -> Option<&'a TwinRecord> {
         let row = &reading(self.observation)?.row;
         row.record.as_ref().filter(|theirs| {
             row.card.name == self.record.twin && theirs.twin == self.observation.group.name
         })
     }
 
-    /// The record and the heartbeat of the twin, if it has a primary and an operator at work.
-    pub fn attended(&self) -> Option<(&'a TwinRecord, &'a Heartbeat)> {
+    /// The other group's twin record and heartbeat. A recent heartbeat shows that the other group
+    /// has a serving primary and a running operator.
+    pub fn twin_heartbeat(&self) -> Option<(&'a TwinRecord, &'a Heartbeat)> {
         let reading =
-            reading(self.observation).filter(|reading| reading.heartbeat_age <= RECENT)?;
-        self.theirs().zip(reading.heartbeat.as_ref())
+            reading(self.observation).filter(|reading| reading.heartbeat_age <= MAX_READING_AGE)?;
+        self.twin_record().zip(reading.heartbeat.as_ref())
     }
 
-    /// The heartbeat of the twin, if it is in this state and agrees on era and link.
-    pub fn agrees(&self, state: impl Fn(TwinState) -> bool) -> Option<&'a Heartbeat> {
-        let (theirs, heartbeat) = self.attended()?;
+    /// The twin's heartbeat, if the twin's state satisfies `state`, and both groups record the same
+    /// era and distributed AG.
+    pub fn heartbeat_if(&self, state: impl Fn(TwinState) -> bool) -> Option<&'a Heartbeat> {
+        let (theirs, heartbeat) = self.twin_heartbeat()?;
         (state(theirs.state) && theirs.era == self.record.era && theirs.link == self.record.link)
             .then_some(heartbeat)
     }
 
-    /// [`Self::agrees`] for exactly one state.
+    /// [`Self::heartbeat_if`] for exactly one state.
     pub fn twin_is(&self, state: TwinState) -> Option<&'a Heartbeat> {
-        self.agrees(|theirs| theirs == state)
+        self.heartbeat_if(|theirs| theirs == state)
     }
 
-    /// Whether the twin is known to take writes.
+    /// Whether the twin is known to run as the leader, by its heartbeat or by a connected
+    /// distributed AG.
     pub fn twin_runs(&self) -> bool {
-        let leads = self.theirs().is_none_or(|theirs| theirs.state.leads());
+        let leads = self.twin_record().is_none_or(|theirs| theirs.state.leads());
         leads
-            && (self.attended().is_some() || self.has_role(Role::Secondary) && self.is_connected())
+            && (self.twin_heartbeat().is_some()
+                || self.has_role(Role::Secondary) && self.is_connected())
     }
 
-    /// Sessions on the primary that the fence would not admit.
+    /// The client sessions on the primary, which the fence (a logon trigger) would refuse.
     pub fn writers(&self) -> BTreeMap<i64, &'a ClientSession> {
         let sessions = self.own().into_iter().flat_map(|own| &own.facts.sessions);
         let others = sessions
@@ -298,18 +311,21 @@ impl<'a> Pair<'a> {
         others.map(|(id, session)| (*id, session)).collect()
     }
 
-    /// Whether the primary refuses new sessions of clients.
+    /// Whether the logon trigger on the primary refuses new client sessions.
     pub fn is_fenced(&self) -> bool {
-        self.fresh().is_some_and(|own| own.facts.fence.as_ref().is_some_and(|fence| fence.enabled))
+        self.fresh_primary()
+            .is_some_and(|own| own.facts.fence.as_ref().is_some_and(|fence| fence.enabled))
     }
 
-    /// Whether no client can get a commit acknowledged. A session that rolls back cannot.
+    /// Whether no client can commit any more: the fence is closed, and every remaining session is
+    /// rolling back.
     pub fn is_quiesced(&self) -> bool {
-        let is_closed = self.is_fenced() || self.fresh().is_some() && !self.has_databases();
+        let is_closed = self.is_fenced() || self.fresh_primary().is_some() && !self.has_databases();
         is_closed && self.writers().values().all(|session| session.rolling_back)
     }
 
-    /// The upgrade that has led the users of this group to a new version, or is about to.
+    /// The name of the upgrade that has switched this group's users to a new version, or is about
+    /// to.
     pub fn superseded_by(&self) -> Option<String> {
         let claim = self
             .observation
@@ -321,14 +337,15 @@ impl<'a> Pair<'a> {
             .or_else(|| Some(superseded(self.own()?).next()?.1))
     }
 
-    /// Whether an upgrade drops the databases of this stage for another attempt.
-    pub fn is_emptied(&self) -> bool {
+    /// Whether this group is a stage whose databases an upgrade is dropping for another attempt.
+    pub fn is_being_emptied(&self) -> bool {
         self.observation.upgrade.as_ref().is_some_and(|upgrade| upgrade.emptying)
     }
 
-    /// Whether the present state has lasted this long.
+    /// Whether the twin record has been in its present state for at least `time`.
     pub fn has_lasted(&self, time: Duration) -> bool {
-        // A clock that was set back must not prolong a wait, least of all one behind a fence.
+        // The difference is absolute, so that a clock that was set back does not prolong a wait
+        // while clients are fenced out.
         u128::from(self.observation.at.abs_diff(self.record.since)) >= time.as_millis()
     }
 

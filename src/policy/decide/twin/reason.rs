@@ -40,7 +40,8 @@ reasons! {
         "Open port 5022 in both directions. If the leader is lost, see `status.twin.evidence` and \
          force the follower.";
     LogHeldBack: Warning [],
-        "Log retained for the follower filled 70 % of the leader's volume, or 90 % of one that can grow.",
+        "Log retained for the follower filled 70 % of the leader's volume, or 90 % of one that can \
+         grow.",
         "Drops the distributed AG. A returning follower is reseeded, or with `restoreFrom` \
          restores the log backups it missed.",
         "Bring the follower back.";

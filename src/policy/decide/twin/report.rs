@@ -1,8 +1,8 @@
-//! What users see of a twin.
+//! The status and conditions that users see about a twin.
 
 use super::{
     Reason, copies,
-    eras::{self, LOG_LIMIT},
+    eras::{self, MAX_LOG_VOLUME_PERCENT},
     lag,
     pair::{self, Pair},
     steps::versions_differ,
@@ -22,10 +22,11 @@ use crate::{
 };
 use std::{collections::BTreeMap, time::Duration};
 
-/// A follower lags when it is more than this many seconds behind.
-const LAGS: i64 = 60;
-/// A link needs some seconds to connect, also after a failover on either side.
-const CONNECTS: Duration = Duration::from_secs(30);
+/// Reason `TwinLags` is reported when the follower is more than this many seconds behind.
+const LAG_WARNING_THRESHOLD: i64 = 60;
+/// A distributed AG may take this long to connect, also after a failover in either group, before
+/// `TwinSilent` is reported.
+const LINK_CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The part of the status that is about the twin.
 #[derive(Clone, Debug, PartialEq)]
@@ -39,10 +40,10 @@ pub struct TwinReport {
     pub message: String,
     /// What a forced change of the leader would lose.
     pub evidence: Vec<String>,
-    /// For each database: its lag in seconds.
+    /// The follower's lag in seconds, by database.
     pub lag: BTreeMap<DatabaseName, i64>,
-    /// For each database of the leader: bytes of log that were not sent yet, and bytes that are
-    /// kept for a replica.
+    /// For each database of the leader: the bytes in the log send queue, and the bytes of log that
+    /// cannot be truncated until a replica has them.
     pub queues: BTreeMap<DatabaseName, (i64, i64)>,
 }
 
@@ -85,16 +86,16 @@ fn follows(observation: &Observation, pair: Option<&Pair<'_>>) -> (Reason, Strin
     if let Some(why) = pair::refused(observation) {
         return (Reason::Refused, why.to_string());
     }
-    let Some(pair) = pair.filter(|pair| pair.has_twin()) else { return meeting(observation) };
+    let Some(pair) = pair.filter(|pair| pair.has_twin()) else { return unpaired(observation) };
     let own = &observation.group.name;
     let record = pair.record;
     let twin = &record.twin;
-    let theirs = pair.theirs();
+    let theirs = pair.twin_record();
     if record.state == TwinState::Superseded {
         return (Reason::Superseded, superseded(pair));
     }
     if record.state.is_changing() && why_kept(pair).is_none()
-        || pair.attended().is_some_and(|(theirs, _)| theirs.state.is_changing())
+        || pair.twin_heartbeat().is_some_and(|(theirs, _)| theirs.state.is_changing())
     {
         return (Reason::ChangingLeader, format!("leadership is moving between {own} and {twin}"));
     }
@@ -131,7 +132,7 @@ fn follows(observation: &Observation, pair: Option<&Pair<'_>>) -> (Reason, Strin
     }
 }
 
-/// How a user makes a group the leader.
+/// The remedy that tells a user how to force a group to lead.
 pub fn force(record: &TwinRecord) -> String {
     format!(
         "apply a Forced Failover that names it as spec.leader (era {} here), or run kubectl \
@@ -140,8 +141,8 @@ pub fn force(record: &TwinRecord) -> String {
     )
 }
 
-/// The two have not met yet.
-fn meeting(observation: &Observation) -> (Reason, String) {
+/// Reason and message of `TwinFollows` while the groups are not paired yet.
+fn unpaired(observation: &Observation) -> (Reason, String) {
     let facts = &observation.twin;
     let own = &observation.group.name;
     let secret = observation.twin_spec().map(|spec| spec.card.as_str()).unwrap_or_default();
@@ -205,7 +206,7 @@ fn unconnected(pair: &Pair<'_>) -> (Reason, String) {
         return (Reason::Refused, message);
     }
     if copies::from_backups(observation)
-        && pair.attended().is_some()
+        && pair.twin_heartbeat().is_some()
         && copies::to_restore(observation).flatten().is_some()
     {
         return (Reason::Copying, format!("restoring copies from the backups of {twin}"));
@@ -225,23 +226,24 @@ fn unconnected(pair: &Pair<'_>) -> (Reason, String) {
     if record.freed_log && record.state.leads() && pair.link().is_none() {
         let message = format!(
             "the distributed AG was dropped because log retained for {twin} filled at least \
-             {LOG_LIMIT} % of the volume; on its return {twin} is reseeded, or with spec.restoreFrom restores \
-             log backups"
+             {MAX_LOG_VOLUME_PERCENT} % of the volume; on its return {twin} is reseeded, or with \
+             spec.restoreFrom restores log backups"
         );
         return (Reason::LogHeldBack, message);
     }
     let since = observation.twin.unlinked_since.unwrap_or(observation.at / 1_000);
-    let is_meeting =
-        pair.link().is_none() && !pair.has_lasted(CONNECTS) && twin::reading(observation).is_some();
-    if is_meeting
-        || pair.attended().is_some()
-            && (pair.link().is_none() || observation.since(since) < CONNECTS)
+    let is_pairing = pair.link().is_none()
+        && !pair.has_lasted(LINK_CONNECT_TIMEOUT)
+        && twin::reading(observation).is_some();
+    if is_pairing
+        || pair.twin_heartbeat().is_some()
+            && (pair.link().is_none() || observation.since(since) < LINK_CONNECT_TIMEOUT)
     {
         return (Reason::Linking, format!("waiting for the distributed AG with {twin}"));
     }
     let why = match unread(observation) {
         Some(why) => why,
-        None if pair.attended().is_some() => {
+        None if pair.twin_heartbeat().is_some() => {
             "the twin is up. To fix: open port 5022 in both directions".into()
         }
         None => format!("{twin} has no primary or no operator. To fix: see its condition Ready"),
@@ -271,15 +273,20 @@ fn connected(pair: &Pair<'_>) -> (Reason, String) {
     let own = pair.name();
     let twin = &pair.record.twin;
     let (leader, follower) = if pair.leads() { (own, twin) } else { (twin, own) };
-    if let Some(why) = copies::stuck_in_words(pair) {
+    if let Some(why) = copies::stuck_message(pair) {
         return (Reason::Suspended, why);
     }
-    let reported = pair.attended().into_iter().flat_map(|(_, heartbeat)| heartbeat.commits.keys());
+    let mut names: Vec<_> = pair.databases().collect();
+    if !pair.leads()
+        && let Some((_, heartbeat)) = pair.twin_heartbeat()
+    {
+        names.extend(heartbeat.commits.keys());
+    }
     let copy = |name: &DatabaseName| match pair.leads() {
         true => pair.link()?.1.databases.get(name),
         false => pair.own()?.facts.copy(name),
     };
-    for name in pair.databases().chain(reported.filter(|_| !pair.leads())) {
+    for name in names {
         match copy(name) {
             Some(copy) if copy.suspended => {
                 return (
@@ -291,10 +298,12 @@ fn connected(pair: &Pair<'_>) -> (Reason, String) {
             _ => return (Reason::Copying, format!("copying {name} to {follower}")),
         }
     }
-    if let Some((name, _)) = lag::seconds(pair).into_iter().find(|(_, lag)| *lag > LAGS) {
+    if let Some((name, _)) =
+        lag::seconds(pair).into_iter().find(|(_, lag)| *lag > LAG_WARNING_THRESHOLD)
+    {
         return (
             Reason::TwinLags,
-            format!("{name} on {follower} is more than {LAGS} s behind {leader}"),
+            format!("{name} on {follower} is more than {LAG_WARNING_THRESHOLD} s behind {leader}"),
         );
     }
     let wants =
@@ -325,7 +334,7 @@ fn superseded(pair: &Pair<'_>) -> String {
     let own = pair.name();
     let TwinRecord { twin, era, led, .. } = pair.record;
     let what = format!("era {era} belongs to {twin}, and {own} rejects writes");
-    let Some(names) = lag::only_here(pair).filter(|_| pair.attended().is_some()) else {
+    let (Some(_), Some(names)) = (pair.twin_heartbeat(), lag::only_here(pair)) else {
         return format!(
             "{what}; waiting to see {twin} lead; to lead here instead: {}",
             force(pair.record)
@@ -355,7 +364,8 @@ fn superseded(pair: &Pair<'_>) -> String {
     )
 }
 
-/// What the twin means for condition `Ready`. `None`: nothing, as for a leader.
+/// The reason and message that the twin contributes to condition `Ready`. `None`: the twin does not
+/// affect `Ready`, as is usual for a leader.
 pub fn readiness(view: &View<'_>) -> Option<(decide::Reason, String)> {
     let observation = view.observation;
     let pair = Pair::of(view);
@@ -364,11 +374,14 @@ pub fn readiness(view: &View<'_>) -> Option<(decide::Reason, String)> {
     }
     let (reason, message) = follows(observation, pair.as_ref());
     let state = pair.map(|pair| pair.record.state);
-    let pruned = pair.filter(|_| observation.twin_spec().is_none()).and_then(|pair| pruned(&pair));
+    let spec_removed = match pair {
+        Some(pair) if observation.twin_spec().is_none() => without_twin_spec(&pair),
+        _ => None,
+    };
     let reason = match reason {
         _ if state.is_some_and(TwinState::is_changing) => decide::Reason::ChangingLeader,
         _ if state == Some(TwinState::Superseded) => decide::Reason::Superseded,
-        _ if pruned.is_some() => return pruned,
+        _ if spec_removed.is_some() => return spec_removed,
         Reason::Refused => decide::Reason::TwinRefused,
         _ if twin::takes_writes(observation) => return None,
         Reason::ChangingLeader => decide::Reason::ChangingLeader,
@@ -381,8 +394,9 @@ pub fn readiness(view: &View<'_>) -> Option<(decide::Reason, String)> {
     Some((reason, message))
 }
 
-/// `spec.twin` was taken out, and the group cannot simply do without its twin.
-fn pruned(pair: &Pair<'_>) -> Option<(decide::Reason, String)> {
+/// Reason and message of `Ready` if `spec.twin` was removed while the group still follows its twin,
+/// or requires the twin for commits.
+fn without_twin_spec(pair: &Pair<'_>) -> Option<(decide::Reason, String)> {
     let own = pair.name();
     let record = pair.record;
     let twin = &record.twin;
@@ -404,8 +418,8 @@ fn pruned(pair: &Pair<'_>) -> Option<(decide::Reason, String)> {
     record.required.then_some((decide::Reason::TwinRefused, message))
 }
 
-/// Condition `Available` of a group whose primary serves, if the twin decides it: its truth, reason
-/// and message.
+/// Status, reason and message of condition `Available` for a group whose primary serves. `None`:
+/// the twin does not affect the condition.
 pub fn available(view: &View<'_>) -> Option<(bool, decide::Reason, String)> {
     let own = &view.observation.group.name;
     let pair = Pair::of(view);
@@ -432,6 +446,6 @@ pub fn available(view: &View<'_>) -> Option<(bool, decide::Reason, String)> {
             format!("the copies on {own} are readable"),
         ));
     }
-    // A follower lacks nothing while its leader has no database either.
+    // A follower without databases is available if its leader has no database either.
     readiness(view).map(|(reason, message)| (reason == decide::Reason::Following, reason, message))
 }

@@ -1,8 +1,15 @@
-//! `Failover` objects that ask for a leader. A person decides every change of the leader.
+//! Handles `Failover` objects with `spec.leader`. A person decides every change of the leader.
+//!
+//! [`judge`] first skips a request that has already run, because Git or a restore of the namespace
+//! may create the object again. A request whose change has begun only gets its progress reported,
+//! so that expiry cannot refuse it halfway. Any other request is checked as a planned handover, a
+//! forced takeover or a forced step-down. An accepted request changes only the twin record;
+//! `eras.rs` and `steps.rs` do the rest. A finished request is added to the record before its
+//! status is written, so that no crash leaves a successful request that could run again.
 
 use super::{
     copies,
-    eras::{HAND_OVER, hand_over_waits},
+    eras::{HANDOVER_TIMEOUT, handover_waits},
     lag,
     pair::Pair,
     steps::has_diverged,
@@ -22,15 +29,15 @@ use crate::{
 };
 use std::time::Duration;
 
-/// A request waits this long for an obstacle to pass before it is refused. A leader that has just
-/// stopped still looks alive for some seconds, and an operator that restarts is silent for some.
-const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
-/// A hand-over begins only while the lag is below this many seconds.
-const LAG_LIMIT: i64 = 5;
-/// So many requests are known again.
-const REMEMBERED: usize = 64;
+/// A blocked request waits this long before it is refused. A leader that has just stopped still
+/// looks alive for some seconds, and a restarting operator misses some heartbeats.
+const BLOCKED_REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+/// A handover begins only while the follower's lag is below this many seconds.
+const HANDOVER_LAG_THRESHOLD: i64 = 5;
+/// The twin record remembers this many completed requests, to skip them if they are created again.
+const MAX_REMEMBERED_REQUESTS: usize = 64;
 
-/// What becomes of a request in this pass.
+/// The decision about a request in this reconcile.
 #[derive(Debug, PartialEq)]
 pub enum RequestVerdict {
     Begin(TwinRecord),
@@ -43,8 +50,8 @@ fn illegal(why: String) -> RequestVerdict {
     RequestVerdict::Refuse(Reason::NotLegal, why)
 }
 
-fn not_now(request: &LeaderRequest, why: String) -> RequestVerdict {
-    if request.age < WAIT_TIMEOUT { RequestVerdict::Wait(why) } else { illegal(why) }
+fn wait_then_refuse(request: &LeaderRequest, why: String) -> RequestVerdict {
+    if request.age < BLOCKED_REQUEST_TIMEOUT { RequestVerdict::Wait(why) } else { illegal(why) }
 }
 
 fn key(
@@ -53,11 +60,13 @@ fn key(
     hash(&format!("{name} {leader} {forced} {} {discards}", expected_era.unwrap_or_default()))
 }
 
-/// The record with a request that only its object remembers, because an operator of format 2 has
-/// carried it out.
+/// Adds to the twin record a completed request that is missing there, because an operator of format
+/// 2 recorded it only in the `Failover` object.
 pub fn remember_older(pair: &Pair<'_>) -> Option<TwinRecord> {
-    let record =
-        Some(pair.record).filter(|it| it.served.len() < REMEMBERED && !it.state.is_changing())?;
+    let record = pair.record;
+    if record.served.len() >= MAX_REMEMBERED_REQUESTS || record.state.is_changing() {
+        return None;
+    }
     let is_new = |request: &&LeaderRequest| {
         !record.served.iter().any(|entry| entry.starts_with(&key(request)))
     };
@@ -71,8 +80,8 @@ pub fn remember_older(pair: &Pair<'_>) -> Option<TwinRecord> {
     Some(TwinRecord { served, ..record.clone() })
 }
 
-/// A request that was carried out is recorded before it is answered. Git or a restore of the
-/// namespace may create it again.
+/// Decides about a request. A completed request is added to the twin record before its status is
+/// written, because Git or a restore of the namespace may create the object again.
 pub fn judge(view: &View<'_>, request: &LeaderRequest) -> RequestVerdict {
     let Some(record) = view.record.twin.as_deref() else { return verdict(view, request) };
     let uid = &request.uid;
@@ -88,7 +97,7 @@ pub fn judge(view: &View<'_>, request: &LeaderRequest) -> RequestVerdict {
             let served = [format!("{key} {uid}")]
                 .into_iter()
                 .chain(record.served.clone())
-                .take(REMEMBERED)
+                .take(MAX_REMEMBERED_REQUESTS)
                 .collect();
             RequestVerdict::Begin(TwinRecord { served, ..record.clone() })
         }
@@ -106,7 +115,7 @@ fn verdict(view: &View<'_>, request: &LeaderRequest) -> RequestVerdict {
     let record = pair.record;
     let is_own = request.leader == own.as_str();
     if let Some(change) = record.change.as_ref().filter(|change| change.request == request.uid) {
-        return begun(&pair, is_own, change);
+        return in_progress(&pair, is_own, change);
     }
     if !is_own && request.leader != record.twin.as_str() {
         return illegal(format!("spec.leader must be {own} or {}", record.twin));
@@ -116,21 +125,21 @@ fn verdict(view: &View<'_>, request: &LeaderRequest) -> RequestVerdict {
     }
     match (request.forced, is_own) {
         (false, _) => planned(&pair, request, is_own),
-        (true, true) => take(&pair, request),
-        (true, false) => give_up(&pair, request),
+        (true, true) => force_takeover(&pair, request),
+        (true, false) => force_step_down(&pair, request),
     }
 }
 
-/// How far the change is that a request has begun.
-fn begun(pair: &Pair<'_>, is_own: bool, change: &LeaderChange) -> RequestVerdict {
+/// The verdict for a request whose leader change has already begun.
+fn in_progress(pair: &Pair<'_>, is_own: bool, change: &LeaderChange) -> RequestVerdict {
     let own = pair.name();
     let TwinRecord { era, twin, state, .. } = pair.record;
     let twin_leads =
-        pair.theirs().is_some_and(|theirs| theirs.state.takes_writes() && theirs.era >= *era);
+        pair.twin_record().is_some_and(|theirs| theirs.state.takes_writes() && theirs.era >= *era);
     match state {
         TwinState::Offering | TwinState::Fencing => RequestVerdict::Wait(format!(
             "waiting {}",
-            hand_over_waits(pair).unwrap_or("for the next step".into())
+            handover_waits(pair).unwrap_or("for the next step".into())
         )),
         TwinState::TakingOver => RequestVerdict::Wait(format!("{own} is taking over in era {era}")),
         TwinState::Leading | TwinState::Alone if is_own => {
@@ -150,7 +159,7 @@ fn begun(pair: &Pair<'_>, is_own: bool, change: &LeaderChange) -> RequestVerdict
         _ if twin_leads => {
             RequestVerdict::Done(format!("{twin} leads in era {era}, and nothing was lost"))
         }
-        _ if pair.has_lasted(HAND_OVER) => RequestVerdict::Refuse(
+        _ if pair.has_lasted(HANDOVER_TIMEOUT) => RequestVerdict::Refuse(
             Reason::TwinSilent,
             format!(
                 "era {era} was handed to {twin}, but its takeover is unconfirmed; see condition \
@@ -161,7 +170,7 @@ fn begun(pair: &Pair<'_>, is_own: bool, change: &LeaderChange) -> RequestVerdict
     }
 }
 
-/// Leadership is given, never taken.
+/// A planned handover. Only the leader can start it: a follower never takes the lead without force.
 fn planned(pair: &Pair<'_>, request: &LeaderRequest, is_own: bool) -> RequestVerdict {
     let own = pair.name();
     let record = pair.record;
@@ -170,7 +179,7 @@ fn planned(pair: &Pair<'_>, request: &LeaderRequest, is_own: bool) -> RequestVer
         record.change.as_ref().is_some_and(|change| change.forced) && !pair.has_lasted(request.age);
     match record.state {
         _ if request.expected_era.is_some_and(|era| era != record.era) => {
-            return other_era(pair, request);
+            return wrong_era(pair, request);
         }
         _ if was_forced => return illegal("a leader change was forced after this request".into()),
         state if state.is_changing() => {
@@ -195,11 +204,12 @@ fn planned(pair: &Pair<'_>, request: &LeaderRequest, is_own: bool) -> RequestVer
             upgrade.name
         ));
     }
-    let Some(primary) = pair.fresh() else {
+    let Some(primary) = pair.fresh_primary() else {
         return RequestVerdict::Wait(format!("waiting for the primary of {own}"));
     };
-    let Some(heartbeat) = pair.twin_is(TwinState::Following).filter(|_| pair.is_connected()) else {
-        return not_now(
+    let follower = if pair.is_connected() { pair.twin_is(TwinState::Following) } else { None };
+    let Some(heartbeat) = follower else {
+        return wait_then_refuse(
             request,
             format!("{twin} is not replicating or cannot be queried; see condition TwinFollows"),
         );
@@ -207,11 +217,11 @@ fn planned(pair: &Pair<'_>, request: &LeaderRequest, is_own: bool) -> RequestVer
     let lags = lag::seconds(pair);
     let is_late = |name: &_| {
         !heartbeat.commits.contains_key(*name)
-            || lags.get(*name).is_none_or(|lag| *lag >= LAG_LIMIT)
+            || lags.get(*name).is_none_or(|lag| *lag >= HANDOVER_LAG_THRESHOLD)
     };
     if let Some(name) = pair.databases().find(is_late) {
         return RequestVerdict::Wait(format!(
-            "waiting until {name} on {twin} is less than {LAG_LIMIT} s behind"
+            "waiting until {name} on {twin} is less than {HANDOVER_LAG_THRESHOLD} s behind"
         ));
     }
     if twin::reading(pair.observation).map(|reading| reading.row.version)
@@ -228,7 +238,7 @@ fn planned(pair: &Pair<'_>, request: &LeaderRequest, is_own: bool) -> RequestVer
         .iter()
         .find(|(_, it)| it.mode.holds_data() && it.facts().is_none())
     {
-        return not_now(
+        return wait_then_refuse(
             request,
             format!("{name} is unreachable, so it cannot be fenced; check its pod and the network"),
         );
@@ -237,7 +247,7 @@ fn planned(pair: &Pair<'_>, request: &LeaderRequest, is_own: bool) -> RequestVer
     RequestVerdict::Begin(TwinRecord { change, ..pair.to(TwinState::Offering) })
 }
 
-fn other_era(pair: &Pair<'_>, request: &LeaderRequest) -> RequestVerdict {
+fn wrong_era(pair: &Pair<'_>, request: &LeaderRequest) -> RequestVerdict {
     let expected = request.expected_era.unwrap_or_default();
     let era = pair.record.era;
     illegal(format!(
@@ -246,13 +256,13 @@ fn other_era(pair: &Pair<'_>, request: &LeaderRequest) -> RequestVerdict {
     ))
 }
 
-/// A user makes this group the leader, whatever it lacks.
-fn take(pair: &Pair<'_>, request: &LeaderRequest) -> RequestVerdict {
+/// A forced `Failover` that makes this group the leader, even if commits are lost.
+fn force_takeover(pair: &Pair<'_>, request: &LeaderRequest) -> RequestVerdict {
     let own = pair.name();
     let record = pair.record;
     let twin = &record.twin;
     if request.expected_era != Some(record.era) {
-        return other_era(pair, request);
+        return wrong_era(pair, request);
     }
     let facts = &pair.observation.twin;
     if facts.reading.is_none() && facts.silence.is_none() && twin::card(pair.observation).is_some()
@@ -264,7 +274,7 @@ fn take(pair: &Pair<'_>, request: &LeaderRequest) -> RequestVerdict {
         let why = format!(
             "{twin} is running; to switch without data loss, use mode Planned on the leader"
         );
-        return not_now(request, why);
+        return wait_then_refuse(request, why);
     }
     let change =
         LeaderChange { request: request.uid.clone(), forced: true, ..LeaderChange::default() };
@@ -278,17 +288,20 @@ fn take(pair: &Pair<'_>, request: &LeaderRequest) -> RequestVerdict {
         });
         return RequestVerdict::Begin(TwinRecord { resumes, change, ..next });
     }
-    if pair.fresh().is_none() {
+    if pair.fresh_primary().is_none() {
         return RequestVerdict::Wait(format!("waiting for the primary of {own}"));
     }
-    if let Some(upgrade) = pair.superseded_by().filter(|_| !request.discards) {
+    if !request.discards
+        && let Some(upgrade) = pair.superseded_by()
+    {
         return illegal(format!(
             "{own} has the old version's data because RollingUpgrade {upgrade} has switched \
              users; force that upgrade's stage instead. To roll back anyway and lose all writes \
              since, set resumeDatabases"
         ));
     }
-    // The leader may have named a new link, while the copies still belong to the old one.
+    // The leader may have recorded a new distributed AG while the copies are still in the old
+    // distributed AG, so the number comes from the primary.
     let link =
         pair.links().find(|(.., link)| link.role != Role::Resolving).map(|(number, ..)| number);
     let has_data = link.is_some() && pair.has_databases();
@@ -317,8 +330,9 @@ fn take(pair: &Pair<'_>, request: &LeaderRequest) -> RequestVerdict {
     })
 }
 
-/// A user informs this group that the twin was made the leader. It may have read that already.
-fn give_up(pair: &Pair<'_>, request: &LeaderRequest) -> RequestVerdict {
+/// A forced `Failover` that tells this group that the twin was made the leader. This group may
+/// already have read the twin's higher era.
+fn force_step_down(pair: &Pair<'_>, request: &LeaderRequest) -> RequestVerdict {
     let own = pair.name();
     let record = pair.record;
     let is_since_it_led =
@@ -330,9 +344,10 @@ fn give_up(pair: &Pair<'_>, request: &LeaderRequest) -> RequestVerdict {
         ..LeaderChange::default()
     });
     match record.state {
-        _ if !is_since_it_led => other_era(pair, request),
+        _ if !is_since_it_led => wrong_era(pair, request),
         TwinState::Superseded => RequestVerdict::Begin(TwinRecord { change, ..record.clone() }),
-        // A request for an earlier era is about an earlier loss.
+        // Only a request for the current era may allow discarding commits. A request for an earlier
+        // era was about an earlier loss.
         TwinState::SteppingDown | TwinState::Following
             if request.discards && request.expected_era == Some(record.era) =>
         {

@@ -1,5 +1,21 @@
-//! Brings the instances of a group to what its record says. An operator changes its own instances
-//! only.
+//! Plans the statements that bring a group's instances in line with its twin record. An operator
+//! changes only the instances of its own group.
+//!
+//! The order spans several reconciles, because each step waits until a probe shows what the step
+//! depends on:
+//!
+//! 1. Every instance gets the twin's login, then the row that the twin reads, and the twin's
+//!    endpoint certificates. The primary gets the row only after the voters have stored the record,
+//!    so that the twin never acts on a record that a failover could lose.
+//! 2. While the group is fenced, client sessions are ended. A handover writes its barrier only
+//!    after that, so that no client commit can follow the barrier.
+//! 3. The distributed AG changes only on an instance whose row has the current record, because the
+//!    statements check the record's serial. Outdated distributed AGs are dropped first, and then a
+//!    follower's old copies, which would block seeding.
+//! 4. The leader creates the new distributed AG, and the follower joins. Both wait for the
+//!    certificates, without which the endpoints cannot connect.
+//! 5. The primary sets its role in the distributed AG, then the required commit and the listener
+//!    URLs, then the availability mode, one change in each reconcile.
 
 use super::{
     copies, objects,
@@ -25,15 +41,16 @@ use crate::{
 };
 use std::time::Duration;
 
-/// How long the new leader of a hand-over waits for the old one to step down.
-const STEPS_DOWN: Duration = Duration::from_secs(10);
+/// In a handover, the new leader waits at most this long for the old leader to step down before
+/// promoting itself.
+const STEP_DOWN_TIMEOUT: Duration = Duration::from_secs(10);
 
 fn on(replica: &ReplicaName, step: TwinStep) -> Step {
     Step::Twin { replica: replica.clone(), step: Box::new(step) }
 }
 
-/// The steps for a group whose primary serves. `is_stored`: the voters have stored the present
-/// record.
+/// The twin steps for a group whose primary serves. `is_stored`: the voters have stored the current
+/// twin record.
 pub fn steps(view: &View<'_>, is_stored: bool) -> Vec<Step> {
     let observation = view.observation;
     let pair = Pair::of(view);
@@ -41,25 +58,27 @@ pub fn steps(view: &View<'_>, is_stored: bool) -> Vec<Step> {
     if observation.twin_spec().is_none()
         && pair.is_none_or(|pair| pair.record.state.takes_writes() && !pair.record.required)
     {
-        return fresh().flat_map(|(name, instance)| forget(view, name, instance)).collect();
+        return fresh().flat_map(|(name, instance)| remove_twin(view, name, instance)).collect();
     }
     let row = row(view);
     let mut steps = Vec::new();
     for (name, instance) in fresh() {
-        // What the twin reads at the primary must survive a failover.
-        let row = row.as_ref().filter(|_| is_stored || name != view.record.primary());
-        for step in introduce(view, instance, row) {
+        // The twin reads the primary's row, so that row must not show a record that a failover
+        // could still lose.
+        let row = if is_stored || name != view.record.primary() { row.as_ref() } else { None };
+        for step in grant_access(view, instance, row) {
             steps.push(on(name, step));
         }
     }
     if let Some(pair) = pair.filter(Pair::has_twin) {
-        steps.extend(shut_out(&pair));
-        steps.extend(fresh().flat_map(|(name, instance)| linking(&pair, name, instance)));
+        steps.extend(end_sessions_then_barrier(&pair));
+        steps.extend(fresh().flat_map(|(name, instance)| link_steps(&pair, name, instance)));
     }
     steps
 }
 
-/// What the instances report to the twin. `None`: the own card or a version is not known yet.
+/// The row that the instances publish for the twin. `None`: this group's card or SQL Server version
+/// is not known yet.
 fn row(view: &View<'_>) -> Option<Row> {
     let observation = view.observation;
     let record = view.record.twin.as_deref();
@@ -89,11 +108,11 @@ fn wants_synchronous(observation: &Observation, record: &TwinRecord) -> bool {
         || matches!(record.state, TwinState::Offering | TwinState::Fencing)
 }
 
-/// What the primary reports to the twin every few seconds. `None`: no primary serves, or it does
-/// not show the record yet.
+/// The heartbeat that is written on the primary for the twin every few seconds. `None`: no primary
+/// serves, or the primary's row lacks the current twin record.
 pub fn heartbeat(observation: &Observation) -> Option<Heartbeat> {
     let pair = Pair::observed(observation)?;
-    let own = pair.fresh().filter(|own| has_record(&pair, own))?;
+    let own = pair.fresh_primary().filter(|own| has_record(&pair, own))?;
     let barrier =
         |name: &DatabaseName| Some((name.clone(), own.facts.marks(name)?.barrier.clone()?));
     Some(Heartbeat {
@@ -103,7 +122,7 @@ pub fn heartbeat(observation: &Observation) -> Option<Heartbeat> {
         barriers: pair.databases().filter_map(barrier).collect(),
         link: pair.link().map(|_| pair.record.link),
         diverged: has_diverged(own) || copies::is_stuck(&pair),
-        heard: pair.theirs().map_or(0, |theirs| theirs.serial),
+        heard: pair.twin_record().map_or(0, |theirs| theirs.serial),
         imported: twin::reading(observation)
             .filter(|it| trusts_all(observation, &it.row))
             .map(|it| certificates(&it.row)),
@@ -121,22 +140,24 @@ fn certificates(row: &Row) -> String {
     hash(&format!("{:?}", row.certificates))
 }
 
-/// Whether the instances that answer trust the replicas of the twin, and no others.
+/// Whether every reachable instance has the endpoint certificates of exactly the twin's current
+/// replicas.
 fn trusts_all(observation: &Observation, twin: &Row) -> bool {
     observation.twin.instances.values().all(|instance| trust(instance, Some(twin)).is_empty())
 }
 
-/// The twin for which the replacement of an endpoint certificate waits. One is replaced at a time,
-/// and only while the twin imports them: a link that connects again would be refused otherwise.
+/// The twin's name, if the rotation of an endpoint certificate has to wait for the twin.
+/// Certificates are rotated one at a time, and only after the twin has imported all current
+/// certificates. Otherwise the distributed AG could not reconnect.
 pub fn holds_rotation<'a>(view: &View<'a>) -> Option<&'a GroupName> {
     let pair =
         Pair::of(view).filter(|pair| pair.has_twin() && view.observation.twin_spec().is_some())?;
-    let imported = pair.attended().and_then(|(_, heartbeat)| heartbeat.imported.clone());
+    let imported = pair.twin_heartbeat().and_then(|(_, heartbeat)| heartbeat.imported.clone());
     let has_all = imported.is_some() && imported == row(view).as_ref().map(certificates);
     (!has_all).then_some(&pair.record.twin)
 }
 
-/// Whether SQL Server has stopped a copy, because it has log that the other side lacks.
+/// Whether SQL Server has suspended a copy because the copy has log that the other group lacks.
 pub fn has_diverged(own: &OwnInstance) -> bool {
     suspended(own, "SUSPEND_FROM_REVALIDATION").next().is_some()
 }
@@ -156,11 +177,12 @@ fn has_record(pair: &Pair<'_>, instance: &OwnInstance) -> bool {
     instance.row.as_ref().is_some_and(|row| row.record.as_ref() == Some(pair.record))
 }
 
-/// Lets the twin read this instance, and lets its replicas connect to the mirroring endpoint.
-fn introduce(view: &View<'_>, instance: &OwnInstance, row: Option<&Row>) -> Vec<TwinStep> {
+/// The steps that let the twin's operator read this instance, and the twin's replicas connect to
+/// the mirroring endpoint.
+fn grant_access(view: &View<'_>, instance: &OwnInstance, row: Option<&Row>) -> Vec<TwinStep> {
     let observation = view.observation;
-    // A card that was refused gets no login. The record is stored all the same, because steps
-    // depend on it.
+    // A refused card gets no login if the group already has a twin record, or if the card has this
+    // group's name. The row is stored anyway, because other steps depend on it.
     let is_accepted = pair::refused(observation).is_none();
     let card = twin::card(observation).filter(|card| {
         is_accepted || view.record.twin.is_none() && card.name != observation.group.name
@@ -168,22 +190,23 @@ fn introduce(view: &View<'_>, instance: &OwnInstance, row: Option<&Row>) -> Vec<
     if let Some(card) = card.filter(|card| instance.admits.as_ref() != Some(&card.password_hash)) {
         return vec![TwinStep::Admit(card.password_hash)];
     }
-    let is_due = |row: &&Row| instance.admits.is_some() && instance.row.as_ref() != Some(*row);
-    let mut steps: Vec<_> = row
-        .filter(is_due)
-        .map(|row| TwinStep::StoreRow(Box::new(row.clone())))
-        .into_iter()
-        .collect();
-    let Some(reading) =
-        twin::reading(observation).filter(|_| is_accepted && view.record.twin.is_some())
-    else {
-        return steps;
-    };
-    steps.extend(trust(instance, Some(&reading.row)));
+    let mut steps = Vec::new();
+    if let Some(row) = row
+        && instance.admits.is_some()
+        && instance.row.as_ref() != Some(row)
+    {
+        steps.push(TwinStep::StoreRow(Box::new(row.clone())));
+    }
+    if is_accepted
+        && view.record.twin.is_some()
+        && let Some(reading) = twin::reading(observation)
+    {
+        steps.extend(trust(instance, Some(&reading.row)));
+    }
     steps
 }
 
-/// The replicas of the twin that an instance trusts.
+/// The twin's replicas whose endpoint certificates an instance has imported.
 fn trusted(instance: &OwnInstance) -> impl Iterator<Item = ReplicaName> {
     let names = instance
         .facts
@@ -193,7 +216,8 @@ fn trusted(instance: &OwnInstance) -> impl Iterator<Item = ReplicaName> {
     names.filter_map(|name| ReplicaName::new(name).ok())
 }
 
-/// Makes an instance trust the replicas that the twin names, and no others.
+/// The steps that import the endpoint certificates in the twin's row, and drop those of replicas
+/// that the row no longer lists.
 fn trust(instance: &OwnInstance, twin: Option<&Row>) -> Vec<TwinStep> {
     let partner = |replica: &ReplicaName| Peer { site: TWIN_SITE.into(), replica: replica.clone() };
     let lacking = twin
@@ -210,14 +234,15 @@ fn trust(instance: &OwnInstance, twin: Option<&Row>) -> Vec<TwinStep> {
     imports.chain(gone).map(TwinStep::Shared).collect()
 }
 
-/// Whether an instance has a link, a login or a certificate of the twin.
+/// Whether an instance has a distributed AG, a login or a certificate of the twin.
 pub fn knows_twin(instance: &OwnInstance) -> bool {
     let is_linked = instance.facts.links.keys().any(|link| link_number(link).is_some());
     is_linked || instance.admits.is_some() || trusted(instance).next().is_some()
 }
 
-/// Removes all of that from a group that has no twin any more.
-fn forget(view: &View<'_>, name: &ReplicaName, instance: &OwnInstance) -> Vec<Step> {
+/// Removes the twin's distributed AG, certificates and login from an instance, after `spec.twin`
+/// was removed.
+fn remove_twin(view: &View<'_>, name: &ReplicaName, instance: &OwnInstance) -> Vec<Step> {
     let links = instance.facts.links.keys().filter(|link| link_number(link).is_some());
     let leads = name == view.record.primary();
     let drop = |link: &GroupName| Step::drop_link(name, link, leads);
@@ -226,19 +251,21 @@ fn forget(view: &View<'_>, name: &ReplicaName, instance: &OwnInstance) -> Vec<St
     links.map(drop).chain(others.map(|step| on(name, step))).collect()
 }
 
-/// Ends the sessions behind a closed fence. A hand-over then writes its barrier.
-fn shut_out(pair: &Pair<'_>) -> Vec<Step> {
+/// Kills the client sessions that remain after the fence has closed. Once no client can commit, a
+/// handover writes its barrier into each database.
+fn end_sessions_then_barrier(pair: &Pair<'_>) -> Vec<Step> {
     let record = pair.record;
     let primary = pair.primary();
-    let Some(own) = pair.fresh().filter(|_| record.state.is_fenced() && pair.is_fenced()) else {
+    if !record.state.is_fenced() || !pair.is_fenced() {
         return vec![];
-    };
+    }
+    let Some(own) = pair.fresh_primary() else { return vec![] };
     if !pair.is_quiesced() {
         let sessions = pair.writers().into_iter().filter(|(_, session)| !session.rolling_back);
         let sessions = sessions.map(|(id, session)| (id, session.since.clone())).collect();
         return vec![on(primary, TwinStep::Shared(LinkStep::KillSessions { sessions }))];
     }
-    let Some(change) = record.change.as_ref().filter(|_| record.state == TwinState::Fencing) else {
+    let (TwinState::Fencing, Some(change)) = (record.state, &record.change) else {
         return vec![];
     };
     let lacks = |name: &&DatabaseName| {
@@ -262,23 +289,23 @@ fn write_mark(view: &View<'_>, database: &DatabaseName, mark: Mark, value: &str)
     )
 }
 
-/// Takes back the mark that an upgrade has superseded the databases. The caller has seen that they
-/// take writes again.
+/// Clears the mark with which an upgrade declared the databases superseded. The caller uses these
+/// steps only when the fence is open again.
 pub fn reopened(view: &View<'_>) -> Vec<Step> {
     let own = Pair::of(view)
         .filter(|pair| pair.record.state.takes_writes())
-        .and_then(|pair| pair.fresh());
+        .and_then(|pair| pair.fresh_primary());
     own.into_iter()
         .flat_map(pair::superseded)
         .map(|(name, _)| write_mark(view, name, Mark::Superseded, ""))
         .collect()
 }
 
-/// The next steps for the link and the copies on one instance.
-fn linking(pair: &Pair<'_>, name: &ReplicaName, instance: &OwnInstance) -> Vec<Step> {
+/// The next steps for the distributed AG and the copies on one instance.
+fn link_steps(pair: &Pair<'_>, name: &ReplicaName, instance: &OwnInstance) -> Vec<Step> {
     let record = pair.record;
     if !has_record(pair, instance)
-        || pair.fresh().is_none()
+        || pair.fresh_primary().is_none()
         || record.state == TwinState::Superseded
     {
         return vec![];
@@ -289,42 +316,50 @@ fn linking(pair: &Pair<'_>, name: &ReplicaName, instance: &OwnInstance) -> Vec<S
     }
     let change = |change| TwinStep::Change { serial: record.serial, change };
     let outdated: Vec<_> =
-        outdated(pair, name, instance).into_iter().map(|it| on(name, change(it))).collect();
+        drop_outdated(pair, name, instance).into_iter().map(|it| on(name, change(it))).collect();
     if !outdated.is_empty() {
         return outdated;
     }
-    let step = match pair.link() {
-        _ if name != pair.primary() => None,
-        None if objects::awaits_certificates(pair) => None,
-        None => define(pair).map(change),
-        Some((link, _)) => role(pair, link)
-            .or_else(|| settings(pair, link, instance))
-            .map(change)
-            .or_else(|| mode(pair)),
-    };
-    // A local failover of the leader may suspend the copies here, and so does its promotion as the
-    // stage of an upgrade. They hold nothing of their own.
-    let resumed = suspended(instance, "SUSPEND_FROM_PARTNER")
-        .filter(|_| record.state == TwinState::Following);
-    let resume = |database: &DatabaseName| LinkStep::Resume { database: database.clone() };
-    let link = pair.link().map(|(link, _)| link).filter(|_| name == pair.primary());
-    let join = |database: &DatabaseName| {
-        Some(change(LinkStep::JoinCopy { link: link?.clone(), database: database.clone() }))
-    };
-    step.into_iter()
-        .chain(copies::joining(pair).into_iter().filter_map(join))
-        .chain(resumed.map(resume).map(TwinStep::Shared))
-        .map(|step| on(name, step))
-        .collect()
+    let mut steps = Vec::new();
+    if name == pair.primary() {
+        if let Some((link, _)) = pair.link() {
+            if let Some(step) = set_role(pair, link) {
+                steps.push(change(step));
+            } else if let Some(step) = set_settings(pair, link, instance) {
+                steps.push(change(step));
+            } else {
+                steps.extend(set_mode(pair));
+            }
+            for database in copies::joining(pair) {
+                steps.push(change(LinkStep::JoinCopy {
+                    link: link.clone(),
+                    database: database.clone(),
+                }));
+            }
+        } else if !objects::awaits_certificates(pair) {
+            steps.extend(create_or_join(pair).map(change));
+        }
+    }
+    // A local failover in the leader may suspend the follower's copies, and so does the leader's
+    // promotion as the stage of an upgrade. Resuming is safe: the copies have no commits of their
+    // own.
+    if record.state == TwinState::Following {
+        for database in suspended(instance, "SUSPEND_FROM_PARTNER") {
+            steps.push(TwinStep::Shared(LinkStep::Resume { database: database.clone() }));
+        }
+    }
+    steps.into_iter().map(|step| on(name, step)).collect()
 }
 
-/// Drops older links, and on a follower the copies that came over them. A follower does so only
-/// while its leader is at work, because they may be the last copies.
-fn outdated(pair: &Pair<'_>, name: &ReplicaName, instance: &OwnInstance) -> Vec<LinkStep> {
+/// Drops outdated distributed AGs and then, on a follower, the copies that they replicated. A
+/// follower drops nothing without a heartbeat from its leader, because its copies may be the last
+/// that exist.
+fn drop_outdated(pair: &Pair<'_>, name: &ReplicaName, instance: &OwnInstance) -> Vec<LinkStep> {
     let record = pair.record;
     let is_primary = name == pair.primary();
     let leader = pair.twin_is(TwinState::Leading);
-    // A secondary would get the definition again from a primary that still has it.
+    // A secondary waits for the primary, which would otherwise replicate the outdated distributed
+    // AG to the secondary again.
     let waits = !is_primary && pair.links().any(|(number, ..)| number != record.link);
     if !record.state.leads() && leader.is_none() || waits {
         return vec![];
@@ -336,19 +371,18 @@ fn outdated(pair: &Pair<'_>, name: &ReplicaName, instance: &OwnInstance) -> Vec<
         .filter(|link| link_number(link).is_some_and(|number| number != record.link));
     let old: Vec<_> =
         old.cloned().map(|link| LinkStep::DropLink { link, as_what: DropAs::Outdated }).collect();
-    match leader.filter(|_| old.is_empty() && !record.state.leads() && pair.link().is_none()) {
-        Some(heartbeat) => {
-            let names = copies::in_the_way(pair, heartbeat, instance).into_iter();
-            names
-                .filter_map(|name| superseded::proof(pair, heartbeat, instance, name).ok())
-                .map(|proof| LinkStep::DropCopy { proof })
-                .collect()
-        }
-        None => old,
+    if !old.is_empty() || record.state.leads() || pair.link().is_some() {
+        return old;
     }
+    let Some(heartbeat) = leader else { return vec![] };
+    copies::to_drop(pair, heartbeat, instance)
+        .into_iter()
+        .filter_map(|name| superseded::proof(pair, heartbeat, instance, name).ok())
+        .map(|proof| LinkStep::DropCopy { proof })
+        .collect()
 }
 
-/// Both members with their addresses, the leader first.
+/// The two groups of the distributed AG with their listener URLs, the leader first.
 fn members(pair: &Pair<'_>) -> Option<Members> {
     let twin = twin::card(pair.observation).filter(|card| card.name == pair.record.twin)?;
     let [own, twin] = [pair.observation.twin.own.clone()?, twin].map(|card| {
@@ -359,13 +393,13 @@ fn members(pair: &Pair<'_>) -> Option<Members> {
     Some(if pair.leads() { [own, twin] } else { [twin, own] })
 }
 
-/// The leader creates the link when the follower waits for it, and the follower joins when nothing
-/// is in the way.
-fn define(pair: &Pair<'_>) -> Option<LinkStep> {
+/// The leader creates the distributed AG once the twin is in state Following. The follower joins
+/// once the leader has created it and [`copies::may_link`] allows the join.
+fn create_or_join(pair: &Pair<'_>) -> Option<LinkStep> {
     let link = GroupName::new(link_name(pair.record.link)).ok()?;
     let members = members(pair)?;
     let row = &twin::reading(pair.observation)?.row;
-    if !trusts_all(pair.observation, row) || versions_differ(pair) || pair.is_emptied() {
+    if !trusts_all(pair.observation, row) || versions_differ(pair) || pair.is_being_emptied() {
         return None;
     }
     if pair.record.state == TwinState::Leading {
@@ -378,25 +412,27 @@ fn define(pair: &Pair<'_>) -> Option<LinkStep> {
         .then_some(LinkStep::JoinLink { link, members })
 }
 
-/// Whether the two run different major versions, between which SQL Server copies no database.
+/// Whether the twins run different major versions of SQL Server, between which seeding does not
+/// work.
 pub fn versions_differ(pair: &Pair<'_>) -> bool {
     let twin = twin::reading(pair.observation).map(|reading| reading.row.version);
     twin.zip(pair.view.primary_version()).is_some_and(|([twin, ..], [own, ..])| twin != own)
 }
 
-/// Gives this side of the link the role that the record says.
-fn role(pair: &Pair<'_>, link: &GroupName) -> Option<LinkStep> {
+/// Promotes or demotes this group in the distributed AG to match the twin record.
+fn set_role(pair: &Pair<'_>, link: &GroupName) -> Option<LinkStep> {
     if !pair.leads() {
         return (!pair.has_role(Role::Secondary))
             .then(|| LinkStep::StepDown { link: link.clone() });
     }
-    let waits = pair.theirs().is_some_and(|theirs| theirs.state == TwinState::SteppingDown)
-        && !pair.has_lasted(STEPS_DOWN);
+    let waits = pair.twin_record().is_some_and(|theirs| theirs.state == TwinState::SteppingDown)
+        && !pair.has_lasted(STEP_DOWN_TIMEOUT);
     (!pair.has_role(Role::Primary) && !waits)
         .then(|| LinkStep::Promote { link: link.clone(), unless_connected: false })
 }
 
-fn settings(pair: &Pair<'_>, link: &GroupName, own: &OwnInstance) -> Option<LinkStep> {
+/// Corrects whether commits require the twin, or else the listener URLs of the distributed AG.
+fn set_settings(pair: &Pair<'_>, link: &GroupName, own: &OwnInstance) -> Option<LinkStep> {
     let required = pair.record.required;
     if pair.leads() && pair.has_role(Role::Primary) && own.required.contains(link) != required {
         return Some(LinkStep::RequireTwin { link: link.clone(), required });
@@ -410,14 +446,15 @@ fn settings(pair: &Pair<'_>, link: &GroupName, own: &OwnInstance) -> Option<Link
         .then(|| LinkStep::SetLinkAddresses { link: link.clone(), members })
 }
 
-/// Each side has its own definition of the link. The follower sets what the leader wants.
-fn mode(pair: &Pair<'_>) -> Option<TwinStep> {
+/// Sets the availability mode of the distributed AG. Each group has its own definition, so the
+/// follower copies the mode from the leader's row.
+fn set_mode(pair: &Pair<'_>) -> Option<TwinStep> {
     let (link, facts) = pair.link()?;
     let record = pair.record;
     let synchronous = match record.state {
         TwinState::Leading | TwinState::Offering => wants_synchronous(pair.observation, record),
         TwinState::Following => {
-            pair.agrees(TwinState::takes_writes)
+            pair.heartbeat_if(TwinState::takes_writes)
                 .and(twin::reading(pair.observation))?
                 .row
                 .synchronous

@@ -1,5 +1,5 @@
-//! Whether the leader has everything that the copies of its follower have. A new link replaces
-//! them, so it is taken only then.
+//! Proves that the leader has every commit of the follower's copies. A new distributed AG replaces
+//! those copies, so the follower accepts the new distributed AG only with that proof.
 
 use super::{copies, pair::Pair};
 use crate::{
@@ -15,7 +15,7 @@ use crate::{
     },
 };
 
-/// The proof for the copy on one instance, or why it stays.
+/// The proof that the copy on one instance may be dropped, or the reason to keep the copy.
 pub fn proof(
     pair: &Pair<'_>,
     leader: &Heartbeat,
@@ -55,8 +55,8 @@ fn successor(
         );
     }
     let Some(position) = find(&leader.positions, name).cloned() else { return Successor::Unknown };
-    if let Some(proven) =
-        find(&record.proven, name).filter(|_| pair.agrees(TwinState::leads).is_some())
+    if pair.heartbeat_if(TwinState::leads).is_some()
+        && let Some(proven) = find(&record.proven, name)
     {
         return Successor::Since { position, proven: proven.clone() };
     }
@@ -71,18 +71,19 @@ fn successor(
     Successor::At { position, is_unbroken }
 }
 
-/// Why a follower keeps its copies although its leader has asked for new ones. `None` is no
-/// permission: see [`take_link`].
+/// Why a follower keeps its copies although the leader has asked for reseeding. `None` does not
+/// permit dropping them: only [`take_link`] and [`proof`] do.
 pub fn why_kept(pair: &Pair<'_>) -> Option<KeptCopy> {
     let (theirs, leader) =
-        pair.attended().filter(|(theirs, _)| theirs.state.leads() && !pair.leads())?;
+        pair.twin_heartbeat().filter(|(theirs, _)| theirs.state.leads() && !pair.leads())?;
     if theirs.link != pair.record.link {
         return judge_all(pair, leader, pair.own()?).err();
     }
-    let mut instances =
-        pair.observation.twin.instances.values().filter(|_| pair.links().next().is_none());
-    instances.find_map(|it| {
-        copies::in_the_way(pair, leader, it)
+    if pair.links().next().is_some() {
+        return None;
+    }
+    pair.observation.twin.instances.values().find_map(|it| {
+        copies::to_drop(pair, leader, it)
             .into_iter()
             .find_map(|name| proof(pair, leader, it, name).err())
     })
@@ -99,7 +100,7 @@ fn judge_all(
         .iter()
         .filter(|(_, database)| database.group.is_some())
         .map(|(name, _)| name);
-    let outside = copies::outside(own).filter(|name| leader.commits.contains_key(*name));
+    let outside = copies::restoring_unjoined(own).filter(|name| leader.commits.contains_key(*name));
     pair.databases()
         .chain(joined)
         .chain(outside)
@@ -107,16 +108,17 @@ fn judge_all(
         .collect()
 }
 
-/// The record with the link that the leader names, if every copy is superseded.
+/// The twin record with the leader's new distributed AG, if the leader has every commit of every
+/// copy.
 pub fn take_link(pair: &Pair<'_>) -> Option<TwinRecord> {
-    let (theirs, leader) = pair.attended()?;
+    let (theirs, leader) = pair.twin_heartbeat()?;
     if theirs.state != TwinState::Leading
         || theirs.era != pair.record.era
         || theirs.link == pair.record.link
     {
         return None;
     }
-    let proofs = judge_all(pair, leader, pair.fresh()?).ok()?;
+    let proofs = judge_all(pair, leader, pair.fresh_primary()?).ok()?;
     let proven = leader
         .positions
         .iter()
@@ -124,8 +126,9 @@ pub fn take_link(pair: &Pair<'_>) -> Option<TwinRecord> {
     Some(TwinRecord { link: theirs.link, proven: proven.cloned().collect(), ..pair.record.clone() })
 }
 
-/// Since when this group cannot have lost a commit, in milliseconds since 1970: the primary, or a
-/// replica with data that follows it, has been running, and no failover was forced.
+/// The time since which this group cannot have lost a commit, in Unix milliseconds. Since then the
+/// primary, or a data replica that follows the primary, has been running, and no failover was
+/// forced.
 pub fn unbroken_since(pair: &Pair<'_>) -> Option<i64> {
     let election = pair.view.record;
     let with_data = pair.observation.members().filter(|(name, ..)| {
