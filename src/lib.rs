@@ -9,7 +9,7 @@
 //! | [`resources`] | builds the Kubernetes objects of a group; pure |
 //! | [`sql`] | all access to SQL Server |
 //! | [`store`] | all access to the object store of backups |
-//! | [`k8s`] | all access to Kubernetes |
+//! | [`k8s`] | the controller's reads and writes in Kubernetes, apart from its watches |
 //! | [`leader`] | which of several operators may act |
 //! | [`controller`] | the reconcile loops: observe, decide, act, report |
 //! | [`backup`] | what runs in the backup pod, and in the Jobs that back up and restore |

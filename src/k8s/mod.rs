@@ -1,5 +1,6 @@
-//! The only module that talks to Kubernetes. Every call has a deadline, every write needs a permit,
-//! and no library repeats a call by itself.
+//! The controller's reads and writes of Kubernetes objects. Every call has a deadline, every write
+//! needs a permit, and no library repeats a call by itself. The watches (`controller`), the Lease
+//! (`leader`) and the commands (`cli`) call the API server themselves.
 
 mod admission;
 mod apply;
