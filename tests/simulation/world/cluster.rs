@@ -4,6 +4,7 @@
 //! They use the API server without a network and without faults. Only nodes and containers can
 //! fail.
 
+mod backoff;
 pub mod claims;
 pub mod deployment;
 pub mod jobs;
@@ -27,7 +28,7 @@ use std::{
 };
 use tokio::{
     sync::{mpsc, watch},
-    time::sleep,
+    time::{sleep, timeout_at},
 };
 
 /// A container, as the host that runs it sees it.
@@ -119,18 +120,25 @@ impl Cluster {
     /// Runs the controllers a short time after each change, for its namespace.
     async fn control(self) {
         let mut revisions = self.0.api.watch_workload("");
+        let mut backoff = backoff::Backoff::default();
         loop {
             revisions.borrow_and_update();
-            for namespace in &self.0.api.take_changed() {
+            let mut namespaces = self.0.api.take_changed();
+            namespaces.extend(backoff.namespaces());
+            for namespace in &namespaces {
                 claims::control(&self, namespace);
-                statefulset::control(&self.0.api, namespace);
-                deployment::control(&self.0.api, namespace);
+                statefulset::control(&self.0.api, namespace, &mut backoff);
+                deployment::control(&self.0.api, namespace, &mut backoff);
                 jobs::control(&self.0.api, namespace);
                 slices::control(&self.0.api, namespace);
                 scheduler::schedule(&self.0.api, namespace);
                 kubelet::assign(&self, namespace);
             }
-            if revisions.changed().await.is_err() {
+            let changed = match backoff.next_retry() {
+                Some(at) => timeout_at(at, revisions.changed()).await.unwrap_or(Ok(())),
+                None => revisions.changed().await,
+            };
+            if changed.is_err() {
                 return;
             }
             sleep(Duration::from_millis(30)).await;

@@ -40,6 +40,8 @@ struct Inner {
     has_slowed: Mutex<bool>,
     /// Batches of the operator that contain this text are refused.
     refused: Mutex<Option<&'static str>>,
+    /// The only pod on which batches are slow or refused. `None`: all pods.
+    faulty_pod: Mutex<Option<&'static str>>,
     /// The group whose instances give wrong answers, and the random numbers for them.
     liars: Mutex<Option<(&'static str, Random)>>,
 }
@@ -57,6 +59,7 @@ impl Door {
             slow: Mutex::default(),
             has_slowed: Mutex::default(),
             refused: Mutex::default(),
+            faulty_pod: Mutex::default(),
             liars: Mutex::default(),
         }))
     }
@@ -80,6 +83,11 @@ impl Door {
     /// `None`: no batch is refused.
     pub fn refuse(&self, text: impl Into<Option<&'static str>>) {
         *self.0.refused.lock().unwrap() = text.into();
+    }
+
+    /// From now on, batches are slow or refused only on this pod.
+    pub fn only_on(&self, pod: &'static str) {
+        *self.0.faulty_pod.lock().unwrap() = Some(pod);
     }
 
     /// From now on, the instances of this group give arbitrary answers.
@@ -265,13 +273,15 @@ impl SqlSession for WatchedSession {
         out: &'a mut (dyn FnMut(Output) + Send),
     ) {
         budget::spend(sql, &self.door.0.history);
+        let faulty_pod = *self.door.0.faulty_pod.lock().unwrap();
+        let is_faulty = faulty_pod.is_none_or(|pod| pod == split(&self.pod).0);
         let slow = *self.door.0.slow.lock().unwrap();
-        if let Some((_, takes)) = slow.filter(|(text, _)| sql.contains(text)) {
+        if let Some((_, takes)) = slow.filter(|(text, _)| is_faulty && sql.contains(text)) {
             *self.door.0.has_slowed.lock().unwrap() = true;
             tokio::time::sleep(takes).await;
         }
         let refused = *self.door.0.refused.lock().unwrap();
-        if self.acts && refused.is_some_and(|text| sql.contains(text)) {
+        if self.acts && is_faulty && refused.is_some_and(|text| sql.contains(text)) {
             self.door
                 .0
                 .history

@@ -53,6 +53,12 @@ impl ApiServer {
 
     /// Creates an object with its status. It must not exist yet.
     pub fn make(&self, who: &str, object: Value) -> Arc<Value> {
+        let what = format!("{} {}", object["kind"], object["metadata"]["name"]);
+        self.try_make(who, object).unwrap_or_else(|failure| panic!("{what}: {}", failure.message))
+    }
+
+    /// The same, if the API server admits it.
+    pub fn try_make(&self, who: &str, object: Value) -> Result<Arc<Value>, Failure> {
         let kind = object["kind"].as_str().unwrap_or_default().to_owned();
         let plural = {
             let store = self.store();
@@ -66,9 +72,7 @@ impl ApiServer {
         };
         let namespace = object["metadata"]["namespace"].as_str().unwrap_or_default().to_owned();
         let request = self.inner_request(Verb::Create, &plural, &namespace, "", object);
-        self.perform(who, &request)
-            .unwrap_or_else(|failure| panic!("{request}: {}", failure.message))
-            .body
+        Ok(self.perform(who, &request)?.body)
     }
 
     /// Changes an object, including its status, if it exists.

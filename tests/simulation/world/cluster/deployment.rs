@@ -1,13 +1,13 @@
 //! The Deployment controller, for one pod or none. It has no ReplicaSets, and replaces the pod
 //! after each change of the spec.
 
-use super::jobs::new_pod;
+use super::{backoff::Backoff, jobs::new_pod};
 use crate::world::apiserver::ApiServer;
 
 const WHO: &str = "deployment controller";
 
 /// One round over all Deployments.
-pub fn control(api: &ApiServer, namespace: &str) {
+pub(super) fn control(api: &ApiServer, namespace: &str, backoff: &mut Backoff) {
     for deployment in api.all("deployments", namespace) {
         let text = |field: &str| deployment["metadata"][field].as_str().unwrap_or_default();
         let (namespace, name) = (text("namespace"), format!("{}-pod", text("name")));
@@ -16,7 +16,7 @@ pub fn control(api: &ApiServer, namespace: &str) {
             None if deployment["spec"]["replicas"] != 0 && text("deletionTimestamp").is_empty() => {
                 let mut pod = new_pod(&deployment, &name);
                 pod["metadata"]["labels"]["pod-template-hash"] = generation.into();
-                api.make(WHO, pod);
+                backoff.create_pod(api, WHO, &deployment, pod);
             }
             Some(pod)
                 if pod["metadata"]["labels"]["pod-template-hash"] != generation

@@ -1,6 +1,7 @@
 //! The StatefulSet controller, with parallel pods, the update strategy OnDelete, and claims from
 //! templates.
 
+use super::backoff::Backoff;
 use crate::world::apiserver::ApiServer;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -8,15 +9,15 @@ use std::sync::Arc;
 const WHO: &str = "statefulset";
 
 /// One round over all StatefulSets.
-pub fn control(api: &ApiServer, namespace: &str) {
+pub(super) fn control(api: &ApiServer, namespace: &str, backoff: &mut Backoff) {
     for set in api.all("statefulsets", namespace) {
         if set["metadata"]["deletionTimestamp"].is_null() {
-            control_one(api, &set);
+            control_one(api, &set, backoff);
         }
     }
 }
 
-fn control_one(api: &ApiServer, set: &Value) {
+fn control_one(api: &ApiServer, set: &Value, backoff: &mut Backoff) {
     let (namespace, name) = (text(&set["metadata"]["namespace"]), text(&set["metadata"]["name"]));
     let replicas = set["spec"]["replicas"].as_u64().unwrap_or(1);
     let revision = revision(set);
@@ -27,7 +28,12 @@ fn control_one(api: &ApiServer, set: &Value) {
         ensure_claims(api, set, &namespace, &pod);
         match api.find("pods", &namespace, &pod) {
             None => {
-                api.make(WHO, new_pod(set, &namespace, &pod, ordinal, &revision));
+                backoff.create_pod(
+                    api,
+                    WHO,
+                    set,
+                    new_pod(set, &namespace, &pod, ordinal, &revision),
+                );
             }
             Some(old)
                 if matches!(old["status"]["phase"].as_str(), Some("Failed" | "Succeeded")) =>
