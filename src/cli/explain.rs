@@ -8,6 +8,7 @@ use crate::{
         backup::import::{end::last_backup, next::next, state::ImportObservation},
         diagnose::list,
         observation::Behind,
+        plan::Needs,
         report,
         saved::{self, Saved},
         upgrade::{self, Action, UpgradeObservation},
@@ -15,7 +16,11 @@ use crate::{
     model::{backup_set::BackupSet, format::Format},
 };
 use serde_json::Value;
-use std::{fmt::Write, fs, io, path::Path, time::Duration};
+use std::{
+    fmt::{Display, Write},
+    fs, io,
+    path::Path,
+};
 
 /// Has the leading operator observe a group now, and explains the observation.
 pub(super) fn of_group(cluster: &Cluster, name: &str, json: bool) -> Result<String, String> {
@@ -110,13 +115,7 @@ fn in_words(observation: &Observation, plan: &Plan) -> String {
             );
         }
     }
-    let waves = plan.waves.iter().map(|wave| wave.iter().map(step_in_words).collect());
-    out + &decision(
-        (plan.reason.as_str(), plan.reason.explained()),
-        &plan.message,
-        waves.collect(),
-        plan.recheck,
-    )
+    out + &decision(plan, plan.reason.explained(), step_in_words)
 }
 
 fn upgrade_in_words(observation: &UpgradeObservation, plan: &upgrade::Plan) -> String {
@@ -124,13 +123,7 @@ fn upgrade_in_words(observation: &UpgradeObservation, plan: &upgrade::Plan) -> S
     let attempt = observation.record.as_ref().map_or(1, |record| record.attempt);
     let step = plan.upgrade_step(observation.record.as_ref());
     let head = format!("{}/{}: attempt {attempt}, step {step}\n", desired.namespace, desired.name);
-    let waves = plan.waves.iter().map(|wave| wave.iter().map(upgrade_step_in_words).collect());
-    head + &decision(
-        (plan.reason.as_str(), plan.reason.explained()),
-        &plan.message,
-        waves.collect(),
-        plan.recheck,
-    )
+    head + &decision(plan, plan.reason.explained(), upgrade_step_in_words)
 }
 
 /// What each copy gets next, and whether its database may be cut over.
@@ -161,29 +154,40 @@ fn upgrade_step_in_words(step: &Action) -> String {
     }
 }
 
-/// What was decided and why, and the steps by waves.
-fn decision(
-    (reason, [cause, does, person]): (&str, [&str; 3]),
-    message: &str,
-    waves: Vec<Vec<String>>,
-    recheck: Duration,
+/// What was decided and why, the steps of the chain by waves, and the lanes.
+fn decision<S, R: Display>(
+    plan: &Plan<S, R>,
+    [cause, does, person]: [&str; 3],
+    in_words: fn(&S) -> String,
 ) -> String {
-    let message = if message.is_empty() { "no problems" } else { message };
-    let mut out = format!("\n{}", wrapped("", &format!("{reason}: {message}")));
+    let message = if plan.message.is_empty() { "no problems" } else { &plan.message };
+    let mut out = format!("\n{}", wrapped("", &format!("{}: {message}", plan.reason)));
     out.extend([
         wrapped("  Cause: ", cause),
         wrapped("  Quorate: ", does),
         wrapped("  You: ", person),
     ]);
-    if waves.is_empty() {
+    if plan.is_empty() {
         out += "nothing to do\n";
     }
-    for (number, wave) in (1..).zip(waves) {
+    for (number, wave) in (1..).zip(&plan.chain) {
         for step in wave {
-            out += &wrapped(&format!("  {number}. "), &step);
+            out += &wrapped(&format!("  {number}. "), &in_words(step));
         }
     }
-    out + &format!("recheck in {} ms\n", recheck.as_millis())
+    for lane in &plan.lanes {
+        let needs = match lane.needs {
+            Needs::Nothing => "nothing",
+            Needs::Objects => "the applied objects",
+            Needs::Record => "the record",
+            Needs::Chain => "all numbered steps",
+        };
+        out += &wrapped("  ", &format!("lane {} (needs {needs})", lane.name));
+        for step in &lane.steps {
+            out += &wrapped("    - ", &in_words(step));
+        }
+    }
+    out + &format!("recheck in {} ms\n", plan.recheck.as_millis())
 }
 
 /// Describes one step in one line.

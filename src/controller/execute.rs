@@ -1,7 +1,11 @@
-//! Executes the plans of groups and of upgrades. Waves run in order, and the steps of one wave run
-//! at the same time. If a step of a wave does not succeed in this pass, no later wave begins.
+//! Executes the plans of groups and of upgrades.
 //!
-//! Batches for instances run in the background, and may outlive their pass: see [`RunningStep`].
+//! The chain comes first. Its waves run in order, and the steps of one wave run at the same time.
+//! If a step does not succeed in this reconcile, no later wave begins. Then the steps of all lanes
+//! that have what they need are sent at the same time. A reconcile waits a second at most for those
+//! that it has sent, and never for those of an earlier reconcile.
+//!
+//! Steps run in the background, and may outlive their reconcile: see [`RunningStep`].
 
 use super::{
     connect::instances::Instances,
@@ -11,34 +15,48 @@ use super::{
     },
 };
 use crate::{
+    decide::Plan,
     k8s,
     leader::Permits,
     model::ReplicaName,
-    sql::{Batch, Error, RunAs, statement::grant_control},
+    sql::{Answer, Batch, Error, RunAs, statement::grant_control},
     telemetry::{Health, metrics::Outcome},
 };
-use futures::future::join_all;
+use futures::future::{BoxFuture, join_all};
 use std::{fmt, time::Duration};
 
 /// How a step was answered.
 pub enum StepResult {
-    Instance(Result<(), Error>),
+    /// The rows are those of the step's last batch.
+    Instance(Result<Answer, Error>),
     Kubernetes(Result<(), k8s::Error>),
+}
+
+/// Where a step stands in its plan.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Position {
+    Chain,
+    Lane,
 }
 
 /// What a controller knows about its steps.
 pub trait Executor: Send {
     type Step: Executable;
 
-    /// Batches that run longer than the pass that sent them.
+    /// Steps that run longer than the reconcile that sent them.
     fn running(&mut self) -> &mut Vec<RunningStep<Self::Step>>;
 
-    /// Whether a step has failed for so long that it is not tried in this pass.
-    fn rests(&self, step: &Self::Step) -> bool;
+    /// Whether a step keeps failing, and its backoff has not ended yet.
+    fn is_backing_off(&self, step: &Self::Step) -> bool;
 
-    /// Whether an instance gets the step in this pass. If not, the waves after it begin
+    /// Whether an instance gets the step in this reconcile. If not, the waves after it begin
     /// nevertheless.
-    fn is_due(&self, _step: &Self::Step) -> bool {
+    fn is_due(&self, _step: &Self::Step, _position: Position) -> bool {
+        true
+    }
+
+    /// Whether lanes that need the Kubernetes objects may start.
+    fn has_objects(&self) -> bool {
         true
     }
 
@@ -55,97 +73,156 @@ pub trait Executor: Send {
         steps: &[&Self::Step],
     ) -> impl Future<Output = Vec<Result<(), k8s::Error>>> + Send;
 
-    /// Stores how a step ended, for the passes that follow.
+    /// A lane's step in Kubernetes, as work for the background. `None`: [`Self::write`] takes it.
+    fn background_write(
+        &mut self,
+        _step: &Self::Step,
+    ) -> Option<BoxFuture<'static, Result<(), k8s::Error>>> {
+        None
+    }
+
+    /// Stores how a step ended, for the reconciles that follow.
     fn ended(&mut self, step: &Self::Step, answer: StepResult) -> Ended;
 }
 
-/// Executes the waves of a plan.
-pub async fn execute<E: Executor>(
-    waves: &[Vec<E::Step>],
+/// Executes the chain of a plan, and then its lanes.
+pub async fn execute<E: Executor, R>(
+    plan: &Plan<E::Step, R>,
     executor: &mut E,
     health: &Health,
     permits: &Permits,
 ) -> PlanResult {
-    let mut done = PlanResult::default();
-    for wave in waves {
-        let (mut good, answers) = execute_wave(wave, executor, permits, &mut done).await;
-        for (step, answer) in answers {
-            let ended = executor.ended(&step, answer);
-            let succeeded = ended.outcome == Outcome::Done;
-            health.metrics.step(step.name(), ended.outcome);
-            done.steps.push(format!("{} {ended}", describe_step(&step)));
-            done.changed |= succeeded;
-            done.failed |= !succeeded;
-            good &= succeeded;
-        }
-        if !good {
+    let mut execution = Execution { executor, health, permits, done: PlanResult::default() };
+    let mut succeeded = 0;
+    for wave in &plan.chain {
+        if !execution.run_wave(wave).await {
             break;
         }
+        succeeded += 1;
     }
-    done
-}
-
-/// Returns whether every step of the wave was answered, and the answers.
-async fn execute_wave<E: Executor>(
-    wave: &[E::Step],
-    executor: &mut E,
-    permits: &Permits,
-    done: &mut PlanResult,
-) -> (bool, Vec<(E::Step, StepResult)>) {
-    let mut good = true;
-    let mut writes = Vec::new();
-    for step in wave {
-        let runs = executor.running().iter().any(|running| running.step == *step);
-        if !runs && executor.rests(step) {
-            (good, done.rests) = (false, true);
-        } else if let Some(replica) = step.instance() {
-            if !runs && executor.is_due(step) {
-                let batches = executor.batches(step).await;
-                let running = RunningStep::send(step.clone(), replica, batches, permits);
-                executor.running().push(running);
-            }
-        } else {
-            writes.push(step);
+    let has_objects = execution.executor.has_objects();
+    let mut steps = Vec::new();
+    for lane in &plan.lanes {
+        if plan.may_start(lane, succeeded, has_objects) {
+            steps.extend(&lane.steps);
         }
     }
-    let (mine, others): (Vec<_>, Vec<_>) = std::mem::take(executor.running())
-        .into_iter()
-        .partition(|running| wave.contains(&running.step) && !running.step.is_detached());
-    *executor.running() = others;
-    let waits = join_all(mine.into_iter().map(|running| {
-        let timeout = running.step.timeout();
-        running.within(timeout)
-    }));
-    let (written, answered) = tokio::join!(executor.write(&writes), waits);
-    good &= written.len() == writes.len();
-    let written = writes
-        .into_iter()
-        .cloned()
-        .zip(written)
-        .map(|(step, answer)| (step, StepResult::Kubernetes(answer)));
-    let mut answers: Vec<_> = written.collect();
-    for answer in answered {
-        match answer {
-            Ok((step, answer)) => answers.push((step, StepResult::Instance(answer))),
-            Err(running) => {
-                good = false;
-                done.steps.push(format!("{} runs", describe_step(&running.step)));
-                executor.running().push(running);
-            }
-        }
-    }
-    (good, answers)
+    execution.run_lanes(&steps).await;
+    execution.done
 }
 
-/// The answers of batches that ran longer than the pass that sent them.
+struct Execution<'a, E> {
+    executor: &'a mut E,
+    health: &'a Health,
+    permits: &'a Permits,
+    done: PlanResult,
+}
+
+impl<E: Executor> Execution<'_, E> {
+    /// Returns whether every step of the wave has succeeded.
+    async fn run_wave(&mut self, wave: &[E::Step]) -> bool {
+        let mut is_complete = true;
+        let mut writes = Vec::new();
+        for step in wave {
+            if self.is_running(step) {
+                continue;
+            }
+            if self.executor.is_backing_off(step) {
+                self.done.is_backing_off = true;
+                is_complete = false;
+            } else if let Some(replica) = step.instance() {
+                self.send(step, replica, Position::Chain).await;
+            } else {
+                writes.push(step);
+            }
+        }
+        let running = self.executor.running();
+        let of_wave = running.extract_if(.., |running| wave.contains(&running.step)).collect();
+        self.finish(&writes, of_wave).await && is_complete
+    }
+
+    async fn run_lanes(&mut self, steps: &[&E::Step]) {
+        let earlier = self.executor.running().len();
+        let mut writes = Vec::new();
+        for &step in steps {
+            if self.is_running(step) {
+                continue;
+            }
+            if self.executor.is_backing_off(step) {
+                self.done.is_backing_off = true;
+            } else if let Some(replica) = step.instance() {
+                self.send(step, replica, Position::Lane).await;
+            } else if let Some(write) = self.executor.background_write(step) {
+                self.executor.running().push(RunningStep::write(step.clone(), write));
+            } else {
+                writes.push(step);
+            }
+        }
+        // One at a time, so that a failed write keeps no other from being taken.
+        for write in writes {
+            self.finish(&[write], Vec::new()).await;
+        }
+        let sent = self.executor.running().split_off(earlier);
+        self.finish(&[], sent).await;
+    }
+
+    fn is_running(&mut self, step: &E::Step) -> bool {
+        self.executor.running().iter().any(|running| running.step == *step)
+    }
+
+    async fn send(&mut self, step: &E::Step, replica: &ReplicaName, position: Position) {
+        if self.executor.is_due(step, position) {
+            let batches = self.executor.batches(step).await;
+            let running = RunningStep::send(step.clone(), replica, batches, self.permits);
+            self.executor.running().push(running);
+        }
+    }
+
+    /// Takes the writes, and waits for the running steps. Returns whether all have succeeded.
+    async fn finish(&mut self, writes: &[&E::Step], running: Vec<RunningStep<E::Step>>) -> bool {
+        let waits = join_all(running.into_iter().map(|running| {
+            let timeout = running.step.timeout();
+            running.within(timeout)
+        }));
+        let (written, answered) = tokio::join!(self.executor.write(writes), waits);
+        let mut all_succeeded = written.len() == writes.len();
+        for (step, answer) in writes.iter().zip(written) {
+            all_succeeded &= self.note(step, StepResult::Kubernetes(answer));
+        }
+        for answer in answered {
+            match answer {
+                Ok((step, answer)) => all_succeeded &= self.note(&step, answer),
+                Err(running) => {
+                    all_succeeded = false;
+                    self.done.steps.push(format!("{} runs", describe_step(&running.step)));
+                    self.executor.running().push(running);
+                }
+            }
+        }
+        all_succeeded
+    }
+
+    /// Returns whether the step has succeeded.
+    fn note(&mut self, step: &E::Step, answer: StepResult) -> bool {
+        let ended = self.executor.ended(step, answer);
+        let succeeded = ended.outcome == Outcome::Done;
+        self.health.metrics.step(step.name(), ended.outcome);
+        self.done.steps.push(format!("{} {ended}", describe_step(step)));
+        self.done.changed |= succeeded;
+        self.done.failed |= !succeeded;
+        succeeded
+    }
+}
+
+/// The answers of steps that ran longer than the reconcile that sent them.
 pub async fn late_answers<S: Executable>(
     running: &mut Vec<RunningStep<S>>,
-) -> Vec<(S, Result<(), Error>)> {
+) -> Vec<(S, StepResult)> {
     let mut answers = Vec::new();
-    for batches in std::mem::take(running) {
-        match batches.within(Duration::ZERO).await {
+    for step in std::mem::take(running) {
+        match step.within(Duration::ZERO).await {
             Ok(answer) => answers.push(answer),
-            Err(batches) => running.push(batches),
+            Err(step) => running.push(step),
         }
     }
     answers
@@ -159,15 +236,14 @@ pub fn describe_step(step: &impl Executable) -> String {
     }
 }
 
-/// The batches of a step while they run. The caller first checks whether the same step runs
+/// A step while it runs in the background. The caller first checks whether the same step runs
 /// already, so that it is not sent twice.
 pub struct RunningStep<S> {
-    /// The step to which the batches belong.
     pub step: S,
-    task: Task<Result<(), Error>>,
+    task: Task<StepResult>,
 }
 
-impl<S> RunningStep<S> {
+impl<S: Executable> RunningStep<S> {
     /// Sends batches to a replica, one after the other. If `batches` is an error, that error
     /// becomes the answer.
     pub fn send(
@@ -180,6 +256,7 @@ impl<S> RunningStep<S> {
         let permits = permits.clone();
         let work = async move {
             let (instances, batches) = batches?;
+            let mut rows = Answer::default();
             for batch in &batches {
                 instances.servers.find(&batch.names).await?;
                 // The permit is checked at the last moment. Once a batch was sent, its own
@@ -195,23 +272,28 @@ impl<S> RunningStep<S> {
                 if lacks_right && permits.permit().is_some() {
                     let _ = instances.run(&replica, &grant_control()).await;
                 }
-                answer?;
+                rows = answer?;
             }
-            Ok(())
+            Ok(rows)
         };
-        Self { step, task: Task::spawn(work) }
+        Self { step, task: Task::spawn(async { StepResult::Instance(work.await) }) }
     }
 
-    /// Waits at most `timeout` for the answer. If the batches still run, they are returned as the
-    /// error.
-    pub async fn within(mut self, timeout: Duration) -> Result<(S, Result<(), Error>), Self> {
-        match self.task.within(timeout).await {
-            Some(answer) => {
-                let lost = |_| Err(Error::Lost("the task ended without a result".into()));
-                Ok((self.step, answer.unwrap_or_else(lost)))
+    fn write(step: S, write: BoxFuture<'static, Result<(), k8s::Error>>) -> Self {
+        Self { step, task: Task::spawn(async { StepResult::Kubernetes(write.await) }) }
+    }
+
+    /// Waits at most `timeout` for the answer. If the step still runs, it is returned as the error.
+    async fn within(mut self, timeout: Duration) -> Result<(S, StepResult), Self> {
+        let Some(answer) = self.task.within(timeout).await else { return Err(self) };
+        let answer = answer.unwrap_or_else(|_| {
+            let why = "the task ended without a result".into();
+            match self.step.instance() {
+                Some(_) => StepResult::Instance(Err(Error::Lost(why))),
+                None => StepResult::Kubernetes(Err(k8s::Error::Lost(why))),
             }
-            None => Err(self),
-        }
+        });
+        Ok((self.step, answer))
     }
 }
 

@@ -89,6 +89,11 @@ impl Kube {
         Ok(())
     }
 
+    /// Whether [`Self::apply_over`] would leave this Secret as it is.
+    pub fn is_applied(wanted: &Value, live: &Secret) -> bool {
+        serde_json::to_value(live).is_ok_and(|live| contains(&live, &stamp(wanted)))
+    }
+
     /// Applies a Secret that is made from what `live` holds, whichever group has it. The API server
     /// refuses that if somebody has changed it since.
     pub async fn apply_over(&self, wanted: &Value, live: Option<&Secret>) -> Result<(), Error> {

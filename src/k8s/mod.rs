@@ -38,6 +38,8 @@ pub mod manager {
     pub const OBJECTS: &str = "quorate";
     /// The number of pods of a StatefulSet that is about to be deleted.
     pub const SCALE: &str = "quorate-scale";
+    /// The annotation that makes a controller try again to create a pod.
+    pub const RETRY: &str = "quorate-retry";
     /// The status, except for the records.
     pub const STATUS: &str = "quorate-status";
     /// The record of elections.

@@ -3,8 +3,8 @@
 
 use super::{PASSWORD, merged, own_secret};
 use crate::model::{Group, GroupName, LoginName, group::ConnectionSecret, service::SQL_PORT};
-use k8s_openapi::ByteString;
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use k8s_openapi::{ByteString, api::core::v1::Secret};
+use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -96,6 +96,15 @@ fn braced(text: &str) -> String {
 
 fn quoted(text: &str) -> String {
     if is_plain(text) { text.into() } else { format!("\"{}\"", text.replace('"', "\"\"")) }
+}
+
+/// The password in the connection strings of a Secret. A user may have typed another one into key
+/// `password`.
+pub fn password_in_strings(secret: &Secret) -> Option<String> {
+    let uri = str::from_utf8(&secret.data.as_ref()?.get("uri")?.0).ok()?;
+    let (login, _) = uri.strip_prefix("sqlserver://")?.split_once('@')?;
+    let (_, password) = login.split_once(':')?;
+    Some(percent_decode_str(password).decode_utf8().ok()?.into())
 }
 
 /// `services` is the name of the Services to which it leads.

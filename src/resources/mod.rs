@@ -13,6 +13,7 @@ mod image;
 mod names;
 mod network_policy;
 mod probes;
+mod retry;
 mod revision;
 mod secrets;
 mod services;
@@ -30,6 +31,7 @@ pub use image::{
 pub use names::*;
 pub use network_policy::{network_policy, unwanted_network_policy};
 pub use probes::with_own_probes;
+pub use retry::retry_annotation;
 pub use revision::revision;
 pub use secrets::{admin_secret, card, operator_history, operator_secret, own_secret, password};
 pub use services::{

@@ -12,16 +12,23 @@ use super::{
     error,
     limits::{AnswerSize, Budget, Limited, SharedStream},
     statement::SCRIPT_PROGRAM,
+    statement::{PROGRAM, name::ADMIN},
 };
 use futures::{FutureExt, TryStreamExt, future::BoxFuture};
 use parking_lot::Mutex;
-use std::{collections::BTreeMap, io, panic::AssertUnwindSafe, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap, io, panic::AssertUnwindSafe, pin::pin, sync::Arc, time::Duration,
+};
 use tiberius::{AuthMethod, Client, Config, EncryptionLevel, QueryItem, Row};
 use tokio::{
     net::TcpStream,
     time::{Instant, timeout_at},
 };
 use tokio_util::compat::{Compat, TokioAsyncWriteCompatExt};
+
+/// A batch of the administrator that runs for longer keeps its connection to itself, and the next
+/// batch opens another one.
+const SHARED_SESSION_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Opens byte streams to instances.
 pub trait Dial: Send + Sync + 'static {
@@ -107,6 +114,11 @@ pub struct Target {
 }
 
 impl Target {
+    /// Whether steps that have nothing to do with each other take turns on this connection.
+    fn is_shared_by_lanes(&self) -> bool {
+        self.login == ADMIN && self.program == PROGRAM
+    }
+
     fn is_same_session(&self, other: &Self) -> bool {
         self.host == other.host
             && self.address == other.address
@@ -226,16 +238,32 @@ impl Servers {
                 Box::new(opened.await.map_err(Error::Retry)??)
             }
         };
-        let answer = contained(deadline, || late("answer"), session.run(batch))
-            .await
-            .map_err(Error::Lost)?;
+        let mut turn = Some(cached);
+        let answer = {
+            let mut running = pin!(contained(deadline, || late("answer"), session.run(batch)));
+            let mut early = None;
+            if target.is_shared_by_lanes() {
+                early = tokio::time::timeout(SHARED_SESSION_TIMEOUT, &mut running).await.ok();
+                if early.is_none() {
+                    turn = None;
+                }
+            }
+            match early {
+                Some(answer) => answer,
+                None => running.await,
+            }
+        };
+        let answer = answer.map_err(Error::Lost)?;
         let usable = match &answer {
             Ok(_) => true,
             Err(Error::Refused(refusal)) => self.keeps_after_errors && refusal.class < 20,
             Err(_) => false,
         };
-        if usable && target.kept {
-            *cached = Some(session);
+        if usable
+            && target.kept
+            && let Some(cached) = &mut turn
+        {
+            **cached = Some(session);
         }
         answer
     }

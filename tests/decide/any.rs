@@ -312,8 +312,7 @@ fn elects(step: &Step) -> bool {
 
 /// Checks the rules of the protocol that a single plan can break.
 fn keeps_the_rules(observation: &Observation, plan: &Plan) -> Result<(), String> {
-    let fail =
-        |why: &str| Err(format!("{why}: {} {} {:#?}", plan.reason, plan.message, plan.waves));
+    let fail = |why: &str| Err(format!("{why}: {plan:#?}"));
     if observation.group.paused
         && plan.steps().any(|step| !matches!(step, Step::UpdateFailoverStatus { .. }))
     {

@@ -76,8 +76,7 @@ fn a_primary_that_nobody_followed_stands_down_for_the_recorded_one_whatever_its_
     world.isolate(phantom.as_str());
     world.cuts.retain(|(a, b)| ![a, b].contains(&&name(A)) || [a, b].contains(&&phantom));
     world.instance(A).unreachable = false;
-    world
-        .until("another primary", LATER, |w, plan| plan.waves.is_empty() && w.state() == "Settled");
+    world.until("another primary", LATER, |w, plan| plan.is_empty() && w.state() == "Settled");
     let primary = world.record.as_ref().unwrap().primary().clone();
     assert_ne!(primary, phantom);
     is_acknowledged(&mut world, primary.as_str(), 1);
@@ -275,7 +274,7 @@ fn a_primary_that_the_voters_refuse_gives_way() {
         world.kill(lost.as_str());
         world.heal();
         world.until("writable", Duration::from_secs(180), |w, plan| {
-            plan.waves.is_empty() && w.clients.iter().any(|who| w.clone().write(who, 1))
+            plan.is_empty() && w.clients.iter().any(|who| w.clone().write(who, 1))
         });
         world.restart(lost.as_str());
         world.healthy();
@@ -303,7 +302,7 @@ fn a_primary_that_is_behind_its_voters_gives_way_to_them() {
         world.operator_restarts();
         world.heal();
         world.until("writable", Duration::from_secs(60), |w, plan| {
-            plan.waves.is_empty() && w.clients.iter().any(|who| w.clone().write(who, 2))
+            plan.is_empty() && w.clients.iter().any(|who| w.clone().write(who, 2))
         });
         assert_eq!(world.primaries(), [C]);
         world.restart(B);

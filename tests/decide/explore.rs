@@ -125,11 +125,7 @@ impl State {
                 effects += usize::from(counts);
                 if counts && effects > at { fate } else { Fate::Lands }
             });
-            next.world.wait(if plan.waves.is_empty() {
-                plan.recheck.max(IDLE)
-            } else {
-                plan.recheck
-            });
+            next.world.wait(if plan.is_empty() { plan.recheck.max(IDLE) } else { plan.recheck });
         });
         (next, effects)
     }
@@ -377,8 +373,8 @@ fn replacing_an_unhealthy_primary_keeps_the_rules_within_the_bounds() {
                     history: vec![],
                     ..world.clone()
                 };
-                let waves = Some(world.pass().waves);
-                if std::mem::replace(&mut before, waves) != before {
+                let steps = Some(Vec::from_iter(world.pass().steps().cloned()));
+                if std::mem::replace(&mut before, steps) != before {
                     let found = search_from(
                         start,
                         BUDGET,

@@ -140,7 +140,7 @@ fn a_new_claim_votes_only_when_it_has_stored_the_record() {
             Step::Record(record) => record.volumes[&name(B)].claim != earlier,
             _ => false,
         };
-        assert_eq!(decide(&observation).waves.iter().flatten().any(accepts), has_stored);
+        assert_eq!(decide(&observation).steps().any(accepts), has_stored);
     }
 }
 

@@ -90,7 +90,7 @@ fn a_group_at_rest_has_nothing_to_do() {
     let mut world = three();
     for _ in 0..10 {
         let plan = world.pass();
-        assert_eq!((plan.reason, plan.waves.len()), (Reason::Healthy, 0));
+        assert_eq!((plan.reason, plan.steps().count()), (Reason::Healthy, 0));
     }
 }
 
@@ -368,7 +368,7 @@ fn a_paused_group_is_left_alone_even_without_a_primary() {
     world.kill("orders-0");
     for _ in 0..20 {
         let plan = world.pass();
-        assert_eq!((plan.reason, plan.waves.len()), (Reason::Paused, 0));
+        assert_eq!((plan.reason, plan.steps().count()), (Reason::Paused, 0));
     }
 }
 

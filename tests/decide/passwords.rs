@@ -16,18 +16,18 @@ use std::time::Duration;
 fn observation(told: [Option<&str>; 3]) -> Observation {
     let mut world = World::new(group(3, false));
     world.healthy();
-    let mut observation = Observation { passwords: "2".into(), ..world.observe() };
+    let mut observation = Observation { passwords: "operator 2".into(), ..world.observe() };
     for (replica, told) in observation.replicas.values_mut().zip(told) {
         let Probe::Answered(facts) = &mut replica.probe else { panic!("silent") };
-        facts.stored.passwords = told.map(Into::into);
+        facts.stored.passwords = told.map(|version| format!("operator {version}"));
     }
     observation
 }
 
 fn told(plan: &Plan) -> Vec<String> {
-    let steps = plan
-        .steps()
-        .filter(|step| matches!(step, Step::SetPasswords { version, .. } if version == "2"));
+    let steps = plan.steps().filter(
+        |step| matches!(step, Step::SetPasswords { version, .. } if version == "operator 2"),
+    );
     steps.map(|step| step.instance().unwrap().to_string()).collect()
 }
 
@@ -43,9 +43,37 @@ fn instances_that_know_others_are_told_the_present_passwords() {
         ["orders-1", "orders-2"]
     );
     let plan = decide::decide(&observation([Some("2"); 3]));
-    assert_eq!((plan.reason, plan.waves.len()), (Reason::Healthy, 0));
+    assert_eq!((plan.reason, plan.steps().count()), (Reason::Healthy, 0));
     let unread = Observation { passwords: String::new(), ..observation([None; 3]) };
     assert!(told(&decide::decide(&unread)).is_empty(), "nobody is told what is not known");
+}
+
+#[test]
+fn each_login_has_its_own_step_and_the_operators_step_claims_no_password_of_theirs() {
+    for (stored, expected) in [
+        ("sa 1; operator 2; app 3; #c3a4 4", vec![]),
+        ("sa 1; operator 2; app 1; #c3a4 1", vec!["app 3", "ä 4"]),
+        ("sa 1; operator 1; app 1; #c3a4 4", vec!["sa 1; operator 2; app 1; #c3a4 4", "app 3"]),
+        (
+            "sa 1; operator 2; app 1; #c3a4 4; gone 1; app 3",
+            vec!["sa 1; operator 2; app 3; #c3a4 4"],
+        ),
+        ("", vec!["operator 2", "sa 1", "app 3", "ä 4"]),
+    ] {
+        let mut observation = observation([None; 3]);
+        observation.passwords = "sa 1; operator 2; app 3; #c3a4 4".into();
+        let replica = observation.replicas.get_mut(&name("orders-1")).unwrap();
+        let Probe::Answered(facts) = &mut replica.probe else { panic!("silent") };
+        facts.stored.passwords = Some(stored.into());
+        let plan = decide::decide(&observation);
+        let steps = plan.steps().filter(|step| step.instance() == Some(&name("orders-1")));
+        let words = steps.map(|step| match step {
+            Step::SetPasswords { version, .. } => version.clone(),
+            Step::SetPassword { login, version, .. } => format!("{login} {version}"),
+            other => panic!("{other:?}"),
+        });
+        assert_eq!(Vec::from_iter(words), expected, "{stored}");
+    }
 }
 
 #[test]

@@ -159,15 +159,15 @@ impl Run {
         let mut pauses = PAUSES.iter();
         let mut before = vec![];
         while left > 0 {
-            let waves = self.pass()?.waves;
-            if waves.is_empty() || waves == before {
+            let steps = Vec::from_iter(self.pass()?.steps().cloned());
+            if steps.is_empty() || steps == before {
                 let Some(pause) = pauses.next() else { break };
                 self.world.wait(Duration::from_millis(*pause));
             } else {
                 left -= 1;
                 pauses = PAUSES.iter();
             }
-            before = waves;
+            before = steps;
         }
         Ok(())
     }

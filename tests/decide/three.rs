@@ -68,7 +68,7 @@ pub fn a_was_promoted_alone() -> World {
     assert_eq!(until_a_failover_lands(&mut world), name(A));
     world.isolate(A);
     world.until("another primary", LATER, |w, plan| {
-        w.state() == "Settled" && plan.waves.is_empty() && w.primaries().len() == 2
+        w.state() == "Settled" && plan.is_empty() && w.primaries().len() == 2
     });
     is_acknowledged(&mut world, B, 1);
     world
@@ -118,6 +118,6 @@ pub fn move_to_a(world: &mut World) {
 /// joins it again, but only after five minutes.
 pub fn settles_down(world: &mut World) {
     world.until("healthy", Duration::from_secs(500), |_, plan| {
-        plan.reason == quorate_policy::decide::Reason::Healthy && plan.waves.is_empty()
+        plan.reason == quorate_policy::decide::Reason::Healthy && plan.is_empty()
     });
 }

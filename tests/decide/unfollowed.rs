@@ -35,9 +35,7 @@ fn a_primary_that_was_left_behind_while_nobody_looked_gives_way() {
         world.restart(B);
         world.restart(C);
         world.heal();
-        world.until("another primary", SOON, |w, plan| {
-            plan.waves.is_empty() && w.primaries() != [A]
-        });
+        world.until("another primary", SOON, |w, plan| plan.is_empty() && w.primaries() != [A]);
         settles_down(&mut world);
         let primary = world.primaries()[0].clone();
         is_acknowledged(&mut world, &primary, 2);
@@ -54,7 +52,7 @@ fn a_primary_whose_voters_promised_more_is_promoted_again() {
     }
     world.engine();
     world.until("writable", Duration::from_secs(90), |w, plan| {
-        plan.waves.is_empty() && w.clients.iter().any(|who| w.clone().write(who, 1))
+        plan.is_empty() && w.clients.iter().any(|who| w.clone().write(who, 1))
     });
     settles_down(&mut world);
 }

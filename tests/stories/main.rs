@@ -35,6 +35,7 @@ mod histories;
 mod identities;
 mod imports;
 mod kubernetes;
+mod lanes;
 mod leader;
 mod life;
 mod links;

@@ -16,7 +16,7 @@ use crate::{
     decide::{
         Observation,
         backup::{Reason, recoverable, restore},
-        observation::{JobFacts, JobState, Reported, RestoreFailure},
+        observation::{JobFacts, JobState, Reported, RestoreFailure, Workload},
     },
     k8s::{self, Kube, upgrade::JobView},
     model::{
@@ -58,6 +58,8 @@ struct PodReports {
     at: Instant,
     reports: BTreeMap<DatabaseName, Reported>,
     silence: String,
+    /// The reports have stopped, and there is no backup pod.
+    lacks_pod: bool,
     jobs: Vec<(JobKind, Result<Found, k8s::Error>)>,
 }
 
@@ -200,6 +202,10 @@ impl BackupReader {
     }
 
     fn add_to(&self, observation: &mut Observation, since: Instant) {
+        let lacks_pod = self.reading.get().is_some_and(|reading| reading.lacks_pod);
+        if lacks_pod && !recoverable::expected(observation).is_empty() {
+            observation.upkeep.lacking_pods.insert(Workload::BackupPod);
+        }
         let facts = &mut observation.backups;
         if let Some(reading) = self.reading.get() {
             (facts.reports, facts.silence) = (reading.reports.clone(), reading.silence.clone());
@@ -244,8 +250,13 @@ async fn read(
         };
         jobs.push((kind, answer.map(found)));
     }
-    let mut reading =
-        PodReports { at: Instant::now(), reports: BTreeMap::new(), silence: String::new(), jobs };
+    let mut reading = PodReports {
+        at: Instant::now(),
+        reports: BTreeMap::new(),
+        silence: String::new(),
+        lacks_pod: false,
+        jobs,
+    };
     let Some(primary) = primary else { return Some(reading) };
     match instances.query_aside(&primary, probe::REPORTS).await {
         Ok(answer) => reading.reports = probe::read_reports(&answer),
@@ -267,6 +278,7 @@ async fn read(
         let pods = kube
             .pods_with(&group.namespace, &format!("{BACKUP}={},{COMPONENT}={STREAM}", group.name))
             .await;
+        reading.lacks_pod = pods.as_ref().is_ok_and(Vec::is_empty);
         let why_silent = |pods: Vec<_>| {
             pods.first().map_or_else(|| "the pod does not exist".into(), why_it_waits)
         };

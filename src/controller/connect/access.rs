@@ -10,9 +10,9 @@ use super::{
 use crate::{
     controller::watch::pod::WatchedPods,
     k8s::{Data, Error, Kube, text},
-    model::{Group, ReplicaName, backup::LOGIN, name::hash},
+    model::{Group, ReplicaName, backup::LOGIN, name::hash, passwords::entry_name},
     resources,
-    sql::{Secret, password_on, statement::name::in_version},
+    sql::{Secret, password_on},
 };
 use futures::future::try_join;
 use jiff::Timestamp;
@@ -219,7 +219,7 @@ pub async fn read(kube: &Kube, group: &Group, known: Option<&Access>, wall: Time
             logins.extend(password(&secret, key).map(|password| (login.name.clone(), password)));
             version.push_str(&format!(
                 "; {} {}",
-                in_version(login.name.as_str()),
+                entry_name(login.name.as_str()),
                 with_key(&at, key)
             ));
             password_versions.extend(needed_by.and(resource_version(login.name.as_str(), &at)));

@@ -14,7 +14,12 @@ use crate::{
     },
     decide::observation::Facts,
     k8s::Kube,
-    model::{Group, ReplicaName, name::hash},
+    model::{
+        Group, ReplicaName,
+        name::hash,
+        passwords::{OPERATOR, up_to_date},
+    },
+    sql::statement::name::SA,
 };
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::Instant;
@@ -210,38 +215,17 @@ impl Credentials {
     /// the present ones.
     pub fn answered(&mut self, replica: &ReplicaName, facts: &Facts) {
         let Some(present) = &self.access else { return };
-        if facts.stored.passwords.as_ref() == Some(&present.version)
-            || !self.accepted.contains_key(replica)
-        {
+        let current = up_to_date(&present.version, facts.stored.passwords.as_deref());
+        let has_present = current.contains(&OPERATOR) && current.contains(&SA);
+        if has_present || !self.accepted.contains_key(replica) {
             self.accepted.insert(replica.clone(), present.clone());
         }
     }
 
-    /// The part of a group's own reconcile, which an upgrade leaves out: reports what is wrong with
-    /// the Secrets, publishes the certificates after each time that they were read, and reads those
-    /// of the mirroring endpoints.
-    pub async fn maintain(
-        &mut self,
-        kube: &Kube,
-        group: &Group,
-        snapshot: &Snapshot,
-        failures: &mut Failures,
-    ) {
+    /// For a group's own reconcile: reports what is wrong with the Secrets, and reads the
+    /// certificates of the mirroring endpoints.
+    pub async fn review(&mut self, kube: &Kube, group: &Group, failures: &mut Failures) {
         failures.work("reading its Secrets", self.error.clone());
-        let authorities = self.trust().map(|trust| hash(&trust.authorities(&snapshot.pods)));
-        if let Some(access) =
-            self.access.as_ref().filter(|_| !group.paused && self.published != authorities)
-        {
-            self.published = authorities;
-            if !self.is_history_stored {
-                let of_passwords = passwords::store(kube, group, access.all_own()).await;
-                let of_trust = access::store_trust(kube, group, &access.trust).await;
-                let error = of_passwords.and(of_trust).err().map(|error| error.to_string());
-                failures.work("storing its earlier passwords and certificates", error);
-            }
-            let error = access::publish(kube, group, access, &snapshot.pods).await.err();
-            failures.work("publishing its CA bundle", error.map(|error| error.to_string()));
-        }
         if self.endpoint_certificates.is_none() {
             let read = access::endpoint_certificates(kube, group).await;
             failures.work(
@@ -250,5 +234,30 @@ impl Credentials {
             );
             self.endpoint_certificates = read.ok();
         }
+    }
+
+    /// After each time that the Secrets were read, stores the earlier passwords and certificates,
+    /// and publishes the CA bundle.
+    pub async fn publish(
+        &mut self,
+        kube: &Kube,
+        group: &Group,
+        snapshot: &Snapshot,
+        failures: &mut Failures,
+    ) {
+        let Some(access) = &self.access else { return };
+        let authorities = Some(hash(&access.trust.authorities(&snapshot.pods)));
+        if group.paused || self.published == authorities {
+            return;
+        }
+        self.published = authorities;
+        if !self.is_history_stored {
+            let of_passwords = passwords::store(kube, group, access.all_own()).await;
+            let of_trust = access::store_trust(kube, group, &access.trust).await;
+            let error = of_passwords.and(of_trust).err().map(|error| error.to_string());
+            failures.work("storing its earlier passwords and certificates", error);
+        }
+        let error = access::publish(kube, group, access, &snapshot.pods).await.err();
+        failures.work("publishing its CA bundle", error.map(|error| error.to_string()));
     }
 }

@@ -1,44 +1,58 @@
 //! The third stage of a reconcile: applies the objects of a group, and takes the steps of its plan.
-//! [`execute`] runs the waves.
+//!
+//! First come the objects that hold what the operator has to remember or publish, such as earlier
+//! passwords, because they have to be stored before a step uses the new ones. Then come the objects
+//! of the spec, and last the chain and the lanes of the plan.
 
 use super::{
-    answers::answered, in_flight::shows_early, observe::Observed, rollout, state::State,
-    status::stored, writes::KubeWriter,
+    answers, in_flight::shows_early, observe::Observed, state::State, status::stored,
+    writes::KubeWriter,
 };
 use crate::{
     controller::{
         connect::instances::Instances,
-        execute::{self, Ended, Executor, RunningStep, StepResult},
+        execute::{self, Ended, Executor, Position, RunningStep, StepResult},
         runtime::{
+            failures::{BACKOFF_THRESHOLD, Failures},
             step::{Executable, PlanResult, TIMEOUT},
             wakeups::Wakeup,
         },
         shared::Shared,
+        watch::snapshot::Snapshot,
     },
     decide::{
         self, Observation, Plan, Reason, Step,
-        backup::restore,
         observation::{Failing, Work},
-        reason::Effect,
         step::CutoverStep,
     },
     k8s,
-    model::{ReplicaName, Writers, backup_spec::JobKind},
+    model::{ReplicaName, Writers},
     resources,
     sql::{Batch, Context, Error, password_on, statement},
 };
-use futures::future::join_all;
-use std::{collections::BTreeSet, time::Duration};
+use futures::{
+    FutureExt as _,
+    future::{BoxFuture, join_all},
+};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 /// How long a reconcile waits for FAILOVER. It is short, because the reconciles that follow probe
 /// the role meanwhile.
 const FAILOVER_TIMEOUT: Duration = Duration::from_millis(200);
 
-/// Whether a step that keeps failing may be tried less and less often. No role and no route to
-/// the primary may depend on it.
-const fn may_rest(step: &Step) -> bool {
-    !step.is_of_elections()
-        && !matches!(step, Step::Record(_) | Step::SetUpgrade(_) | Step::Route(_))
+/// Whether a step backs off from its first failure on. No such step waits for SQL Server to catch
+/// up, so a quick retry would not help.
+const fn backs_off_at_once(step: &Step) -> bool {
+    matches!(
+        step,
+        Step::ResizeClaim { .. } | Step::WriteConnectionSecret(_) | Step::DeleteConnectionSecret(_)
+    )
+}
+
+/// Whether a plan has a step that keeps the group from being idle.
+pub fn has_work(plan: &Plan, failures: &Failures) -> bool {
+    let waits = |step| backs_off_at_once(step) && failures.is_backing_off(step, Duration::ZERO);
+    !plan.steps().all(waits)
 }
 
 impl Executable for Step {
@@ -64,12 +78,14 @@ impl Executable for Step {
         }
     }
 
-    fn is_detached(&self) -> bool {
-        matches!(self, Self::Managed { .. })
-    }
-
     fn is_seldom(&self) -> bool {
-        matches!(self, Self::RestartEndpoint { .. } | Self::Leave { .. } | Self::DeletePod(_))
+        matches!(
+            self,
+            Self::RestartEndpoint { .. }
+                | Self::Leave { .. }
+                | Self::DeletePod(_)
+                | Self::RetryPods(_)
+        )
     }
 
     fn instance(&self) -> Option<&ReplicaName> {
@@ -77,7 +93,12 @@ impl Executable for Step {
     }
 
     fn timeout(&self) -> Duration {
-        if matches!(self, Self::Failover { .. }) { FAILOVER_TIMEOUT } else { TIMEOUT }
+        match self {
+            Self::Failover { .. } => FAILOVER_TIMEOUT,
+            // A later reconcile takes their answers.
+            Self::Managed { .. } | Self::TrimHistory { .. } => Duration::ZERO,
+            _ => TIMEOUT,
+        }
     }
 }
 
@@ -106,6 +127,7 @@ pub async fn execute(
     state: &mut State,
 ) -> Executed {
     let Observed { mut observation, object, instances, snapshot } = observed;
+    publish_own_state(shared, &observation, &instances, &snapshot, state).await;
     let mut writes = KubeWriter::new(shared, object, snapshot);
     let mut actor = Actor {
         shared,
@@ -114,20 +136,19 @@ pub async fn execute(
         observation: &observation,
         state,
         routed: None,
+        for_background: None,
     };
-    let (plan, mut done) = match actor.apply(wakeup.take_drift()).await {
-        Some(refusal) => (refusal, PlanResult { failed: true, ..PlanResult::default() }),
-        None => actor.take_steps(plan).await,
+    let refusal = actor.apply(wakeup.take_drift()).await;
+    let is_refused = refusal.is_some();
+    let plan = match refusal {
+        Some((reason, message)) => decide::decide_refused(&observation, reason, message),
+        None => plan,
     };
+    let mut done = actor.take_steps(&plan).await;
+    done.failed |= is_refused;
     let routed = actor.routed;
     for message in state.refusals.drain(..) {
         writes.announce(Reason::StatementRefused, &message);
-    }
-    if !plan.reason.has(Effect::Electing)
-        && let Some(message) =
-            state.expansion.run(&shared.kube, &observation, &mut state.failures).await
-    {
-        writes.announce(Reason::VolumeExpanding, &message);
     }
 
     let failing = state.failures.all();
@@ -144,6 +165,25 @@ pub async fn execute(
     Executed { observation, instances, writes, plan, done, routed, is_overtaken, is_electing }
 }
 
+/// Writes what other operator processes, clients and the twin have to know. No rule decides about
+/// these writes, so they are no steps.
+async fn publish_own_state(
+    shared: &Shared,
+    observation: &Observation,
+    instances: &Instances,
+    snapshot: &Snapshot,
+    state: &mut State,
+) {
+    let State { update, credentials, readers, failures, .. } = state;
+    let kube = &shared.kube;
+    let group = &instances.group;
+    update.store(kube, group, failures).await;
+    credentials.publish(kube, group, snapshot, failures).await;
+    readers.twin.publish(shared, observation, instances, snapshot, failures).await;
+    readers.image_checks.delete_old_jobs(kube, group);
+    readers.placement_checks.delete_old_jobs(kube, group);
+}
+
 /// Everything that the operator needs to take a step.
 struct Actor<'a> {
     shared: &'a Shared,
@@ -153,18 +193,19 @@ struct Actor<'a> {
     observation: &'a Observation,
     state: &'a mut State,
     routed: Option<ReplicaName>,
+    /// Copies for the steps that write to Kubernetes in the background.
+    for_background: Option<Arc<(KubeWriter, Observation)>>,
 }
 
 impl Actor<'_> {
-    async fn take_steps(&mut self, plan: Plan) -> (Plan, PlanResult) {
+    async fn take_steps(&mut self, plan: &Plan) -> PlanResult {
         let shared = self.shared;
         let State { failures, in_flight, .. } = &mut *self.state;
-        let lacks_objects = failures.all().iter().any(Failing::is_of_objects);
-        let plan = if lacks_objects { rollout::without_restarts(plan) } else { plan };
         in_flight.expire();
+        in_flight.planned(plan);
         let running = in_flight.running.iter().map(|running| &running.step);
         failures.retain(plan.steps().chain(running), plan.reason.is_idle());
-        let done = execute::execute(&plan.waves, self, &shared.health, &shared.permits).await;
+        let done = execute::execute(plan, self, &shared.health, &shared.permits).await;
         if let Some(to) = self.routed.as_ref().filter(|_| !self.observation.routed.is_handed_over) {
             let service = resources::read_write_service(&self.observation.group);
             let whom = match decide::writers(self.observation) {
@@ -174,12 +215,12 @@ impl Actor<'_> {
             };
             self.writes.announce(Reason::Rerouted, &format!("{service} selects {whom}"));
         }
-        (plan, done)
+        done
     }
 
-    /// Applies the objects if something about them has changed. Returns a plan if the group has to
-    /// wait for them.
-    async fn apply(&mut self, has_drifted: bool) -> Option<Plan> {
+    /// Applies the objects if something about them has changed. Returns a reason and a
+    /// message if the group has to wait for them.
+    async fn apply(&mut self, has_drifted: bool) -> Option<(Reason, String)> {
         let State { applied, failures, credentials, spec, update, .. } = &mut *self.state;
         if self.observation.group.paused {
             failures.applied(None);
@@ -212,11 +253,22 @@ impl Executor for Actor<'_> {
         &mut self.state.in_flight.running
     }
 
-    fn rests(&self, step: &Step) -> bool {
-        may_rest(step) && self.state.failures.rests(step)
+    fn is_backing_off(&self, step: &Step) -> bool {
+        // No role and no route to the primary may wait for a backoff.
+        if step.is_of_elections()
+            || matches!(step, Step::Record(_) | Step::SetUpgrade(_) | Step::Route(_))
+        {
+            return false;
+        }
+        let threshold = if backs_off_at_once(step) { Duration::ZERO } else { BACKOFF_THRESHOLD };
+        self.state.failures.is_backing_off(step, threshold)
     }
 
-    fn is_due(&self, step: &Step) -> bool {
+    fn has_objects(&self) -> bool {
+        !self.observation.is_applied() || !self.state.failures.is_failing(&Work::Apply)
+    }
+
+    fn is_due(&self, step: &Step, position: Position) -> bool {
         if let Step::Managed { change, .. } = step {
             // After an election or an edit, it is another step while the old one still runs.
             let is_script =
@@ -232,7 +284,15 @@ impl Executor for Actor<'_> {
         };
         // The last full probe of a busy instance may be older than the last statement that it got.
         // The operator must not repeat that statement because of outdated facts.
-        let is_outdated = !shows_early(step) && self.state.probes.is_outdated(replica);
+        // A statement of this reconcile's chain does not count for lanes, which would otherwise
+        // wait for as long as that statement fails.
+        let has_old_facts = match position {
+            Position::Chain => self.state.probes.is_outdated(replica),
+            Position::Lane => {
+                self.observation.replicas.get(replica).is_some_and(|it| it.probe_is_outdated)
+            }
+        };
+        let is_outdated = has_old_facts && !shows_early(step);
         // A replica that is no longer a member has lost the effect of an earlier join, and has to
         // join again.
         let is_lost =
@@ -252,6 +312,12 @@ impl Executor for Actor<'_> {
             if change.is_script() {
                 instances.servers = instances.servers.separate().into();
             }
+            return Ok((instances, self.statements(step, replica)?));
+        }
+        if let Step::TrimHistory { .. } = step {
+            self.state.readers.backup_history.sending(replica);
+            let servers = self.instances.servers.separate().into();
+            let instances = Instances { servers, ..self.instances.clone() };
             return Ok((instances, self.statements(step, replica)?));
         }
         self.state.touched(replica);
@@ -276,55 +342,37 @@ impl Executor for Actor<'_> {
         join_all(answers).await
     }
 
-    fn ended(&mut self, step: &Step, answer: StepResult) -> Ended {
-        let answer = match answer {
-            StepResult::Instance(answer) => return answered(step, answer, self.state),
-            StepResult::Kubernetes(answer) => answer,
-        };
-        if matches!(
-            step,
-            Step::Route(_)
-                | Step::Label { .. }
-                | Step::SetReadiness { .. }
-                | Step::UpdateFailoverStatus { .. }
-                | Step::DeletePod(_)
-        ) {
-            self.state.readers.lost_events.written();
-        }
+    fn background_write(
+        &mut self,
+        step: &Step,
+    ) -> Option<BoxFuture<'static, Result<(), k8s::Error>>> {
+        let step = step.clone();
         match step {
-            // It may have been stored even after an error, so all are read again.
-            Step::KeepCertificate { .. } => self.state.credentials.endpoint_certificates = None,
-            Step::StartJob(job) => self.state.readers.backups.forget(job.kind, &answer),
-            Step::DeleteJob(kind) => {
-                let done = restore::done(self.observation).filter(|_| {
-                    matches!(kind, JobKind::Restore | JobKind::Import) && answer.is_ok()
-                });
-                if let Some(dropped) = done.and_then(|done| done.dropped.as_ref()) {
-                    self.writes.announce(Reason::CopyDropped, dropped);
-                }
-                if let Some(failed) = done.and_then(|done| done.failed.as_ref()) {
-                    let message = format!("the restore failed on {failed}; seeding instead");
-                    self.writes.announce(Reason::CopyNotRestored, &message);
-                }
-                self.state.readers.backups.forget(*kind, &answer);
+            // The status is written next, and has to start from the object with this record. An
+            // event takes no time.
+            Step::Record(_) | Step::EmitEvent { .. } => None,
+            Step::WriteConnectionSecret(name) => {
+                let writer = self.state.readers.connection_secrets.writer()?;
+                let new_password = resources::password(&(self.shared.random)());
+                Some(async move { writer.write(&name, &new_password).await }.boxed())
             }
-            Step::Route(to) if answer.is_ok() => self.routed.clone_from(to),
-            Step::CheckImage(replica) => {
-                let node = self
-                    .observation
-                    .replicas
-                    .get(replica)
-                    .and_then(|replica| replica.pod.node.as_ref());
-                if let Some(node) = node {
-                    self.state.readers.image_checks.began(node.clone(), &answer);
-                }
+            _ => {
+                let copy = || Arc::new((self.writes.clone(), self.observation.clone()));
+                let context = self.for_background.get_or_insert_with(copy).clone();
+                let write = async move {
+                    let (writes, observation) = &*context;
+                    writes.step(&step, observation).await
+                };
+                Some(write.boxed())
             }
-            Step::CheckPlacement(mode) => self.state.readers.placement_checks.began(*mode, &answer),
-            _ => {}
         }
-        let ended = Ended::from(answer);
-        self.state.failures.step(step, ended.why.clone(), None);
-        ended
+    }
+
+    fn ended(&mut self, step: &Step, answer: StepResult) -> Ended {
+        if let (Step::Route(to), StepResult::Kubernetes(Ok(()))) = (step, &answer) {
+            self.routed.clone_from(to);
+        }
+        answers::store(self.shared, step, answer, self.state)
     }
 }
 

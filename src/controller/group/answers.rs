@@ -1,33 +1,43 @@
-//! Stores what instances answer to the steps of a group.
+//! Stores what instances and the API server answer to the steps of a group.
 
 use super::{in_flight::shows_early, state::State};
 use crate::{
     controller::{
-        execute::{Ended, describe_step, late_answers},
+        execute::{Ended, StepResult, describe_step, late_answers},
         managed,
-        runtime::step::Executable as _,
         shared::Shared,
     },
     decide::Step,
+    k8s,
+    model::ReplicaName,
     sql::{
-        Error,
+        Answer, Error,
         error::{COMMIT_QUORUM, guard},
     },
 };
 
-/// Takes the answers of batches that ran longer than the reconcile that sent them.
+/// Takes the answers of steps that ran longer than the reconcile that sent them.
 pub async fn collect(shared: &Shared, state: &mut State) {
     for (step, answer) in late_answers(&mut state.in_flight.running).await {
-        let ended = answered(&step, answer, state);
-        if step.is_detached() {
-            shared.health.metrics.step(step.name(), ended.outcome);
-        }
+        let ended = store(shared, &step, answer, state);
+        shared.health.metrics.step(step.name(), ended.outcome);
         tracing::info!(step = describe_step(&step), %ended, "late answer");
     }
 }
 
-/// Stores the answer of an instance.
-pub fn answered(step: &Step, answer: Result<(), Error>, state: &mut State) -> Ended {
+pub fn store(shared: &Shared, step: &Step, answer: StepResult, state: &mut State) -> Ended {
+    match answer {
+        StepResult::Instance(answer) => of_instance(step, answer, state),
+        StepResult::Kubernetes(answer) => of_kubernetes(shared, step, answer, state),
+    }
+}
+
+fn of_instance(step: &Step, answer: Result<Answer, Error>, state: &mut State) -> Ended {
+    if let Step::TrimHistory { replica, .. } = step {
+        state.readers.backup_history.answered(replica, &answer);
+        return answer.map(drop).into();
+    }
+    let answer = answer.map(drop);
     state.refusals.extend(state.failures.new_refusal(step, &answer));
     if let Step::Managed { replica, change, .. } = step {
         state.readers.managed.answered(replica, change, &answer);
@@ -39,17 +49,56 @@ pub fn answered(step: &Step, answer: Result<(), Error>, state: &mut State) -> En
         if !shows_early(step) {
             state.probes.outdate(replica);
         }
-        if !answer.as_ref().is_err_and(|error| has_own_reason(step, error)) {
-            let error = answer.as_ref().err();
-            state.failures.step(
-                step,
-                error.map(ToString::to_string),
-                error.and_then(Error::number),
-            );
+        let error = answer.as_ref().err();
+        if !error.is_some_and(|error| has_own_reason(step, error)) {
+            let number = error.and_then(Error::number);
+            state.failures.step(step, error.map(ToString::to_string), number);
         }
         state.in_flight.answered(step, replica, &answer, state.probes.facts(replica));
     }
     answer.into()
+}
+
+fn of_kubernetes(
+    shared: &Shared,
+    step: &Step,
+    answer: Result<(), k8s::Error>,
+    state: &mut State,
+) -> Ended {
+    match step {
+        Step::Route(_)
+        | Step::Label { .. }
+        | Step::SetReadiness { .. }
+        | Step::UpdateFailoverStatus { .. }
+        | Step::DeletePod(_) => state.readers.lost_events.written(),
+        // Even after an error the certificate may have been stored, so the Secret is read again.
+        Step::KeepCertificate { .. } => state.credentials.endpoint_certificates = None,
+        Step::StartJob(job) => state.readers.backups.forget(job.kind, &answer),
+        Step::DeleteJob(kind) => state.readers.backups.forget(*kind, &answer),
+        Step::CheckImage(replica) => {
+            if let Some(node) = node_of(shared, replica, state) {
+                state.readers.image_checks.began(node, &answer);
+            }
+        }
+        Step::CheckPlacement(mode) => state.readers.placement_checks.began(*mode, &answer),
+        Step::WriteConnectionSecret(name) if answer.is_ok() => {
+            state.readers.connection_secrets.written(name);
+        }
+        Step::DeleteConnectionSecret(name) if answer.is_ok() => {
+            state.readers.connection_secrets.deleted(name);
+        }
+        Step::ResizeClaim { .. } if answer.is_ok() => state.expansion.requested(),
+        Step::RetryPods(_) => state.in_flight.delay_repetition(step),
+        _ => {}
+    }
+    let ended = Ended::from(answer);
+    state.failures.step(step, ended.why.clone(), None);
+    ended
+}
+
+fn node_of(shared: &Shared, replica: &ReplicaName, state: &State) -> Option<String> {
+    let pod = shared.stores.pods.get(&state.spec.group()?.namespace, replica.as_str())?;
+    pod.facts.node.clone()
 }
 
 /// Whether the status explains an error in words of its own. Other errors are reported as they are,
@@ -64,7 +113,7 @@ fn has_own_reason(step: &Step, error: &Error) -> bool {
             step,
             Step::Twin { .. }
                 | Step::Cutover { .. }
-                | Step::SetPasswords { .. }
+                | Step::SetPassword { .. }
                 | Step::DisableSa { .. }
         );
     error.is_login_refused()

@@ -4,7 +4,7 @@ use super::objects;
 use crate::{
     api::AvailabilityGroup,
     controller::{runtime::backoff::Tries, shared::Shared},
-    decide::{Observation, Plan, Reason, diagnose::list},
+    decide::{Observation, Reason, diagnose::list},
     k8s,
     model::{Group, group::Pods},
 };
@@ -29,7 +29,7 @@ pub struct Applied {
     group: Option<Arc<Group>>,
     /// Attempts in a row after which an object was still not as the spec asks.
     tries: Option<Tries>,
-    refusal: Option<Plan>,
+    refusal: Option<(Reason, String)>,
     /// A sentence about a claim that does not exist yet.
     missing: Option<String>,
     /// [`objects::checksum`] before the last attempt, if that has left nothing to do.
@@ -80,9 +80,9 @@ impl Applied {
         self.fingerprint = None;
     }
 
-    /// A plan that says what prevents the creation of a new group's objects. A group that already
-    /// serves goes on.
-    pub fn refusal(&self) -> Option<&Plan> {
+    /// The reason and the message for a new group whose objects cannot be created. A group that
+    /// already serves goes on.
+    pub fn refusal(&self) -> Option<&(Reason, String)> {
         self.refusal.as_ref()
     }
 
@@ -158,7 +158,7 @@ impl Applied {
     }
 }
 
-fn refusal(observation: &Observation, error: &k8s::Error) -> Option<Plan> {
+fn refusal(observation: &Observation, error: &k8s::Error) -> Option<(Reason, String)> {
     let Group { name, namespace, .. } = &observation.group;
     tracing::warn!(group = %name, namespace, %error, "objects not applied");
     let reason = match error {
@@ -166,7 +166,7 @@ fn refusal(observation: &Observation, error: &k8s::Error) -> Option<Plan> {
         k8s::Error::StorageChanged(_) => Reason::StorageChanged,
         _ => Reason::WaitingForPods,
     };
-    (!observation.has_served()).then(|| Plan::new(reason, error.to_string()))
+    (!observation.has_served()).then(|| (reason, error.to_string()))
 }
 
 fn announce_undone(shared: &Shared, group: &Group, undone: Vec<String>) {

@@ -1,5 +1,8 @@
-//! Keeps the Secrets from which applications connect (docs/guides/clients.md). No plan depends on
-//! them, so that happens in the background.
+//! The Secrets from which applications connect (docs/guides/clients.md).
+//!
+//! The reader compares each Secret in the background with what it should hold, and the plan gets a
+//! step for each one that differs. That step reads the Secret again before it writes. A new
+//! password gets into the connection strings only after the primary has accepted it.
 
 use crate::{
     api::AvailabilityGroup,
@@ -11,90 +14,133 @@ use crate::{
     },
     decide::desired,
     k8s::{Error, Kube},
-    model::{Group, GroupName, GroupRole, Login, group::ConnectionSecret, name::hash},
+    model::{
+        Group, GroupName, GroupRole, Login, LoginName,
+        group::ConnectionSecret,
+        name::hash,
+        passwords::{login_of, up_to_date},
+    },
     resources::{self, GROUP, PASSWORD, connection},
 };
-use k8s_openapi::api::core::v1::Secret;
+use k8s_openapi::{ByteString, api::core::v1::Secret};
 use kube::ResourceExt as _;
-use std::{collections::BTreeSet, sync::Arc};
-
-const TITLE: &str = "writing its connection Secrets";
+use serde_json::{Value, json};
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, LazyLock},
+};
 
 #[derive(Default)]
 pub struct ConnectionSecrets {
-    /// The names that have left the spec and are yet to be deleted. `None`: the status has them.
+    /// The names in the spec, and those that have left it and are yet to be deleted. `None`: they
+    /// have to be taken from the status.
     known: Option<BTreeSet<String>>,
-    /// Changes when the Secrets have to.
+    /// A hash of everything from which the Secrets are made.
     inputs: String,
-    /// The names that needed deleting and do so no longer, and the first error.
-    work: Background<(Vec<String>, Option<String>)>,
+    /// The names of the Secrets that the last comparison found outdated.
+    outdated: Background<BTreeSet<String>>,
+    /// Has the facts of this reconcile, while a Secret is outdated.
+    writer: Option<Arc<SecretWriter>>,
 }
 
 impl Reader for ConnectionSecrets {
     fn is_due(&self) -> bool {
-        self.work.is_due(SECRETS)
+        self.outdated.is_due(SECRETS)
     }
 
     async fn read(&mut self, context: ReadContext<'_>) {
-        let ReadContext { observation, failures, shared, object, instances, snapshot, .. } =
-            context;
+        let ReadContext { observation, shared, object, instances, snapshot, .. } = context;
         let group = &instances.group;
         let stored = || object.status.iter().flat_map(|it| it.connection_secrets.clone()).collect();
         let known = self.known.get_or_insert_with(stored);
         known.extend(listed(group).map(|(_, secret)| secret.name.clone()));
         observation.connection_secrets.clone_from(known);
-        let works = !known.is_empty() && !group.paused && !group.failover_only;
-        let Some(access) = instances.access.as_ref().ok().filter(|_| works) else {
-            self.work = Background::default();
-            return failures.work(TITLE, None);
+        self.writer = None;
+        let access = match &instances.access {
+            Ok(access) if !known.is_empty() && !group.paused && !group.failover_only => access,
+            _ => return self.outdated = Background::default(),
         };
+        observation.upkeep.unused_secrets = unused(shared, group, known);
+
         let services = desired::traffic_name(observation).unwrap_or(&group.name).clone();
         let authorities = access.trust.authorities(&snapshot.pods);
-        let stored = observation.primary().and_then(|it| it.stored.passwords.as_ref());
-        let are_passwords_set = stored == Some(&access.version);
+        let stored = observation.primary().and_then(|it| it.stored.passwords.as_deref());
+        let accepted: BTreeSet<_> =
+            up_to_date(&access.version, stored).into_iter().filter_map(login_of).collect();
         let has_users = has_users(object);
-        let inputs = (
-            group.generation,
-            &access.version,
-            &services,
-            &authorities,
-            are_passwords_set,
-            has_users,
-        );
+        let inputs =
+            (group.generation, &access.version, &services, &authorities, &accepted, has_users);
         let inputs = hash(&format!("{inputs:?}"));
-        if !self.work.is_running() && std::mem::replace(&mut self.inputs, inputs.clone()) != inputs
-        {
-            self.work.expire();
+        if !self.outdated.is_running() && self.inputs != inputs {
+            self.inputs = inputs;
+            self.outdated.expire();
         }
-        let work = || {
-            let writer = SecretWriter {
+        let writer = LazyLock::new(|| {
+            Arc::new(SecretWriter {
                 kube: shared.kube.clone(),
                 group: group.clone(),
                 access: access.clone(),
                 groups: groups_beside(shared, group),
-                new_passwords: listed(group)
-                    .map(|_| resources::password(&(shared.random)()))
-                    .collect(),
                 services,
                 authorities,
-                are_passwords_set,
+                accepted,
                 has_users,
-            };
-            writer.run(known.clone())
-        };
-        match context.is_steady {
-            true => self.work.ask_and_wait(SECRETS, BRIEF, work).await,
-            false => self.work.ask(SECRETS, work).await,
+            })
+        });
+        let compare = || Arc::clone(&writer).outdated();
+        if context.is_steady {
+            self.outdated.ask_and_wait(SECRETS, BRIEF, compare).await;
+        } else {
+            self.outdated.ask(SECRETS, compare).await;
         }
-        if let Some((gone, error)) = self.work.take() {
-            known.retain(|name| !gone.contains(name));
-            failures.work(TITLE, error);
+        if let Some(outdated) = self.outdated.get().filter(|names| !names.is_empty()) {
+            observation.upkeep.outdated_secrets.clone_from(outdated);
+            self.writer = Some(Arc::clone(&writer));
+        }
+    }
+}
+
+impl ConnectionSecrets {
+    /// `None`: no Secret is outdated.
+    pub fn writer(&self) -> Option<Arc<SecretWriter>> {
+        self.writer.clone()
+    }
+
+    pub fn written(&mut self, name: &str) {
+        if let Some(outdated) = self.outdated.get_mut() {
+            outdated.remove(name);
+        }
+    }
+
+    pub fn deleted(&mut self, name: &str) {
+        if let Some(known) = &mut self.known {
+            known.remove(name);
         }
     }
 }
 
 fn listed(group: &Group) -> impl Iterator<Item = (&Login, &ConnectionSecret)> {
     group.logins.iter().filter_map(|login| Some((login, login.connection.as_ref()?)))
+}
+
+/// The Secrets that have left the spec and may be deleted. A Secret that a login still names may
+/// hold the only copy of its password, so it is taken out of `known` and stays.
+fn unused(shared: &Shared, group: &Group, known: &mut BTreeSet<String>) -> BTreeSet<String> {
+    let mut unused = known.clone();
+    for (_, secret) in listed(group) {
+        unused.remove(&secret.name);
+    }
+    if unused.is_empty() {
+        return unused;
+    }
+    let own = group.logins.iter().map(|login| login.password_secret.0.clone());
+    let of_others = groups_beside(shared, group).into_iter().flat_map(|other| other.secrets);
+    for name in own.chain(of_others) {
+        if unused.remove(&name) {
+            known.remove(&name);
+        }
+    }
+    unused
 }
 
 /// Whether applications belong on a group. A stage and its production may name the same Secret.
@@ -133,74 +179,89 @@ fn groups_beside(shared: &Shared, group: &Group) -> Vec<GroupBeside> {
     beside.filter(|it| it.name != group.name.as_str()).collect()
 }
 
-struct SecretWriter {
+pub struct SecretWriter {
     kube: Kube,
     group: Arc<Group>,
     access: Arc<Access>,
     groups: Vec<GroupBeside>,
-    /// One for each listed Secret, in case it has none.
-    new_passwords: Vec<String>,
     services: GroupName,
     authorities: String,
-    /// Whether the primary has the passwords of `access`.
-    are_passwords_set: bool,
+    /// The logins that have the password of `access` on the primary.
+    accepted: BTreeSet<LoginName>,
     has_users: bool,
 }
 
 impl SecretWriter {
-    async fn run(self, mut unlisted: BTreeSet<String>) -> Option<(Vec<String>, Option<String>)> {
-        let mut errors = Vec::new();
-        for ((login, secret), new_password) in listed(&self.group).zip(&self.new_passwords) {
-            unlisted.remove(&secret.name);
-            errors.extend(self.write(login, secret, new_password).await.err());
-        }
-        let mut gone = Vec::new();
-        for name in unlisted {
-            // It may have the only copy of a password that is still in use.
-            let is_needed = self.group.logins.iter().any(|it| it.password_secret.0 == name)
-                || self.groups.iter().any(|it| it.secrets.contains(&name));
-            let unwanted = resources::own_secret(&self.group, &name);
-            match if is_needed { Ok(()) } else { self.kube.remove(&unwanted).await } {
-                Ok(()) => gone.push(name),
-                Err(error) => errors.push(error),
+    /// The Secrets that need a step. If a comparison fails, the step meets and reports that error.
+    async fn outdated(self: Arc<Self>) -> Option<BTreeSet<String>> {
+        let mut names = BTreeSet::new();
+        for (login, secret) in listed(&self.group) {
+            if !self.is_current(login, secret).await.unwrap_or(false) {
+                names.insert(secret.name.clone());
             }
         }
-        Some((gone, errors.first().map(ToString::to_string)))
+        Some(names)
     }
 
-    async fn write(
+    async fn is_current(&self, login: &Login, secret: &ConnectionSecret) -> Result<bool, Error> {
+        let live = self.kube.get::<Secret>(&self.group.namespace, &secret.name).await?;
+        // A Secret without a password is outdated, whichever password it gets.
+        let Some(wanted) = self.wanted(login, secret, live.as_ref(), "new")? else {
+            return Ok(true);
+        };
+        Ok(live.is_some_and(|live| Kube::is_applied(&wanted, &live)))
+    }
+
+    /// `new_password` is used if the Secret is the source of its password, and has none.
+    pub async fn write(&self, name: &str, new_password: &str) -> Result<(), Error> {
+        let Some((login, secret)) = listed(&self.group).find(|(_, secret)| secret.name == name)
+        else {
+            return Ok(());
+        };
+        let live = self.kube.get::<Secret>(&self.group.namespace, name).await?;
+        match self.wanted(login, secret, live.as_ref(), new_password)? {
+            Some(wanted) => self.kube.apply_over(&wanted, live.as_ref()).await,
+            None => Ok(()),
+        }
+    }
+
+    /// `None`: the Secret belongs to another group, or no password is known.
+    fn wanted(
         &self,
         login: &Login,
-        wanted: &ConnectionSecret,
+        secret: &ConnectionSecret,
+        live: Option<&Secret>,
         new_password: &str,
-    ) -> Result<(), Error> {
-        let live = self.kube.get::<Secret>(&self.group.namespace, &wanted.name).await?;
-        if let Some(live) = &live
+    ) -> Result<Option<Value>, Error> {
+        if let Some(live) = live
             && !self.may_write(live)?
         {
-            return Ok(());
+            return Ok(None);
         }
-        let present = live.as_ref().and_then(|it| it.data.as_ref()?.get(PASSWORD));
+        let present = live.and_then(|it| it.data.as_ref()?.get(PASSWORD));
         let present = present.map(|it| str::from_utf8(&it.0)).transpose().map_err(|_| {
-            Error::Refused(format!("the password in Secret {} is not UTF-8 text", wanted.name))
+            Error::Refused(format!("the password in Secret {} is not UTF-8 text", secret.name))
         })?;
         let present = present.filter(|it| !it.is_empty());
         let given = self.access.logins.get(&login.name).map(|it| it.reveal());
-        let password = match login.password_secret.0 == wanted.name {
-            true => present.or(Some(new_password)),
-            // SQL Server may refuse a new one, and the old one then still works.
-            false if self.are_passwords_set => given.or(present),
-            false => present.or(given),
+        let is_accepted = self.accepted.contains(&login.name);
+        let with = |password: &str| {
+            let login = (&login.name, secret);
+            connection::secret(&self.group, &self.services, login, password, &self.authorities)
         };
-        let Some(password) = password else { return Ok(()) };
-        let secret = connection::secret(
-            &self.group,
-            &self.services,
-            (&login.name, wanted),
-            password,
-            &self.authorities,
-        );
-        self.kube.apply_over(&secret, live.as_ref()).await
+        // SQL Server may refuse a new password, and the old one then still works.
+        if login.password_secret.0 != secret.name {
+            let password = if is_accepted { given.or(present) } else { present.or(given) };
+            return Ok(password.map(with));
+        }
+        let Some(typed) = present else { return Ok(Some(with(new_password))) };
+        match live.and_then(connection::password_in_strings) {
+            Some(old) if !is_accepted || given != present => {
+                let kept = json!({ "data": { PASSWORD: ByteString(typed.into()) } });
+                Ok(Some(resources::merged(with(&old), kept)))
+            }
+            _ => Ok(Some(with(typed))),
+        }
     }
 
     /// The Secret goes with the users, from production to its stage and back, and keeps its

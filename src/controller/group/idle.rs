@@ -9,11 +9,10 @@ use crate::{
         },
         runtime::{
             reconcile_limit::{ReconcileLimit, Turn},
-            step::PlanResult,
             wakeups::Wakeup,
         },
     },
-    decide::{Observation, Plan},
+    decide::Observation,
     model::ReplicaName,
     sql::probe,
 };
@@ -38,21 +37,17 @@ pub struct Idle {
 }
 
 impl Idle {
-    /// `None`: the group is not idle after this reconcile.
-    pub fn after(
+    /// `None`: the short probe cannot keep watch over this group.
+    pub fn new(
         observation: &Observation,
-        plan: &Plan,
-        done: &PlanResult,
         instances: Instances,
         may_fail_over: bool,
     ) -> Option<Self> {
-        let is_idle =
-            plan.reason.is_idle() && !done.changed && !done.failed && plan.waves.is_empty();
         // A stage has to notice soon if its upgrade is deleted.
-        let is_fenced =
-            observation.upgrade.as_ref().is_some_and(|upgrade| upgrade.stage_fence.is_some());
-        let primary =
-            observation.record.as_ref().filter(|_| is_idle && !is_fenced)?.primary().clone();
+        if observation.upgrade.as_ref().is_some_and(|upgrade| upgrade.stage_fence.is_some()) {
+            return None;
+        }
+        let primary = observation.record.as_ref()?.primary().clone();
         let is_calm =
             may_fail_over && observation.failing.is_empty() && observation.upgrade.is_none();
         let expected = probe::watched(observation.facts(&primary)?)?;

@@ -4,7 +4,7 @@
 use crate::{
     controller::execute::RunningStep,
     decide::{
-        Observation, Step,
+        Observation, Plan, Step,
         observation::{Facts, FailoverAnswer, FailoverMemo, LoginRefusal, Probe, QuorumRefused},
         timing::ROLE_CHANGE,
     },
@@ -37,6 +37,7 @@ const fn pause_after(step: &Step) -> Duration {
         | Step::EndSessions { .. } => Duration::from_secs(3),
         Step::StopEndpoint { .. } | Step::Resume { .. } => Duration::from_secs(2),
         Step::RestartEndpoint { .. } | Step::DeletePod(_) => Duration::from_secs(20),
+        Step::RetryPods(_) => Duration::from_secs(15),
         Step::Cutover { .. } => Duration::from_secs(1),
         Step::DropUnfinishedImport { .. } => Duration::from_secs(30),
         Step::FollowEarly { .. } => ROLE_CHANGE,
@@ -104,6 +105,23 @@ impl InFlight {
         self.accepted.iter().map(|(step, _)| step)
     }
 
+    /// Keeps a step from being repeated before its delay has passed.
+    pub fn delay_repetition(&mut self, step: &Step) {
+        self.accepted.push((step.clone(), Instant::now()));
+    }
+
+    /// Remembers the replicas on which a plan's lanes end sessions. The plan has that step only
+    /// once, and the lane may not start in this reconcile.
+    pub fn planned(&mut self, plan: &Plan) {
+        for step in plan.lanes.iter().flat_map(|lane| &lane.steps) {
+            if let Step::EndSessions { replica } = step
+                && !self.accepted().any(|accepted| accepted == step)
+            {
+                self.staying.insert(replica.clone());
+            }
+        }
+    }
+
     /// Adds to an observation what the instances have refused or left undone.
     pub fn add_answers(&mut self, observation: &mut Observation, now: Instant) {
         // An instance that refused the old passwords may accept these.
@@ -122,6 +140,11 @@ impl InFlight {
         }
         observation.commit_quorum_refused.clone_from(&self.commit_quorum_refused);
         observation.staying.clone_from(&self.staying);
+        for step in self.accepted() {
+            if let Step::RetryPods(workload) = step {
+                observation.upkeep.lacking_pods.remove(workload);
+            }
+        }
     }
 
     /// Adds to an observation what has become of the FAILOVER of its election.
@@ -174,7 +197,7 @@ impl InFlight {
         let patient =
             answer.is_ok() || refused_for_long || matches!(step, Step::FollowEarly { .. });
         if patient && !pause_after(step).is_zero() {
-            self.accepted.push((step.clone(), Instant::now()));
+            self.delay_repetition(step);
         }
         if answer.is_ok() && step.is_of_elections() {
             self.last_election_step = Some(Instant::now());

@@ -62,10 +62,19 @@ pub async fn apply(
     go_on(kube.create_if_absent(&operator_secret).await)?;
     // An upgrade may have given the Services of a name to the other version.
     let may_be_given = observation.upgrade.is_some() || role::of(observation) == GroupRole::Retired;
+    // Without a status, only the instances can tell whether that has happened. So they start.
+    let has_volumes = observation.claims.as_ref().is_some_and(|claims| {
+        claim::all(group).iter().any(|claim| claims.contains_key(&claim.name))
+    });
+    let awaits_role = has_volumes && !observation.has_served();
+    let mut refused = Vec::new();
     for service in services(observation, group) {
         let selector = resources::first_selector(group, &service);
         match kube.apply_service(&service, &selector, undone).await {
             Err(Error::OwnedBy(..)) if may_be_given => {}
+            Err(Error::OwnedBy(what, owner)) if awaits_role => refused.push(format!(
+                "{what} belongs to {owner}; the instances will show whether an upgrade has moved it"
+            )),
             outcome => go_on(outcome)?,
         }
     }
@@ -76,15 +85,16 @@ pub async fn apply(
         None => kube.remove(&resources::unwanted_network_policy(group)).await,
     })?;
     let mut volumes = Volumes::default();
-    let mut refused = Vec::new();
+    let mut refused_claims = Vec::new();
     for claim in claim::all(group) {
         match kube.set_class(&group.namespace, &claim).await {
             // The others are usually refused for the same reason.
-            Err(Error::Refused(why)) if refused.is_empty() => refused.push(why),
-            Err(Error::Refused(_)) => refused.push(format!("{} as well", claim.name)),
+            Err(Error::Refused(why)) if refused_claims.is_empty() => refused_claims.push(why),
+            Err(Error::Refused(_)) => refused_claims.push(format!("{} as well", claim.name)),
             other => volumes.missing = other?.or(volumes.missing),
         }
     }
+    refused.extend(refused_claims);
     refused.extend(
         backup_pod(kube, observation, random, undone).await.err().map(|error| error.to_string()),
     );

@@ -153,7 +153,7 @@ async fn connect(
         state.applied.expire();
     }
     let instances = state.credentials.instances(shared, &group, &snapshot);
-    state.credentials.maintain(&shared.kube, &group, &snapshot, &mut state.failures).await;
+    state.credentials.review(&shared.kube, &group, &mut state.failures).await;
     Ok((instances, snapshot))
 }
 
@@ -246,7 +246,9 @@ async fn run_readers(shared: &Shared, observed: &mut Observed, state: &mut State
 /// have been as they are.
 fn add_history(observation: &mut Observation, state: &mut State) {
     let now = Instant::now();
+    state.expansion.report_overdue(observation, &mut state.failures);
     observation.failing = state.failures.all();
+    state.in_flight.expire();
     state.timers.time_replicas(observation, now);
     state.in_flight.add_answers(observation, now);
     state.timers.time_election(observation, &state.probes, now);

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{
     controller::{
-        backup::{BackupReader, history::HistoryTrimmer},
+        backup::{BackupReader, history::HistorySchedule},
         managed::ManagedReader,
         readers::{
             ReadContext, Reader, claims::ClaimReader, diagnostics::Diagnostics,
@@ -57,9 +57,8 @@ readers! {
     users: Users,
     orphaned_users: OrphanedUsers,
     diagnostics: Diagnostics,
-    // These two also write what no plan depends on.
     connection_secrets: ConnectionSecrets,
-    backup_history: HistoryTrimmer,
+    backup_history: HistorySchedule,
     // Hibernation stops pods by it, so it is read last.
     claims: ClaimReader,
 }

@@ -1,6 +1,11 @@
 //! What happens between two reconciles of a group, and when the next one begins.
 
-use super::{act::Executed, idle::Idle, state::State, status::stored};
+use super::{
+    act::{Executed, has_work},
+    idle::Idle,
+    state::State,
+    status::stored,
+};
 use crate::{
     controller::{
         readers::Reader as _,
@@ -40,7 +45,7 @@ pub async fn first_turn<'a>(shared: &'a Shared, key: &Key, wakeup: &Wakeup) -> T
 /// An idle group is observed through the watch, which may be behind. So a plan that changes
 /// anything is dropped, and the next reconcile reads the object from the API server.
 pub fn leave_idle_for(plan: &Plan, state: &mut State) -> Result<(), Undecided> {
-    let changes = !plan.waves.is_empty() || state.requeue.reason() != Some(plan.reason);
+    let changes = has_work(plan, &state.failures) || state.requeue.reason() != Some(plan.reason);
     match state.idle.take_if(|_| changes) {
         Some(_) => Err(Undecided::Retry(Duration::ZERO)),
         None => Ok(()),
@@ -68,7 +73,12 @@ pub async fn after(
     let Some(twin) = state.readers.twin.0.as_mut().filter(|_| has_urgent_upgrade(observation))
     else {
         let may_fail_over = state.last_status.may_fail_over();
-        state.idle = Idle::after(observation, plan, done, instances.clone(), may_fail_over);
+        let is_idle = plan.reason.is_idle()
+            && !done.changed
+            && !done.failed
+            && !has_work(plan, &state.failures);
+        state.idle =
+            if is_idle { Idle::new(observation, instances.clone(), may_fail_over) } else { None };
         return pause;
     };
     state.idle = None;
@@ -96,13 +106,13 @@ pub async fn wait<'a>(
     let (status, written) = state.last_status.written.take().unzip();
     let packed = Packed::new((answers, status, state.credentials.endpoint_certificates.take()));
 
-    let has_work = || {
+    let is_due = || {
         state.probes.is_pending()
             || state.applied.is_retry_due()
             || state.update.is_due()
             || state.readers.is_due()
     };
-    let turn = idle.wait(pause, wakeup, &shared.reconcile_limit, has_work).await;
+    let turn = idle.wait(pause, wakeup, &shared.reconcile_limit, is_due).await;
 
     let (answers, status, certificates) = packed.open();
     state.probes.put_back(answers, answered);

@@ -1,6 +1,9 @@
 //! Reports why nothing is done for a group.
 
-use super::status::{self, metrics};
+use super::{
+    status::{self, metrics},
+    writes::{answered, answered_backup},
+};
 use crate::{
     api::{AvailabilityGroup, condition::stalled},
     controller::{
@@ -27,18 +30,21 @@ pub async fn refused(
     if let Err(error) = shared.kube.status(object, &status).await {
         errors.failed(shared, object, UNWRITTEN, &error);
     }
+    answer_requests(shared, object, reason).await;
 }
 
 /// Reports that an object does not fit its type.
 pub async fn unreadable(shared: &Shared, object: &Guarded, why: &str, errors: &mut ErrorEvents) {
     errors.unreadable(shared, object, why).await;
     show(shared, object, &stalled(Reason::InvalidSpec, ""));
+    answer_requests(shared, object, Reason::InvalidSpec).await;
 }
 
 /// Reports that a newer Quorate has written the status.
 pub async fn too_new(shared: &Shared, object: &Guarded, too_new: TooNew, errors: &mut ErrorEvents) {
     errors.too_new(shared, object, too_new).await;
     show(shared, object, &stalled(Reason::NewerFormat, ""));
+    answer_requests(shared, object, Reason::NewerFormat).await;
 }
 
 /// Reports a panic. The rest of the status may be outdated, because no reconcile checks it any
@@ -47,6 +53,32 @@ pub async fn fault(shared: &Shared, key: &Key, why: &str) {
     let Ok(Some(object)) = shared.kube.group(&key.0, &key.1).await else { return };
     refused(shared, &object, Reason::OperatorFault, why, &mut ErrorEvents::default()).await;
     shared.announce(&object, true, Reason::OperatorFault, why);
+}
+
+/// Tells new `Failover` and `Backup` objects why they wait. A write that fails is repeated by the
+/// next reconcile.
+async fn answer_requests(shared: &Shared, group: &impl Resource, reason: Reason) {
+    let namespace = group.namespace().unwrap_or_default();
+    let name = group.name_any();
+    let message = format!("waiting for {name} ({reason}): see its condition Ready");
+    for guarded in shared.stores.failovers.within(&namespace, |_| true) {
+        if let Ok(request) = &guarded.0
+            && request.spec.availability_group == name
+            && request.status.as_ref().is_none_or(|status| status.conditions.is_empty())
+        {
+            let status = answered(request, None, None, reason, &message, shared.wall());
+            let _ = shared.kube.answer(request, &status).await;
+        }
+    }
+    for guarded in shared.stores.backups.within(&namespace, |_| true) {
+        if let Ok(request) = &guarded.0
+            && request.spec.availability_group == name
+            && request.status.as_ref().is_none_or(|status| status.conditions.is_empty())
+        {
+            let status = answered_backup(request, None, &message, shared.wall());
+            let _ = shared.kube.answer(request, &status).await;
+        }
+    }
 }
 
 /// Shows in the metrics that nothing is done for a group.

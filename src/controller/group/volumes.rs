@@ -1,13 +1,11 @@
-//! Checks the volume claims of a group before it acts, gives them their owners, and expands
-//! them.
+//! Checks the volume claims of a group before it acts, gives them their owners, and times
+//! their expansion.
 
 use super::timers::since;
 use crate::{
-    controller::runtime::{backoff::Tries, failures::Failures},
+    controller::runtime::failures::Failures,
     decide::{
-        Observation,
-        diagnose::list,
-        growth::{self, Resize},
+        Observation, growth,
         volumes::{is_expendable, names, with_wrong_owner},
     },
     k8s::{Error, Kube},
@@ -19,53 +17,31 @@ use tokio::time::Instant;
 
 const USUAL_EXPANSION: Duration = Duration::from_secs(15);
 
-/// Expands claims beside the plan. A full volume may be why its steps fail, and a refused expansion
-/// must hold up none of them.
+/// Times the expansion of volumes.
 #[derive(Default)]
 pub struct Expansion {
-    tries: Option<Tries>,
     requested_at: Option<Instant>,
     /// Since when a volume has been smaller than the spec asks.
     short_since: Option<Instant>,
 }
 
 impl Expansion {
+    /// A claim has just got a new size.
+    pub fn requested(&mut self) {
+        self.requested_at = Some(Instant::now());
+    }
+
     /// Whether it is too early to warn that a volume has not grown.
     pub fn is_recent(&self) -> bool {
         self.requested_at.is_some_and(|at| at.elapsed() < USUAL_EXPANSION)
     }
 
-    /// Returns what it has asked for, in words.
-    pub async fn run(
-        &mut self,
-        kube: &Kube,
-        observation: &Observation,
-        failures: &mut Failures,
-    ) -> Option<String> {
-        let due = growth::due(observation);
-        if !due.is_empty() && self.tries.is_some_and(|tries| !tries.is_due()) {
-            return None;
-        }
-        let mut error = None;
-        let mut expanded = Vec::new();
-        for Resize { claim: name, from, size } in due {
-            match kube.resize(&observation.group.namespace, &name, from, &size).await {
-                Ok(is_new) => expanded.extend(is_new.then(|| format!("{name} to {size}"))),
-                Err(why) => error = error.or(Some(why.to_string())),
-            }
-        }
-
-        self.tries = error.is_some().then(|| self.tries.map_or_else(Tries::first, Tries::again));
-        failures.work("expanding its volumes", error.or(self.overdue(observation)));
-        let expanded = list(expanded)?;
-        self.requested_at = Some(Instant::now());
-        Some(format!("expanding PVC {expanded}"))
-    }
-
-    fn overdue(&mut self, observation: &Observation) -> Option<String> {
+    /// Reports a volume that should have grown to its requested size by now.
+    pub fn report_overdue(&mut self, observation: &Observation, failures: &mut Failures) {
         let shortfall = growth::shortfall(observation);
         let lasting = since(&mut self.short_since, shortfall.is_some(), Instant::now());
-        shortfall.filter(|it| lasting >= it.timeout).map(|it| it.message)
+        let overdue = shortfall.filter(|shortfall| lasting >= shortfall.timeout);
+        failures.work("expanding its volumes", overdue.map(|shortfall| shortfall.message));
     }
 }
 

@@ -22,6 +22,7 @@ use crate::{
     model::{
         Group, ReplicaName,
         backup::{BackupFault, JobOutcome, size_in_words},
+        backup_spec::JobKind,
         condition::ConditionType,
     },
     resources,
@@ -35,6 +36,7 @@ use serde_json::json;
 use std::fmt::Display;
 
 /// What the operator needs to take these steps.
+#[derive(Clone)]
 pub struct KubeWriter {
     kube: Kube,
     nodes: Cache<Node>,
@@ -146,7 +148,25 @@ impl KubeWriter {
             }
             Step::StartJob(job) => self.kube.create(&resources::backup::job(group, job)).await,
             Step::DeleteJob(kind) => {
-                self.kube.remove(&resources::backup::unwanted_job(group, *kind)).await
+                self.kube.remove(&resources::backup::unwanted_job(group, *kind)).await?;
+                if matches!(kind, JobKind::Restore | JobKind::Import) {
+                    self.announce_restore(observation);
+                }
+                Ok(())
+            }
+            Step::DeleteConnectionSecret(name) => {
+                self.kube.remove(&resources::own_secret(group, name)).await
+            }
+            Step::ResizeClaim { claim, from, size } => {
+                if self.kube.resize(&group.namespace, claim, *from, size).await? {
+                    let message = format!("expanding PVC {claim} to {size}");
+                    self.announce(Reason::VolumeExpanding, &message);
+                }
+                Ok(())
+            }
+            Step::RetryPods(workload) => {
+                let annotation = resources::retry_annotation(group, *workload, self.wall);
+                self.kube.apply_to_existing(&annotation, manager::RETRY).await.map(drop)
             }
             Step::UpdateBackupStatus { request, outcome, message } => {
                 let request = self
@@ -174,6 +194,18 @@ impl KubeWriter {
             }
             // The record and the steps for instances never get here.
             other => Err(Error::Retry(format!("{} is not a Kubernetes step", other.name()))),
+        }
+    }
+
+    /// Announces the copies that a finished restore Job has dropped, or has left to seeding.
+    fn announce_restore(&self, observation: &Observation) {
+        let Some(done) = backup::restore::done(observation) else { return };
+        if let Some(dropped) = &done.dropped {
+            self.announce(Reason::CopyDropped, dropped);
+        }
+        if let Some(failed) = &done.failed {
+            let message = format!("the restore failed on {failed}; seeding instead");
+            self.announce(Reason::CopyNotRestored, &message);
         }
     }
 

@@ -1,20 +1,40 @@
-//! Pods that Kubernetes does not create. Only the events of their StatefulSet say why, for
-//! example because a quota is used up.
+//! Pods that Kubernetes does not create, for example because a quota is used up.
+//!
+//! A dry run says why a pod would be refused now. The events of the StatefulSet say why it was
+//! refused last, which also covers its claims and rules for the controller's own account.
 
 use super::{ReadContext, Reader};
-use crate::controller::runtime::background::Background;
-use std::{collections::BTreeSet, time::Duration};
+use crate::{
+    controller::runtime::background::Background,
+    decide::observation::Workload,
+    k8s::Kube,
+    model::{Group, Mode, ReplicaName},
+    resources,
+};
+use k8s_openapi::api::apps::v1::StatefulSet;
+use serde_json::json;
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::Instant;
 
 /// Kubernetes usually creates a pod within this time.
-const MADE: Duration = Duration::from_secs(5);
-/// How often the operator reads events while a pod is missing.
-const INTERVAL: Duration = Duration::from_secs(10);
+const POD_CREATION_TIMEOUT: Duration = Duration::from_secs(5);
+/// How often the operator looks for the cause while a pod is missing.
+const CAUSE_READ_INTERVAL: Duration = Duration::from_secs(10);
+/// After the last refused dry run, the events still name that cause until the controller retries.
+const OLD_EVENTS_PERIOD: Duration = Duration::from_secs(40);
+
+/// Why the pods of a StatefulSet are missing.
+enum Cause {
+    Refused(String),
+    /// The newest event about a failed creation. It is empty if there is none.
+    Event(String),
+}
 
 #[derive(Default)]
 pub struct MissingPods {
     since: Option<Instant>,
-    events: Background<String>,
+    causes: Background<BTreeMap<Mode, Cause>>,
+    last_refused: Option<Instant>,
 }
 
 impl Reader for MissingPods {
@@ -22,24 +42,56 @@ impl Reader for MissingPods {
         false
     }
 
-    async fn read(&mut self, ReadContext { observation, shared, snapshot, .. }: ReadContext<'_>) {
-        let group = &observation.group;
-        if group.hibernate || group.replicas.keys().all(|name| snapshot.pods.contains_key(name)) {
+    async fn read(&mut self, context: ReadContext<'_>) {
+        let ReadContext { observation, shared, instances, snapshot, .. } = context;
+        let group = &instances.group;
+        let missing = group.replicas.iter().filter(|(name, _)| !snapshot.pods.contains_key(*name));
+        let one_of_each: BTreeMap<_, _> =
+            missing.map(|(name, mode)| (*mode, name.clone())).collect();
+        if group.hibernate || one_of_each.is_empty() {
             return *self = Self::default();
         }
-        if self.since.get_or_insert_with(Instant::now).elapsed() < MADE {
+        if self.since.get_or_insert_with(Instant::now).elapsed() < POD_CREATION_TIMEOUT {
             return;
         }
-        let ask = || {
-            let sets: BTreeSet<_> =
-                group.replicas.values().map(|mode| group.name.stateful_set(*mode)).collect();
-            let kube = shared.kube.clone();
-            let namespace = group.namespace.clone();
-            async move { Some(kube.refused_pod(&namespace, "StatefulSet", &sets).await) }
-        };
-        self.events.ask(INTERVAL, ask).await;
+        observation.upkeep.lacking_pods.extend(one_of_each.keys().copied().map(Workload::Replicas));
+        let ask = || causes(shared.kube.clone(), group.clone(), one_of_each);
+        self.causes.ask(CAUSE_READ_INTERVAL, ask).await;
+        let events_are_old = self.last_refused.is_some_and(|at| at.elapsed() < OLD_EVENTS_PERIOD);
         for replica in observation.replicas.values_mut().filter(|replica| !replica.pod.exists) {
-            replica.pod.error = self.events.get().filter(|why| !why.is_empty()).cloned();
+            replica.pod.error = match self.causes.get().and_then(|all| all.get(&replica.mode)) {
+                Some(Cause::Refused(why)) => {
+                    self.last_refused = Some(Instant::now());
+                    Some(why.clone())
+                }
+                Some(Cause::Event(why)) if !why.is_empty() && !events_are_old => Some(why.clone()),
+                _ => None,
+            };
         }
     }
+}
+
+async fn causes(
+    kube: Kube,
+    group: Arc<Group>,
+    missing: BTreeMap<Mode, ReplicaName>,
+) -> Option<BTreeMap<Mode, Cause>> {
+    let mut causes = BTreeMap::new();
+    for (mode, replica) in missing {
+        let name = group.name.stateful_set(mode);
+        let cause = match refusal(&kube, &group.namespace, &name, &replica).await {
+            Some(why) => Cause::Refused(format!("its pod is refused: {why:.300}")),
+            None => Cause::Event(
+                kube.refused_pod(&group.namespace, "StatefulSet", &[name].into()).await,
+            ),
+        };
+        causes.insert(mode, cause);
+    }
+    Some(causes)
+}
+
+/// `None`: the pod would be admitted, or the dry run has no verdict.
+async fn refusal(kube: &Kube, namespace: &str, set: &str, replica: &ReplicaName) -> Option<String> {
+    let set = kube.get::<StatefulSet>(namespace, set).await.ok()??;
+    kube.refusal_of(&resources::pod_of(&json!(set), replica.as_str())).await.ok()?
 }

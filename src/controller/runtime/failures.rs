@@ -12,7 +12,7 @@ use std::{
 
 /// A step that has failed for this long needs a person. Before that it may only be waiting for SQL
 /// Server, because connections between replicas take up to two minutes.
-const LONG: Duration = Duration::from_secs(300);
+pub const BACKOFF_THRESHOLD: Duration = Duration::from_secs(300);
 
 /// What ends the report of a failure, besides a success.
 #[derive(PartialEq)]
@@ -89,6 +89,11 @@ impl Failures {
         self.all.contains_key(&self.key(step))
     }
 
+    /// Whether this work fails.
+    pub fn is_failing(&self, work: &Work) -> bool {
+        self.all.values().any(|failure| failure.work.as_ref() == Some(work))
+    }
+
     /// The message of the event about a statement that SQL Server has refused. `None`: it is
     /// another answer, or that refusal was announced since the step last succeeded.
     pub fn new_refusal(
@@ -109,10 +114,10 @@ impl Failures {
         self.announced.entry(key).or_default().insert(number).then_some(message)
     }
 
-    /// Whether a step has failed for so long that its next attempt is not due yet.
-    pub fn rests(&self, step: &impl Executable) -> bool {
-        let failure = self.all.get(&self.key(step));
-        failure.is_some_and(|failure| failure.tries.lasting() >= LONG && !failure.tries.is_due())
+    /// Whether a step has failed for at least `threshold`, and its next attempt is not due yet.
+    pub fn is_backing_off(&self, step: &impl Executable, threshold: Duration) -> bool {
+        let Some(failure) = self.all.get(&self.key(step)) else { return false };
+        failure.tries.lasting() >= threshold && !failure.tries.is_due()
     }
 
     /// Removes steps that are no longer planned.

@@ -60,7 +60,7 @@ impl<R: Copy> Requeue<R> {
     /// A plan was executed. Returns the pause until the next reconcile.
     pub fn after<S>(&mut self, plan: &Plan<S, R>, done: &PlanResult) -> Duration {
         self.reason = Some(plan.reason);
-        if done.failed || done.rests {
+        if done.failed || done.is_backing_off {
             return self.backoff.failed(plan.recheck);
         }
         self.backoff = Backoff::default();

@@ -1,13 +1,16 @@
 //! What the steps of groups and of upgrades have in common.
 
-use crate::{decide::observation::Work, model::ReplicaName};
+use crate::{
+    decide::{observation::Work, plan::PlanStep},
+    model::ReplicaName,
+};
 use std::time::Duration;
 
 /// How long a pass usually waits for the answer of an instance.
 pub const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A step of a plan.
-pub trait Executable: Clone + PartialEq + Send + Sync {
+pub trait Executable: PlanStep + Clone + PartialEq + Send + Sync {
     /// Its name, for metrics and logs.
     fn name(&self) -> &'static str;
     /// What it does, in words that may stand before "fails".
@@ -21,10 +24,6 @@ pub trait Executable: Clone + PartialEq + Send + Sync {
     fn work(&self) -> Option<Work> {
         None
     }
-    /// Whether the pass goes on without its answer. The next one takes it.
-    fn is_detached(&self) -> bool {
-        false
-    }
 
     /// Whether a plan contains the step only for a moment, and then again after minutes.
     fn is_seldom(&self) -> bool {
@@ -37,11 +36,10 @@ pub trait Executable: Clone + PartialEq + Send + Sync {
 pub struct PlanResult {
     /// At least one step took effect.
     pub changed: bool,
-    /// A step failed, and the waves after it were not started.
+    /// At least one step failed.
     pub failed: bool,
-    /// A step that keeps failing was left out of this pass, and the waves after it were not
-    /// started.
-    pub rests: bool,
+    /// A step that keeps failing was left out of this reconcile, because of its backoff.
+    pub is_backing_off: bool,
     /// Steps and their outcomes, for the log.
     pub steps: Vec<String>,
 }

@@ -58,6 +58,8 @@ pub struct Exchange {
     began: Option<Instant>,
     /// Whether the last pass has found a reason to exchange heartbeats often.
     urgent: bool,
+    /// An exchange has begun, and the own heartbeat is yet to be written.
+    is_heartbeat_due: bool,
     offered: Option<Instant>,
     sending: Option<Task<Result<(), sql::Error>>>,
     /// Why the heartbeat could not be written.
@@ -86,10 +88,9 @@ impl Exchange {
         self.silence.is_some()
     }
 
-    /// Begins an exchange if one is due, and adds what is known to the observation.
-    pub async fn run(
+    /// Begins to read the twin if that is due, and adds what is known to the observation.
+    pub async fn read(
         &mut self,
-        shared: &Shared,
         instances: &Instances,
         observation: &mut Observation,
         steady: bool,
@@ -97,11 +98,18 @@ impl Exchange {
         self.show(observation);
         let mut timeout = PENDING;
         if self.asking.is_none() && self.is_time() {
-            self.send(shared, instances, observation);
+            self.is_heartbeat_due = true;
             self.begin_reading(instances, observation);
             timeout = if steady && !self.fails() { WAIT } else { PENDING };
         }
         self.receive(observation, timeout).await;
+    }
+
+    /// Writes the own heartbeat in the background, once for each time that the twin is read.
+    pub fn publish(&mut self, shared: &Shared, instances: &Instances, observation: &Observation) {
+        if std::mem::take(&mut self.is_heartbeat_due) {
+            self.send(shared, instances, observation);
+        }
     }
 
     /// Passes on what the upgrades of both sides report, until it is cancelled. Production's

@@ -13,7 +13,11 @@ use super::{
         logs,
     },
     readers::{ReadContext, Reader},
-    runtime::background::{PENDING, Task},
+    runtime::{
+        background::{PENDING, Task},
+        failures::Failures,
+    },
+    shared::Shared,
     watch::{objects::age_seconds, snapshot::Snapshot},
 };
 use crate::{
@@ -40,7 +44,8 @@ use tokio::time::Instant;
 /// How often the cards are read and published, and how often while the twin cannot be read.
 const CARDS: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(5));
 
-const READING_CARDS: &str = "reading its twin's card, or publishing its own";
+const READING_CARDS: &str = "reading its twin's card";
+const PUBLISHING_CARD: &str = "publishing its own card, or deleting its twin Service";
 const READING_LINK: &str = "reading its distributed AG or writing the twin heartbeat";
 
 /// What is known of a twin between reconciles.
@@ -54,6 +59,8 @@ pub struct TwinObserver {
     has_copied_card: Option<bool>,
     /// When the cards were read and published, and the own card at that time.
     cards: Option<(Instant, Option<Card>)>,
+    /// The own card, while it is due to be published.
+    unpublished_card: Option<Card>,
     instances: BTreeMap<ReplicaName, OwnInstance>,
     probes: BTreeMap<ReplicaName, Task<Result<OwnInstance, Error>>>,
     /// When the last probe of the primary began, in seconds since 1970.
@@ -84,14 +91,40 @@ impl Reader for TwinReader {
         if twin::is_involved(observation) {
             return self.0.get_or_insert_default().read(context).await;
         }
-        let group = &observation.group;
-        let mut removed = Ok(());
-        if snapshot.twin.is_some() && observation.record.is_some() && !group.paused {
-            removed = shared.kube.remove(&resources::unwanted_twin_service(group)).await;
-        }
-        failures.work(READING_CARDS, removed.err().map(|error| error.to_string()));
+        failures.work(READING_CARDS, None);
         failures.work(READING_LINK, None);
         self.0 = None;
+    }
+}
+
+impl TwinReader {
+    /// Writes the own card and heartbeat if they are due. Without a twin, deletes its Service.
+    pub async fn publish(
+        &mut self,
+        shared: &Shared,
+        observation: &Observation,
+        instances: &Instances,
+        snapshot: &Snapshot,
+        failures: &mut Failures,
+    ) {
+        let group = &instances.group;
+        let written = match &mut self.0 {
+            Some(twin) => {
+                let servers = shared.upgrade_servers.clone();
+                twin.exchange.publish(
+                    shared,
+                    &Instances { servers, ..instances.clone() },
+                    observation,
+                );
+                let Some(card) = twin.unpublished_card.take() else { return };
+                shared.kube.apply(&resources::card(group, &card)).await
+            }
+            None if snapshot.twin.is_some() && observation.record.is_some() && !group.paused => {
+                shared.kube.remove(&resources::unwanted_twin_service(group)).await
+            }
+            None => Ok(()),
+        };
+        failures.work(PUBLISHING_CARD, written.err().map(|error| error.to_string()));
     }
 }
 
@@ -132,7 +165,7 @@ impl TwinObserver {
         observation.twin.upgrades = shared.outbox.get(&key);
         // A leader has to hear of a higher era even while none of its instances answers.
         if self.is_ours.unwrap_or(observation.has_served() && self.has_copied_card == Some(false)) {
-            self.exchange.run(shared, instances, observation, is_steady).await;
+            self.exchange.read(instances, observation, is_steady).await;
         }
         self.commits_to_check = twin::commits_to_check(observation);
         shared.inbox.replace(&key, twin::upgrades(observation).cloned().unwrap_or_default());
@@ -148,7 +181,7 @@ impl TwinObserver {
         twin::remember_missing(observation);
     }
 
-    /// Reads the card of the twin, and publishes the own one.
+    /// Reads the card of the twin, and notes that the own card has to be published.
     async fn cards(
         &mut self,
         kube: &Kube,
@@ -183,12 +216,10 @@ impl TwinObserver {
             self.has_copied_card =
                 Some(card.is_some_and(|card| card.host != resources::read_write_host(group)));
         }
-        match own.filter(|_| {
-            !group.paused && self.is_ours.unwrap_or(self.has_copied_card == Some(false))
-        }) {
-            Some(own) => kube.apply(&resources::card(group, own)).await,
-            None => Ok(()),
+        if !group.paused && self.is_ours.unwrap_or(self.has_copied_card == Some(false)) {
+            self.unpublished_card = own.cloned();
         }
+        Ok(())
     }
 
     /// Probes the members that answer. During an election, only those of which nothing is known.

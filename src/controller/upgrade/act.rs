@@ -2,6 +2,7 @@
 //! executes them.
 
 use super::{objects::ObjectWriter, observed::ObservedUpgrade, state::UpgradeState, traffic};
+use crate::controller::runtime::failures::BACKOFF_THRESHOLD;
 use crate::{
     api::{self, RollingUpgrade},
     controller::{
@@ -50,7 +51,7 @@ impl Executable for Action {
 
 /// Whether a step that keeps failing may be tried less and less often. No step that ends the time
 /// in which production is read-only may wait.
-const fn may_rest(step: &Action) -> bool {
+const fn may_back_off(step: &Action) -> bool {
     matches!(
         step,
         Action::ForgetScript
@@ -86,6 +87,8 @@ pub struct UpgradeActor<'a> {
 /// next reconcile observes what they did.
 pub async fn collect(shared: &Shared, object: &RollingUpgrade, state: &mut UpgradeState) {
     for (step, answer) in late_answers(&mut state.running).await {
+        let StepResult::Instance(answer) = answer else { continue };
+        let answer = answer.map(drop);
         after_statement(shared, object, state, &step, &answer);
         let ended = Ended::from(answer);
         state.failures.step(&step, ended.why, ended.number);
@@ -129,8 +132,8 @@ impl Executor for UpgradeActor<'_> {
         &mut self.state.running
     }
 
-    fn rests(&self, step: &Action) -> bool {
-        may_rest(step) && self.state.failures.rests(step)
+    fn is_backing_off(&self, step: &Action) -> bool {
+        may_back_off(step) && self.state.failures.is_backing_off(step, BACKOFF_THRESHOLD)
     }
 
     async fn batches(&mut self, step: &Action) -> Result<(Instances, Vec<sql::Batch>), Error> {
@@ -169,6 +172,7 @@ impl Executor for UpgradeActor<'_> {
     fn ended(&mut self, step: &Action, answer: StepResult) -> Ended {
         let ended = match answer {
             StepResult::Instance(answer) => {
+                let answer = answer.map(drop);
                 after_statement(self.shared, self.object, self.state, step, &answer);
                 Ended::from(answer)
             }
@@ -184,7 +188,7 @@ impl UpgradeActor<'_> {
     pub async fn execute(mut self, plan: &Plan) -> PlanResult {
         self.state.failures.retain(plan.steps(), true);
         let shared = self.shared;
-        execute::execute(&plan.waves, &mut self, &shared.health, &shared.permits).await
+        execute::execute(plan, &mut self, &shared.health, &shared.permits).await
     }
 
     async fn statements(

@@ -151,5 +151,5 @@ pub fn first_steps(view: &View<'_>) -> Plan {
          the group and its empty volumes, then reapply it",
         view.count_in_words()
     );
-    housekeeping::add_steps(view, Plan::new(Reason::TooFewAnswers, message).recheck(WATCH))
+    housekeeping::waiting(view, Reason::TooFewAnswers, message).recheck(WATCH)
 }

@@ -13,7 +13,7 @@ use super::{
         voters,
     },
     maintain::setup,
-    observation::{Facts, GroupFacts, Probe},
+    observation::{Facts, GroupFacts},
     proof::{Successor, superseded},
     timing::{POLL, WATCH},
 };
@@ -77,30 +77,49 @@ pub(super) fn ignored_twin(view: &View<'_>) -> Option<String> {
     ))
 }
 
-/// The plan for a group with copied volumes. `usual` decides for one without.
-pub(super) fn plan(observation: &Observation, usual: fn(&Observation) -> Plan) -> Plan {
-    let recorded =
-        observation.record.as_ref().and_then(|record| Some((record, cloned(observation, record)?)));
-    if let Some((record, cloned)) = recorded.filter(|(_, cloned)| !cloned.copies.is_empty()) {
-        return setup::restore_access(observation, rebuild(observation, record, cloned));
+/// The plan that turns copied volumes into a group. `None`: the group has data of its own.
+pub(super) fn plan(observation: &Observation) -> Option<Plan> {
+    if let Some((record, cloned)) = unfinished(observation) {
+        return Some(rebuild(observation, record, cloned));
     }
-    let Some((_, _, from)) = copied(observation).next() else { return usual(observation) };
+    let (_, _, from) = copied(observation).next()?;
+    if let Some(record) = interrupted(observation) {
+        return Some(resume(observation, record, from));
+    }
+    if has_own_member(observation) || only_stored(observation).next().is_some() {
+        return None;
+    }
+    Some(begin(observation, from))
+}
+
+/// The object's record, while it still lists copies that have to join the new group.
+fn unfinished(observation: &Observation) -> Option<(&Election, &Cloned)> {
+    let record = observation.record.as_ref()?;
+    let cloned = cloned(observation, record)?;
+    (!cloned.copies.is_empty()).then_some((record, cloned))
+}
+
+/// Stops the endpoints of copied instances, which would call the replicas of the original.
+pub(super) fn stop_endpoints(observation: &Observation) -> Vec<Step> {
+    if unfinished(observation).is_some() {
+        return vec![];
+    }
     let started =
         copied(observation).filter(|(_, facts, _)| facts.setup.endpoint_started == Some(true));
-    let stops = started.map(|(name, facts, _)| Step::StopEndpoint {
+    let stop = |(name, facts, _): (&ReplicaName, &Facts, _)| Step::StopEndpoint {
         replica: name.clone(),
         epoch: facts.stored.epoch,
         although_connected: true,
-    });
-    let plan = if let Some(record) = interrupted(observation) {
-        setup::restore_access(observation, resume(observation, record, from))
-    } else if has_own_member(observation) || only_stored(observation).next().is_some() {
-        let stray = |(name, _, from)| (name, format!("has a volume from namespace {from}"));
-        without_strays(observation, &copied(observation).map(stray).collect::<Vec<_>>(), usual)
-    } else {
-        setup::restore_access(observation, begin(observation, from))
     };
-    plan.join_last_wave(stops.collect())
+    started.map(stop).collect()
+}
+
+/// The copied instances, each with the rest of a sentence about it.
+pub(super) fn strays(observation: &Observation) -> Vec<(ReplicaName, String)> {
+    let stray = |(name, _, from): (&ReplicaName, _, _)| {
+        (name.clone(), format!("has a volume from namespace {from}"))
+    };
+    copied(observation).map(stray).collect()
 }
 
 /// The record of an unfinished clone whose status was lost. An instance stores it before it drops
@@ -115,36 +134,6 @@ fn resume(observation: &Observation, record: &Election, from: &str) -> Plan {
         let what = format!("continuing with the databases of {}", record.primary());
         working(from, &what).record(record.clone()).announce()
     })
-}
-
-/// Another group's volume beside the group's own ones counts as a replica that is down, and keeps
-/// its data. Each comes with the rest of a sentence about it.
-pub(super) fn without_strays(
-    observation: &Observation,
-    strays: &[(&ReplicaName, String)],
-    usual: fn(&Observation) -> Plan,
-) -> Plan {
-    if strays.is_empty() {
-        return usual(observation);
-    }
-    let mut rest = observation.clone();
-    for (name, _) in strays {
-        rest.replicas
-            .entry((*name).clone())
-            .and_modify(|it| it.probe = Probe::silent("its volume is another group's"));
-    }
-    let plan = usual(&rest);
-    if ![Reason::ReplicaDown, Reason::CannotConnect, Reason::ReplicasDiffer].contains(&plan.reason)
-    {
-        return plan;
-    }
-    let names = strays.iter().map(|(name, what)| format!("{name} {what}"));
-    let message = format!(
-        "{}, but the group has its own data. To fix: save what you need from each such volume, \
-         then delete its PVCs and pod",
-        list(names).unwrap_or_default()
-    );
-    Plan { reason: Reason::CloneIncomplete, message, ..plan }
 }
 
 fn working(from: &str, what: &str) -> Plan {
@@ -274,7 +263,7 @@ fn rebuild(observation: &Observation, record: &Election, cloned: &Cloned) -> Pla
         .wave(observation.upgrade.is_some().then_some(Step::SetUpgrade(None)))
         .wave(is_routed.then_some(Step::Route(None)))
         .wave(leaves);
-    if !plan.waves.is_empty() {
+    if !plan.is_empty() {
         return plan;
     }
     if let Some(plan) = wait_for_all(observation, from) {

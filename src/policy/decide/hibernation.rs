@@ -9,6 +9,7 @@ use super::{
     diagnose::{View, list},
     maintain::routing,
     managed,
+    part::Finding,
     rollout::outdated,
     twin, volumes,
 };
@@ -22,6 +23,7 @@ use crate::model::{
     },
     status::time,
 };
+use HibernationMove::{Acts, Nothing, Waits, Wakes};
 use std::time::Duration;
 
 /// A step that takes longer needs a person, so alerts fire again.
@@ -33,24 +35,35 @@ const JOBS_STOP: Duration = Duration::from_secs(30);
 /// The time between two reconciles while no pod runs.
 const STOPPED: Duration = Duration::from_secs(30);
 
-/// `awake` is the plan for a group whose pods should run.
-pub fn plan(observation: &Observation, awake: impl FnOnce() -> Plan) -> Plan {
+/// What hibernation does in one reconcile.
+pub enum HibernationMove {
+    /// Hibernation has a plan of its own.
+    Acts(Plan),
+    /// The group runs as usual, and hibernation waits for this.
+    Waits(Reason, String),
+    /// The group runs as usual, with reason `Waking`.
+    Wakes,
+    Nothing,
+}
+
+pub fn next(observation: &Observation) -> HibernationMove {
     let group = &observation.group;
     let enter = |phase, reason, message: &str| {
         Plan::new(reason, message).wave([set(observation, phase)]).recheck_now()
     };
-    match (group.hibernate, observation.hibernation_phase()) {
-        _ if group.paused => awake(),
-        (false, None) => awake(),
-        (_, Some(Waking)) => waking(observation, awake),
+    Acts(match (group.hibernate, observation.hibernation_phase()) {
+        _ if group.paused => return Nothing,
+        (false, None) => return Nothing,
+        (_, Some(Waking)) => return waking(observation).map_or(Wakes, Acts),
         (false, Some(_)) => enter(Waking, Reason::Waking, "starting the pods"),
-        (true, None) if !observation.has_served() || restore::is_new(observation) => awake(),
+        (true, None) if !observation.has_served() || restore::is_new(observation) => {
+            return Nothing;
+        }
         (true, None) => match obstacle(observation) {
-            Some((reason, why)) => explained(
-                awake(),
-                reason,
-                format!("hibernation waits, and the group keeps running: {why}"),
-            ),
+            Some((reason, why)) => {
+                let message = format!("hibernation waits, and the group keeps running: {why}");
+                return Waits(reason, message);
+            }
             None => enter(BlockingWrites, Reason::Hibernating, "blocking writes"),
         },
         (true, Some(_)) if volumes::holds_pods(observation) => {
@@ -59,13 +72,13 @@ pub fn plan(observation: &Observation, awake: impl FnOnce() -> Plan) -> Plan {
         (true, Some(BackingUp | SecondariesStopped)) if observation.claims.is_none() => {
             Plan::new(waiting(observation), volumes::UNREAD)
         }
-        (true, Some(BlockingWrites)) => block_writes(observation, awake()),
+        (true, Some(BlockingWrites)) => return block_writes(observation),
         (true, Some(BackingUp)) => match without_backup(observation) {
-            Some((_, why)) => explained(
-                awake(),
-                waiting(observation),
-                format!("writes are blocked, and the last log backup is not complete: {why}"),
-            ),
+            Some((_, why)) => {
+                let message =
+                    format!("writes are blocked, and the last log backup is not complete: {why}");
+                return Waits(waiting(observation), message);
+            }
             None => enter(SecondariesStopped, Reason::Hibernating, "stopping the secondaries"),
         },
         (true, Some(SecondariesStopped)) => stopping(observation, observation.primary_name())
@@ -78,6 +91,17 @@ pub fn plan(observation: &Observation, awake: impl FnOnce() -> Plan) -> Plan {
             };
             Plan::new(Reason::Hibernated, message).recheck(STOPPED)
         }),
+    })
+}
+
+/// What hibernation means for the condition of a group that runs with `plan`. A problem of the
+/// group itself keeps its reason.
+pub fn finding(observation: &Observation, plan: &Plan) -> Option<Finding> {
+    match next(observation) {
+        Waits(reason, message) if plan.reason.is_idle() => Some(Finding::Instead(reason, message)),
+        Waits(_, message) => Some(Finding::After(message)),
+        Wakes => Some(Finding::Instead(Reason::Waking, plan.message.clone())),
+        Acts(_) | Nothing => None,
     }
 }
 
@@ -95,15 +119,6 @@ fn waiting(observation: &Observation) -> Reason {
         Reason::Hibernating
     } else {
         Reason::HibernationBlocked
-    }
-}
-
-/// A problem of the group itself keeps its reason.
-fn explained(plan: Plan, reason: Reason, message: String) -> Plan {
-    if plan.reason.is_idle() {
-        Plan { reason, message, ..plan }
-    } else {
-        Plan { message: format!("{}; also: {message}", plan.message), ..plan }
     }
 }
 
@@ -147,7 +162,7 @@ fn without_backup(observation: &Observation) -> Option<(Reason, String)> {
     }
 }
 
-fn block_writes(observation: &Observation, plan: Plan) -> Plan {
+fn block_writes(observation: &Observation) -> HibernationMove {
     let fenced = View::of(observation).filter(|view| {
         let trigger = view.primary_facts().and_then(|facts| facts.fence.as_ref());
         let is_closed = trigger.is_some_and(|trigger| trigger.enabled);
@@ -159,15 +174,13 @@ fn block_writes(observation: &Observation, plan: Plan) -> Plan {
         lasting(observation) < JOBS_STOP && managed::lacking(view, view.record.primary()).is_some()
     };
     let Some(view) = fenced.filter(|view| !has_jobs(view)) else {
-        return explained(
-            plan,
-            waiting(observation),
-            "hibernation waits for the primary to block writes".into(),
-        );
+        let message = "hibernation waits for the primary to block writes";
+        return Waits(waiting(observation), message.into());
     };
-    Plan::new(waiting(observation), "ending client sessions")
+    let plan = Plan::new(waiting(observation), "ending client sessions")
         .wave([Step::EndWriters { replica: view.record.primary().clone() }])
-        .wave([set(observation, BackingUp)])
+        .wave([set(observation, BackingUp)]);
+    Acts(plan)
 }
 
 /// `None`: no pod is left but the one that `stays`.
@@ -180,25 +193,23 @@ fn stopping(observation: &Observation, stays: Option<&ReplicaName>) -> Option<Pl
     Some(Plan::new(waiting(observation), message))
 }
 
-fn waking(observation: &Observation, awake: impl FnOnce() -> Plan) -> Plan {
+/// `None`: the usual rules bring the group up.
+fn waking(observation: &Observation) -> Option<Plan> {
     let view = View::of(observation);
     let is_up = view.is_some_and(|view| view.primary_serves() && routing::is_routed(&view))
         && observation.wanted().all(|(_, replica)| replica.pod.is_present())
         && outdated::is_in_order(observation);
     if is_up || lasting(observation) >= LONGEST_STEP {
-        return Plan::new(Reason::Waking, "resuming normal operation")
-            .wave([Step::SetHibernation(None)])
-            .recheck_now();
+        let plan = Plan::new(Reason::Waking, "resuming normal operation");
+        return Some(plan.wave([Step::SetHibernation(None)]).recheck_now());
     }
     if let Some(view) = view
         && view.record.is_settled()
         && view.primary_facts().is_none()
         && lasting(observation) < PRIMARY_STARTS
     {
-        return Plan::new(
-            Reason::Waking,
-            format!("waiting for {} to start", view.record.primary()),
-        );
+        let message = format!("waiting for {} to start", view.record.primary());
+        return Some(Plan::new(Reason::Waking, message));
     }
-    Plan { reason: Reason::Waking, ..awake() }
+    None
 }

@@ -4,6 +4,7 @@
 pub mod backup;
 mod bootstrap;
 pub mod clone;
+mod common_parts;
 pub mod deprecated;
 pub mod desired;
 pub mod diagnose;
@@ -30,66 +31,117 @@ pub mod saved;
 mod serial;
 pub mod serving;
 pub mod step;
+mod strays;
 pub mod timing;
 pub mod twin;
 pub mod upgrade;
 pub mod volumes;
 
 pub use election::{Election, Part, Phase};
-use failover::{counting, detect, forced, promote, switchover};
 pub use maintain::fence::{is_closed as fence_is_closed, writers};
-use maintain::{connection, fence, housekeeping, migration, setup};
 pub use observation::Observation;
 pub use plan::Plan;
 pub use reason::Reason;
-use rollout::replace;
 pub use step::Step;
+
+use common_parts::{COMMON_PARTS, GroupState, Situation};
+use diagnose::View;
+use failover::{counting, detect, forced, promote};
+use hibernation::HibernationMove;
+use maintain::{fence, housekeeping, migration};
+use part::{Addition, Finding};
+use reason::Effect;
+use std::ops::ControlFlow::{Break, Continue};
+use strays::OwnVolumes;
 
 /// The whole policy: from what one reconcile observed to what the operator does about it.
 pub fn decide(observation: &Observation) -> Plan {
+    let mut own = OwnVolumes::new(observation);
+    let (state, plan) = main_plan(observation, &mut own);
+    with_common_parts(observation, &own, state, plan)
+}
+
+/// The plan for a group that has never served, after Kubernetes has refused one of its objects.
+pub fn decide_refused(observation: &Observation, reason: Reason, message: String) -> Plan {
+    let own = OwnVolumes::new(observation);
+    with_common_parts(observation, &own, GroupState::Refused, Plan::new(reason, message))
+}
+
+/// The state of the group, and the chain and the condition for that state.
+fn main_plan(observation: &Observation, own: &mut OwnVolumes<'_>) -> (GroupState, Plan) {
     if let Some(plan) = migration::leave_untouched(observation) {
-        return plan;
+        return (GroupState::NewerFormat, plan);
     }
-    let plan = volumes::guard(observation, hibernation::plan(observation, || awake(observation)));
-    serial::number(observation, plan)
-}
-
-fn awake(observation: &Observation) -> Plan {
-    let plan = migration::explain(observation, plan(observation));
-    let restarts = Some(replace::replace_broken(observation)).filter(|steps| !steps.is_empty());
-    let restarts = restarts.unwrap_or_else(|| connection::restart_untrusted(observation));
-    switchover::report_waiting(observation, plan).wave(restarts)
-}
-
-fn plan(observation: &Observation) -> Plan {
     if observation.group.paused {
         let rest = if observation.postponed { "; other spec changes are not applied" } else { "" };
-        return Plan::new(
-            Reason::Paused,
-            format!("spec.paused is true: Quorate does nothing, not even failover{rest}"),
-        );
+        let message = format!("spec.paused is true: Quorate does nothing, not even failover{rest}");
+        return (GroupState::Paused, Plan::new(Reason::Paused, message));
     }
-    clone::plan(observation, in_own_namespace)
+    if let HibernationMove::Acts(plan) = hibernation::next(observation) {
+        return (GroupState::Hibernating, plan);
+    }
+    let plan = running(own);
+    let is_electing = plan.reason.has(Effect::Electing);
+    (if is_electing { GroupState::Electing } else { GroupState::Running }, plan)
 }
 
-fn in_own_namespace(observation: &Observation) -> Plan {
-    if let Some(plan) = diagnose::View::of(observation).and_then(|it| reverted::accept_restore(&it))
+fn with_common_parts(
+    observation: &Observation,
+    own: &OwnVolumes<'_>,
+    state: GroupState,
+    mut plan: Plan,
+) -> Plan {
+    for (_, part) in COMMON_PARTS.iter().filter(|(states, _)| states.contains(&state)) {
+        let addition = part(&Situation { observation, own, state, plan: &plan });
+        plan = plan.with(addition);
+    }
+    serial::number(observation, plan.steps_mut());
+    withhold_losing_restarts(observation, plan)
+}
+
+/// No rule may restart a pod whose claim would then go with the only copy of its data. This is
+/// checked here, so that a new rule cannot forget it.
+fn withhold_losing_restarts(observation: &Observation, mut plan: Plan) -> Plan {
+    let loses_data = |step: &Step| volumes::loses_data(observation, step);
+    let Some(held) = diagnose::list(plan.steps().filter(|step| loses_data(step)).map(Step::title))
+    else {
+        return plan;
+    };
+    let announces_restart = |step: &Step| {
+        matches!(step, Step::EmitEvent { reason: Reason::Updating | Reason::InstanceRestarted, .. })
+    };
+    plan.retain(|step| !loses_data(step) && !announces_restart(step));
+    let message = format!(
+        "{held} waits: its PVC is being deleted, and may hold data that no other replica has; \
+         save that data, then delete the pod"
+    );
+    let finding = Finding::Before(plan.reason, message);
+    plan.with(Addition::finding(finding))
+}
+
+/// Finds out whose volumes the replicas have, and decides for those that have the group's own.
+fn running(own: &mut OwnVolumes<'_>) -> Plan {
+    if let Some(plan) = clone::plan(&own.observation) {
+        return plan;
+    }
+    own.leave_out(clone::strays(&own.observation));
+    if let Some(view) = View::of(&own.observation)
+        && let Some(plan) = reverted::accept_restore(&view)
     {
         return plan;
     }
-    let foreign = reverted::foreign(observation).into_iter();
     let what = "has the volume of another availability group of this name";
-    let foreign: Vec<_> = foreign.map(|name| (name, what.to_string())).collect();
-    clone::without_strays(observation, &foreign, with_own_volumes)
+    let foreign = reverted::foreign(&own.observation).into_iter();
+    own.leave_out(foreign.map(|name| (name.clone(), what.to_string())).collect());
+    with_own_volumes(&own.observation)
 }
 
 fn with_own_volumes(observation: &Observation) -> Plan {
     let Some(record) = &observation.record else {
         let restored = record_restore::replace_missing(observation);
-        let plan = restored.unwrap_or_else(|| bootstrap::without_record(observation));
-        return setup::restore_access(observation, plan);
+        return restored.unwrap_or_else(|| bootstrap::without_record(observation));
     };
-    let view = diagnose::View { observation, record };
+    let view = View { observation, record };
     if let Some(plan) = bootstrap::count_members(&view) {
         return plan;
     }
@@ -99,22 +151,32 @@ fn with_own_volumes(observation: &Observation) -> Plan {
     if let Some(plan) = migration::restore_left_behind(&view) {
         return plan;
     }
-    let plan = before_promotion(&view).unwrap_or_else(|| {
-        let plan = match &record.phase {
-            Phase::Open { old_primary, .. } => counting::open(&view, *old_primary),
-            Phase::Elected { candidate, number, .. } => promote::elected(&view, candidate, *number),
-            Phase::Settled(leadership) => detect::settled(&view, leadership, serving::maintain),
-        };
-        forced::override_plan(&view, plan)
-    });
-    let plan = migration::add_steps(&view, plan);
-    reverted::note(&view, twin::advance(&view, setup::restore_access(observation, plan)))
+    let usual = before_promotion(&view).unwrap_or_else(|| by_phase(&view));
+    let mut plan = match twin::plan_if_due(&view, &usual) {
+        Break(plan) => plan,
+        Continue(answer) => usual.with(answer),
+    };
+    let progress = reverted::note_volumes(&view, plan.steps_mut());
+    plan.in_lanes(progress)
+}
+
+/// The plan for the phase of the election, unless a `Failover` object overrides it.
+fn by_phase(view: &View<'_>) -> Plan {
+    let usual = match &view.record.phase {
+        Phase::Open { old_primary, .. } => counting::open(view, *old_primary),
+        Phase::Elected { candidate, number, .. } => promote::elected(view, candidate, *number),
+        Phase::Settled(leadership) => detect::settled(view, leadership, serving::maintain),
+    };
+    match forced::plan_if_due(view, &usual) {
+        Break(election) => election,
+        Continue(refusal) => usual.in_lanes(refusal),
+    }
 }
 
 /// What a group with a twin has to know or do before any of its replicas is promoted.
-fn before_promotion(view: &diagnose::View<'_>) -> Option<Plan> {
+fn before_promotion(view: &View<'_>) -> Option<Plan> {
     if let Some(why) = twin::blocks_promotion(view) {
-        return Some(housekeeping::add_steps(view, Plan::new(Reason::TwinSilent, why)));
+        return Some(housekeeping::waiting(view, Reason::TwinSilent, why));
     }
     let steps = fence::before_promotion(view);
     let message = "the twin is the leader, so writes are fenced before a replica is promoted";

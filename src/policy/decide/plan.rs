@@ -1,11 +1,14 @@
-//! The result of a decision: the steps to take, in waves, and the reason.
+//! The result of a decision: one ordered chain of steps, lanes beside it, and the reason.
 
 use super::{Election, Reason, Step};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
-/// What the operator does in one pass. The waves run one after the other, and the steps of a wave
-/// run at the same time. If a step fails, the waves after it do not start.
+/// What the operator does in one reconcile.
+///
+/// The chain has the steps whose order keeps data safe. Its waves run one after the other, and the
+/// steps of a wave run at the same time. If a step fails, the later waves do not start. Then all
+/// lanes that have what they need run at the same time. No lane waits for another lane.
 ///
 /// Upgrades have steps and reasons of their own, and the same plan: `upgrade::Plan`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -14,33 +17,63 @@ pub struct Plan<S = Step, R = Reason> {
     /// One sentence with numbers: what is missing, since when, and what a user can do. Empty if all
     /// is well.
     pub message: String,
-    pub waves: Vec<Vec<S>>,
-    /// When the next pass starts if nothing wakes the operator earlier.
+    #[serde(rename = "waves")]
+    pub chain: Vec<Vec<S>>,
+    pub lanes: Vec<Lane<S>>,
+    /// When the next reconcile starts if nothing wakes the operator earlier.
     pub recheck: Duration,
 }
 
+/// The steps for one subject, such as a login, a database or a replica. They have no order.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Lane<S> {
+    pub name: String,
+    pub needs: Needs,
+    pub steps: Vec<S>,
+}
+
+/// What has to succeed in the same reconcile before a lane starts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Needs {
+    Nothing,
+    /// Applying the Kubernetes objects, unless the policy knew already that this fails.
+    Objects,
+    /// Every record that the chain writes.
+    Record,
+    /// The whole chain.
+    Chain,
+}
+
+/// What a plan has to know about its steps.
+pub trait PlanStep {
+    /// The name of the step's lane, and what the lane needs. `None` is for events, which join the
+    /// lane of the step before them.
+    fn lane(&self) -> Option<(String, Needs)>;
+
+    /// Whether the step writes the record that allows other steps.
+    fn is_record(&self) -> bool;
+}
+
 impl<S, R> Plan<S, R> {
-    /// A plan without steps. The next pass follows after one second.
+    /// A plan without steps. The next reconcile follows after one second.
     pub fn new(reason: R, message: impl Into<String>) -> Self {
-        Self { reason, message: message.into(), waves: Vec::new(), recheck: Duration::from_secs(1) }
+        Self {
+            reason,
+            message: message.into(),
+            chain: Vec::new(),
+            lanes: Vec::new(),
+            recheck: Duration::from_secs(1),
+        }
     }
 
-    /// Adds a wave, unless it is empty.
+    /// Adds a wave to the chain, unless the wave is empty.
     #[must_use]
     pub fn wave(mut self, steps: impl IntoIterator<Item = S>) -> Self {
         let steps: Vec<_> = steps.into_iter().collect();
         if !steps.is_empty() {
-            self.waves.push(steps);
+            self.chain.push(steps);
         }
         self
-    }
-
-    /// Adds steps to the last wave. In a wave of their own, a failure in the last one would prevent
-    /// them.
-    #[must_use]
-    pub fn join_last_wave(mut self, steps: Vec<S>) -> Self {
-        let last = self.waves.pop().unwrap_or_default();
-        self.wave(last.into_iter().chain(steps))
     }
 
     #[must_use]
@@ -48,7 +81,7 @@ impl<S, R> Plan<S, R> {
         waves.into_iter().fold(self, Self::wave)
     }
 
-    /// Sets when the next pass starts if nothing wakes the operator earlier.
+    /// Sets when the next reconcile starts if nothing wakes the operator earlier.
     #[must_use]
     pub fn recheck(mut self, after: Duration) -> Self {
         self.recheck = after;
@@ -60,9 +93,56 @@ impl<S, R> Plan<S, R> {
         self.recheck(Duration::ZERO)
     }
 
-    /// All steps, in order.
+    /// The steps of the chain in their order, and then those of the lanes.
     pub fn steps(&self) -> impl Iterator<Item = &S> {
-        self.waves.iter().flatten()
+        self.chain.iter().flatten().chain(self.lanes.iter().flat_map(|lane| &lane.steps))
+    }
+
+    pub(super) fn steps_mut(&mut self) -> impl Iterator<Item = &mut S> {
+        let of_lanes = self.lanes.iter_mut().flat_map(|lane| &mut lane.steps);
+        self.chain.iter_mut().flatten().chain(of_lanes)
+    }
+
+    /// Whether the plan has no step.
+    pub fn is_empty(&self) -> bool {
+        self.chain.is_empty() && self.lanes.is_empty()
+    }
+
+    pub(super) fn retain(&mut self, keeps: impl Fn(&S) -> bool) {
+        self.chain.iter_mut().for_each(|wave| wave.retain(&keeps));
+        self.chain.retain(|wave| !wave.is_empty());
+        self.lanes.iter_mut().for_each(|lane| lane.steps.retain(&keeps));
+        self.lanes.retain(|lane| !lane.steps.is_empty());
+    }
+}
+
+impl<S: PlanStep, R> Plan<S, R> {
+    /// Adds each step to its lane.
+    #[must_use]
+    pub fn in_lanes(mut self, steps: impl IntoIterator<Item = S>) -> Self {
+        let mut current = ("events".to_string(), Needs::Record);
+        for step in steps {
+            current = step.lane().unwrap_or(current);
+            let (name, needs) = &current;
+            match self.lanes.iter_mut().rfind(|lane| lane.name == *name && lane.needs == *needs) {
+                Some(lane) => lane.steps.push(step),
+                None => {
+                    self.lanes.push(Lane { name: name.clone(), needs: *needs, steps: vec![step] })
+                }
+            }
+        }
+        self
+    }
+
+    /// Whether a lane may start after the first `succeeded` waves of the chain have succeeded.
+    pub fn may_start(&self, lane: &Lane<S>, succeeded: usize, has_objects: bool) -> bool {
+        let mut left = self.chain.iter().skip(succeeded).flatten();
+        match lane.needs {
+            Needs::Nothing => true,
+            Needs::Objects => has_objects,
+            Needs::Record => !left.any(S::is_record),
+            Needs::Chain => left.next().is_none(),
+        }
     }
 }
 

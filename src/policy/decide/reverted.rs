@@ -109,11 +109,14 @@ impl View<'_> {
     }
 }
 
-/// Adds what is seen now to the records that a plan writes. If it writes none while a primary
-/// serves, it gets a step for that, for which the other steps of its first wave do not wait.
-pub fn note(view: &View<'_>, mut plan: Plan) -> Plan {
+/// Adds how far the volumes are now to the records among `steps`. If there is no such record while
+/// a primary serves, returns a step that writes one.
+pub fn note_volumes<'a>(
+    view: &View<'_>,
+    steps: impl Iterator<Item = &'a mut Step>,
+) -> Option<Step> {
     let mut written = Vec::new();
-    for step in plan.waves.iter_mut().flatten() {
+    for step in steps {
         match step {
             Step::Record(record) => {
                 let noted = View { record, ..*view }.noted();
@@ -128,17 +131,10 @@ pub fn note(view: &View<'_>, mut plan: Plan) -> Plan {
         }
     }
     if !written.is_empty() || !view.record.is_settled() || !view.primary_serves() {
-        return plan;
+        return None;
     }
     let noted = view.noted();
-    if noted == *view.record {
-        return plan;
-    }
-    match plan.waves.first_mut() {
-        Some(first) => first.push(Step::Record(Box::new(noted))),
-        None => plan = plan.record(noted),
-    }
-    plan
+    (noted != *view.record).then(|| Step::Record(Box::new(noted)))
 }
 
 /// The members that belong to another group of the same name.

@@ -1,7 +1,7 @@
 //! How the role of a group changes (docs/design/roles.md). Every rule that depends on the role asks
 //! [`of`], and none looks at the causes itself.
 
-use super::{Election, Observation, Reason, Step};
+use super::{Observation, Reason, Step};
 use crate::model::{
     FenceState,
     GroupRole::{self, Clone, Follower, Importing, Production, Retired, Stage},
@@ -175,17 +175,6 @@ pub fn to_record(observation: &Observation) -> Option<RoleRecord> {
             (name != Production || !is_unread).then_some(new)
         }
     }
-}
-
-/// Records a new role. It has to be recorded before the claim of an upgrade ends, which may be its
-/// only cause.
-pub fn steps(observation: &Observation, record: &Election) -> Vec<Step> {
-    let role = to_record(observation);
-    if role == record.role {
-        return Vec::new();
-    }
-    let write = Step::Record(Box::new(Election { role, ..record.clone() }));
-    [write].into_iter().chain(event(observation)).collect()
 }
 
 /// The event for a change that [`to_record`] makes.

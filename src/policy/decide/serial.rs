@@ -1,15 +1,15 @@
 //! Numbers the records that a plan writes, so that any two copies of the record can be compared.
 
-use super::{Election, Observation, Plan, Step};
+use super::{Election, Observation, Step};
 
 /// Gives each changed record in a plan a serial above all that are known.
-pub fn number(observation: &Observation, mut plan: Plan) -> Plan {
+pub fn number<'a>(observation: &Observation, steps: impl Iterator<Item = &'a mut Step>) {
     let stored = || observation.answers().filter_map(|facts| facts.stored.settled.as_ref());
     let known = stored().chain(&observation.record);
     let mut highest = known.map(|record| record.serial).max().unwrap_or_default();
     // Each record as the rules have made it, and its serial.
     let mut numbered: Vec<(Election, u64)> = Vec::new();
-    for step in plan.waves.iter_mut().flatten() {
+    for step in steps {
         let (Step::Record(record) | Step::StoreSettled { record, .. }) = step else { continue };
         if let Some((_, serial)) = numbered.iter().find(|(made, _)| made.is_same_as(record)) {
             record.serial = *serial;
@@ -25,5 +25,4 @@ pub fn number(observation: &Observation, mut plan: Plan) -> Plan {
             record.serial = highest;
         }
     }
-    plan
 }

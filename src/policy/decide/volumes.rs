@@ -1,7 +1,7 @@
 //! The volume claims of a group, in every state of it (docs/design/proofs.md, "Volumes").
 
 use super::{
-    Observation, Plan, Reason, Step,
+    Observation, Reason, Step,
     diagnose::{View, list},
     maintain::databases,
     observation::{ClaimFacts, Replica},
@@ -203,37 +203,17 @@ pub fn is_expendable(observation: &Observation, name: &ReplicaName) -> bool {
         && databases::offline(&view).next().is_none()
 }
 
-/// Takes out of any plan the restarts that would lose data, and adds the change of owners.
-pub fn guard(observation: &Observation, mut plan: Plan) -> Plan {
+/// Whether a step restarts a pod whose claim would then go, with data that no other replica has.
+pub fn loses_data(observation: &Observation, step: &Step) -> bool {
+    let Step::DeletePod(name) = step else { return false };
     let is_terminating = |claim: &String| {
-        observation
-            .claims
-            .as_ref()
-            .and_then(|all| all.get(claim))
-            .is_some_and(|it| it.is_terminating)
+        let facts = observation.claims.as_ref().and_then(|all| all.get(claim));
+        facts.is_some_and(|facts| facts.is_terminating)
     };
-    let loses = |step: &Step| match step {
-        Step::DeletePod(name) => {
-            names(observation, name).iter().any(is_terminating) && !is_expendable(observation, name)
-        }
-        _ => false,
-    };
-    let held = plan.steps().filter(|step| loses(step)).map(Step::title);
-    if let Some(held) = list(held) {
-        let announces = |step: &Step| {
-            matches!(
-                step,
-                Step::EmitEvent { reason: Reason::Updating | Reason::InstanceRestarted, .. }
-            )
-        };
-        plan.waves.iter_mut().for_each(|wave| wave.retain(|step| !loses(step) && !announces(step)));
-        plan.waves.retain(|wave| !wave.is_empty());
-        plan.message = format!(
-            "{held} waits: its PVC is being deleted, and may hold data that no other replica has; \
-             save that data, then delete the pod; also: {}",
-            plan.message
-        );
-    }
-    let step = with_wrong_owner(observation).next().map(|_| Step::SetOwners);
-    plan.join_last_wave(step.into_iter().collect())
+    names(observation, name).iter().any(is_terminating) && !is_expendable(observation, name)
+}
+
+/// Gives the claims the owners that the deletion policy asks for.
+pub fn set_owners(observation: &Observation) -> Option<Step> {
+    with_wrong_owner(observation).next().map(|_| Step::SetOwners)
 }

@@ -20,6 +20,7 @@ pub mod managed;
 pub mod metadata;
 pub mod moment;
 pub mod name;
+pub mod passwords;
 pub mod position;
 pub mod quantity;
 pub mod quorum;

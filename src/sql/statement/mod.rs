@@ -3,7 +3,7 @@
 //!
 //! | File | Steps | Login |
 //! |---|---|---|
-//! | `setup.rs`, `collation.rs` | Provision, RotateCertificate, SetPasswords, ImportPartner | `quorate_admin` |
+//! | `setup.rs`, `collation.rs` | Provision, RotateCertificate, SetPassword(s), ImportPartner | `quorate_admin` |
 //! | `clone.rs` | LeaveOriginal, RecoverCopy, DropClonedCopy | `quorate_admin` |
 //! | `cutover.rs` | Cutover | `quorate_admin` |
 //! | `migration.rs` | Migrate | `quorate_admin` |
@@ -63,7 +63,7 @@ pub use database::{ALLOW_CONTAINED, AS_OWNER, recover};
 pub(super) use fence::end_late_sessions;
 pub use group::grant_control;
 
-use crate::decide::Step;
+use crate::{decide::Step, sql::backup::history::trim};
 
 /// The batches of a step, in order. If one fails, the others are not sent.
 pub fn batches(step: &Step, context: &Context<'_>) -> Result<Vec<Batch>, Unbuildable> {
@@ -75,7 +75,9 @@ pub fn batches(step: &Step, context: &Context<'_>) -> Result<Vec<Batch>, Unbuild
             .collect()),
         Step::Migrate { from, .. } => one(migration::migrate(*from, context)?),
         Step::RotateCertificate(replica) => one(setup::rotate(replica, context)),
-        Step::SetPasswords { version, .. } => one(setup::passwords(version, context)?),
+        Step::SetPasswords { version, .. } => one(setup::own_passwords(version, context)?),
+        Step::SetPassword { login, version, .. } => one(setup::password(login, version, context)?),
+        Step::TrimHistory { retention_days, .. } => one(trim(*retention_days)),
         Step::ImportPartner { partner, certificate, .. } => {
             one(setup::import(partner, certificate, context)?)
         }
@@ -184,6 +186,10 @@ pub fn batches(step: &Step, context: &Context<'_>) -> Result<Vec<Batch>, Unbuild
         | Step::StartJob(_)
         | Step::DeleteJob(_)
         | Step::UpdateBackupStatus { .. }
+        | Step::WriteConnectionSecret(_)
+        | Step::DeleteConnectionSecret(_)
+        | Step::ResizeClaim { .. }
+        | Step::RetryPods(_)
         | Step::EmitEvent { .. } => Err(Unbuildable::NotSql),
     }
 }

@@ -64,14 +64,6 @@ pub fn link_partner(namespace: &str, replica: &ReplicaName) -> String {
     format!("{LINK}{}", trust_of(namespace, replica))
 }
 
-/// How a login is named in the version of the passwords, `sa UID/N; operator UID/N; LOGIN UID/N`.
-/// Quorate knows its logins by that text, so no name may pass for another one there.
-pub fn in_version(login: &str) -> String {
-    let is_plain = login.chars().all(|c| c.is_ascii_alphanumeric() || "_-.".contains(c))
-        && !login.eq_ignore_ascii_case("operator");
-    if is_plain { login.into() } else { format!("#{}", crate::sql::hex(login.as_bytes())) }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

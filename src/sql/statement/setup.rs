@@ -8,11 +8,12 @@ use super::{
 };
 use crate::{
     model::{
-        ReplicaName,
+        LoginName, ReplicaName,
         backup::LOGIN,
         format::Format,
         group::ENDPOINT_PORT,
         name::{bracket, literal},
+        passwords::{SEPARATOR, entry_name},
     },
     sql::{Secret, error::guard, is_hex},
 };
@@ -105,69 +106,79 @@ ELSE
     Batch::new(RunAs::Admin, text).within(10)
 }
 
-/// Sets the current password of every login that has another one, and finally stores the version of
-/// these passwords. If the batch is interrupted, either the old or the new password works at the
-/// next try. A password that is already set is not set again, because SQL Server may refuse it as
-/// used before (SQL Server docs, "Password policy", 2025 on Linux).
-pub(super) fn passwords(version: &str, context: &Context<'_>) -> Result<Batch, Unbuildable> {
+/// Sets the passwords of the operator's logins, and finally stores the list of password versions.
+/// If the batch is interrupted, either the old or the new password works at the next try.
+pub(super) fn own_passwords(list: &str, context: &Context<'_>) -> Result<Batch, Unbuildable> {
     let admin = context.admin.ok_or(Unbuildable::NoAdministrator)?;
-    let group = context.group.name.literal();
-    let version = literal(version);
-    let differs = |login: &str, password: &Secret| {
-        let text = literal(login);
-        let password = literal(password.reveal());
-        format!(
-            "EXISTS (SELECT 1 FROM sys.sql_logins AS l WHERE l.name = {text} AND \
-             PWDCOMPARE({password}, l.password_hash) = 0)"
-        )
-    };
-    let alter = |login: &str, password: &Secret| {
-        format!(
-            "IF {}\n    ALTER LOGIN {} WITH PASSWORD = {};",
-            differs(login, password),
-            bracket(login),
-            literal(password.reveal())
-        )
-    };
-    // The stored version names the logins whose passwords Quorate has set before.
-    let is_foreign = |login: &str| {
-        format!(
-            "({}) AND NOT EXISTS (SELECT 1 FROM master.dbo.quorate AS q WHERE q.name = {group} \
-             AND CHARINDEX({}, q.passwords) > 0)",
-            has_server_rights(login),
-            literal(&format!("; {} ", name::in_version(login)))
-        )
-    };
-    let mut lines = vec!["SET XACT_ABORT ON;".to_string()];
-    lines.extend(context.sa.map(|password| alter(name::SA, password)));
     let ours = [(name::ADMIN, admin), (name::ACT, context.act), (name::LOOK, context.look)];
-    lines.extend(ours.map(|(login, password)| alter(login, password)));
-    let mut refusals = Vec::new();
-    for (login, password) in context.logins {
-        if login.as_str() == LOGIN {
-            lines.push(alter(LOGIN, password));
-            continue;
-        }
-        let is_foreign = is_foreign(login.as_str());
-        lines.push(format!("IF NOT ({is_foreign})\n{}", alter(login.as_str(), password)));
-        let message = format!(
-            "login {} has server permissions, so Quorate does not adopt it. To fix: remove it \
-             from spec.logins, or set its password to the one in its Secret",
-            login.quoted()
-        );
-        refusals.push(refuse_if(
-            &format!("{is_foreign} AND {}", differs(login.as_str(), password)),
-            guard::TAKEN,
-            &message,
-        ));
-    }
-    lines.extend(refusals);
-    lines.push(format!(
-        "UPDATE master.dbo.quorate SET passwords = {version} WHERE name = {group};\nIF @@ROWCOUNT \
-         = 0\n    INSERT INTO master.dbo.quorate (name, epoch, passwords) VALUES ({group}, 0, \
-         {version});"
-    ));
+    let mut lines = vec!["SET XACT_ABORT ON;".to_string()];
+    lines.extend(ours.map(|(login, password)| alter_password(login, password)));
+    lines.push(store_versions(&literal(list), &literal(list), context));
     Ok(Batch::new(RunAs::Admin, lines.join("\n")))
+}
+
+/// Sets the password of `sa` or of an application's login, and appends the version of its Secret to
+/// the stored list. A login with server permissions is changed only if that list has it already.
+pub(super) fn password(
+    login: &LoginName,
+    version: &str,
+    context: &Context<'_>,
+) -> Result<Batch, Unbuildable> {
+    let password = if login.as_str() == name::SA { context.sa } else { context.logins.get(login) };
+    let entry = format!("{SEPARATOR}{} ", entry_name(login.as_str()));
+    let mut lines = vec!["SET XACT_ABORT ON;".to_string()];
+    if let Some(password) = password {
+        if ![name::SA, LOGIN].contains(&login.as_str()) {
+            let is_foreign = format!(
+                "({}) AND NOT EXISTS (SELECT 1 FROM master.dbo.quorate AS q WHERE q.name = {} AND \
+                 CHARINDEX({}, q.passwords) > 0) AND {}",
+                has_server_rights(login.as_str()),
+                context.group.name.literal(),
+                literal(&entry),
+                has_other_password(login.as_str(), password)
+            );
+            let message = format!(
+                "login {} has server permissions, so Quorate does not adopt it. To fix: remove it \
+                 from spec.logins, or set its password to the one in its Secret",
+                login.quoted()
+            );
+            lines.push(refuse_if(&is_foreign, guard::TAKEN, &message));
+        }
+        lines.push(alter_password(login.as_str(), password));
+    }
+    let entry = literal(&(entry + version));
+    lines.push(store_versions(&format!("ISNULL(passwords, N'') + {entry}"), &entry, context));
+    Ok(Batch::new(RunAs::Admin, lines.join("\n")))
+}
+
+fn has_other_password(login: &str, password: &Secret) -> String {
+    format!(
+        "EXISTS (SELECT 1 FROM sys.sql_logins AS l WHERE l.name = {} AND PWDCOMPARE({}, \
+         l.password_hash) = 0)",
+        literal(login),
+        literal(password.reveal())
+    )
+}
+
+/// A password that is already set is not set again, because SQL Server may refuse it as used before
+/// (SQL Server docs, "Password policy", 2025 on Linux).
+fn alter_password(login: &str, password: &Secret) -> String {
+    format!(
+        "IF {}\n    ALTER LOGIN {} WITH PASSWORD = {};",
+        has_other_password(login, password),
+        bracket(login),
+        literal(password.reveal())
+    )
+}
+
+/// `first` is stored if the group has no row yet.
+fn store_versions(expression: &str, first: &str, context: &Context<'_>) -> String {
+    let group = context.group.name.literal();
+    format!(
+        "UPDATE master.dbo.quorate SET passwords = {expression} WHERE name = {group};\nIF \
+         @@ROWCOUNT = 0\n    INSERT INTO master.dbo.quorate (name, epoch, passwords) VALUES \
+         ({group}, 0, {first});"
+    )
 }
 
 /// The operator falls back on `sa` while its own administrator is refused, and must not lock itself

@@ -229,7 +229,17 @@ fn a_certificate_that_is_not_hexadecimal_never_reaches_an_instance() {
 }
 
 #[test]
-fn passwords_are_set_for_every_login_and_which_they_are_comes_last() {
+fn the_password_of_a_login_is_set_before_its_version_is_stored() {
+    let step = |login: &str| Step::SetPassword {
+        replica: replica("orders-1"),
+        login: LoginName::new(login).unwrap(),
+        version: "u/3".into(),
+    };
+    insta::assert_snapshot!(text(&step("sa")) + &text(&step("o'shop")));
+}
+
+#[test]
+fn the_operators_passwords_are_set_before_their_versions_are_stored() {
     let step = Step::SetPasswords {
         replica: replica("orders-1"),
         version: "sa u/1; operator u/2; o'shop u/3".into(),

@@ -146,7 +146,7 @@ fn users_stay_where_they_are_while_nobody_can_lead_them_back() {
         change(&mut observation);
         let plan = decide(&observation);
         assert_eq!(
-            (plan.upgrade_step(observation.record.as_ref()), plan.reason, plan.waves.len()),
+            (plan.upgrade_step(observation.record.as_ref()), plan.reason, plan.steps().count()),
             (UpgradeStep::Succeeded, reason, 0),
             "{}",
             plan.message
@@ -195,6 +195,11 @@ fn what_the_stage_keeps_is_taken_away_by_no_other_attempt() {
     (world.desired.abort, world.script) = (false, ScriptFacts::Ready("another hash".into()));
     (0..80).for_each(|_| goes_on(&mut world));
     let plan = world.pass(None);
-    assert_eq!((plan.reason, plan.waves.len()), (Reason::PreflightFailed, 0), "{}", plan.message);
+    assert_eq!(
+        (plan.reason, plan.steps().count()),
+        (Reason::PreflightFailed, 0),
+        "{}",
+        plan.message
+    );
     assert!(plan.message.contains("already has a database orders"), "{}", plan.message);
 }

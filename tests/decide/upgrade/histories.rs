@@ -80,7 +80,7 @@ fn history(seed: u64) -> UpgradeStep {
             // A user corrects the script and asks for another attempt.
             (corrected, world.desired.abort, world.script) =
                 (true, false, ScriptFacts::Ready("another hash".into()));
-        } else if world.step().is_last() && tick > faulty && plan.waves.is_empty() {
+        } else if world.step().is_last() && tick > faulty && plan.is_empty() {
             break;
         }
     }

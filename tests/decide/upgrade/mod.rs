@@ -139,7 +139,7 @@ fn a_login_with_another_sid_on_the_stage_is_told_before_anything_is_touched() {
         "{}",
         plan.message
     );
-    assert!(plan.waves.is_empty(), "{:?}", plan.waves);
+    assert!(plan.is_empty(), "{plan:?}");
 }
 
 #[test]
@@ -333,7 +333,7 @@ fn pauses_in_its_script(approved: &[Approval]) -> World {
     (0..40).for_each(|_| goes_on(&mut world));
     let plan = world.pass(None);
     assert_eq!(
-        (world.step(), plan.reason, plan.waves.len()),
+        (world.step(), plan.reason, plan.steps().count()),
         (UpgradeStep::RunningScript, Reason::ScriptFailed, 0)
     );
     for part in [
@@ -378,7 +378,7 @@ fn what_is_missing_before_it_begins_is_said_and_nothing_is_touched() {
     world.script = ScriptFacts::Wrong("shop-v2-sql/001.sql:3: an open comment; close it".into());
     let plan = world.pass(None);
     assert_eq!(
-        (world.step(), plan.reason, plan.waves.len()),
+        (world.step(), plan.reason, plan.steps().count()),
         (UpgradeStep::Preflight, Reason::PreflightFailed, 0)
     );
     assert!(plan.message.contains("spec.script: shop-v2-sql/001.sql:3"), "{}", plan.message);
@@ -403,7 +403,7 @@ fn what_is_missing_before_it_begins_is_said_and_nothing_is_touched() {
     observation.desired.verify[0].database =
         quorate_policy::model::DatabaseName::new("order").unwrap();
     let plan = quorate_policy::decide::upgrade::decide(&observation);
-    assert_eq!((plan.reason, plan.waves.len()), (Reason::PreflightFailed, 0));
+    assert_eq!((plan.reason, plan.steps().count()), (Reason::PreflightFailed, 0));
     assert!(
         plan.message.contains(
             "spec.verify[0].database: order is not a database of orders; use one of orders"
@@ -414,7 +414,7 @@ fn what_is_missing_before_it_begins_is_said_and_nothing_is_touched() {
     let mut observation = world.observe();
     observation.production.found.as_mut().unwrap().upgrade = Some(another("other"));
     let plan = quorate_policy::decide::upgrade::decide(&observation);
-    assert_eq!((plan.reason, plan.waves.len()), (Reason::GroupBusy, 0));
+    assert_eq!((plan.reason, plan.steps().count()), (Reason::GroupBusy, 0));
 }
 
 #[test]

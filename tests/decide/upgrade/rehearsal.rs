@@ -37,7 +37,7 @@ fn rests_with(world: &mut World, reason: Reason) -> String {
     (0..20).for_each(|_| goes_on(world));
     let plan = world.pass(None);
     assert_eq!(
-        (plan.reason, plan.waves.len(), world.lent.runner),
+        (plan.reason, plan.steps().count(), world.lent.runner),
         (reason, 0, None),
         "{}",
         plan.message
@@ -246,7 +246,7 @@ fn a_stage_without_a_secondary_is_told_before_anything_is_touched() {
     let mut observation = asking_for(First).observe();
     observation.stage.found.as_mut().unwrap().replicas.retain(|name, _| name.ordinal() == 0);
     let plan = decide(&observation);
-    assert_eq!((plan.reason, plan.waves.len()), (Reason::PreflightFailed, 0));
+    assert_eq!((plan.reason, plan.steps().count()), (Reason::PreflightFailed, 0));
     assert!(
         plan.message.starts_with("[NothingToLend] spec.rehearsal: orders-v2"),
         "{}",
@@ -292,10 +292,7 @@ fn the_copy_that_is_being_made_again_is_not_dropped() {
         .databases
         .insert(database(), arriving);
     let plan = decide(&observation);
-    assert!(
-        plan.waves.is_empty() && plan.message.starts_with("resynchronizing the stage"),
-        "{plan:?}"
-    );
+    assert!(plan.is_empty() && plan.message.starts_with("resynchronizing the stage"), "{plan:?}");
 }
 
 /// Otherwise the spec would differ from the record in every pass, and no rehearsal would ever

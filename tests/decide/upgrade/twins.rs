@@ -153,7 +153,7 @@ fn what_the_other_region_lacks_is_said_before_the_upgrade_begins_and_again_befor
             change(&mut observation);
             let plan = decide(&observation);
             assert!(
-                plan.waves.is_empty() && plan.message.contains(sentence),
+                plan.is_empty() && plan.message.contains(sentence),
                 "{step:?}: {}",
                 plan.message
             );
@@ -184,7 +184,7 @@ fn users_are_switched_only_when_the_twin_knows_that_production_is_superseded_and
     assert_eq!(decide(&observation).steps().map(Action::name).collect::<Vec<_>>(), ["WriteMark"]);
     let mut late = observation.clone();
     commits(&mut late.production);
-    assert!(decide(&late).waves.is_empty(), "the log was not read");
+    assert!(decide(&late).is_empty(), "the log was not read");
     read_logs(&mut late, |_| Writes::None);
     assert_eq!(
         decide(&late).steps().map(Action::name).collect::<Vec<_>>(),
@@ -212,7 +212,7 @@ fn users_are_switched_only_when_the_twin_knows_that_production_is_superseded_and
     for change in cases {
         let mut observation = observation.clone();
         change(&mut observation);
-        assert!(decide(&observation).waves.is_empty(), "{:?}", observation.heard);
+        assert!(decide(&observation).is_empty(), "{:?}", observation.heard);
     }
     let Cutover::Terminated(_, barrier) = &mut observation.record.as_mut().unwrap().cutover else {
         panic!("not terminated")
@@ -367,7 +367,7 @@ fn a_follower_that_is_applied_again_leaves_the_traffic_service_of_a_later_upgrad
 #[test]
 fn a_follower_whose_upgrade_has_not_begun_touches_nothing() {
     let mut observation = follower(UpgradeStep::Preflight);
-    assert!(decide(&observation).waves.is_empty());
+    assert!(decide(&observation).is_empty());
     twin(&mut observation.production).leads = true;
     assert!(
         decide(&observation).message.contains("[TwinNotReady]"),

@@ -331,7 +331,19 @@ impl World {
             (self.quiesced_passes, self.in_sync_passes);
         let plan = decide(&observation);
         let steps: Vec<_> = plan.steps().cloned().collect();
-        for (number, step) in steps.iter().enumerate() {
+        let waves = plan.chain.iter().enumerate();
+        let of_chain = waves.flat_map(|(wave, steps)| steps.iter().map(move |it| (it, Ok(wave))));
+        let of_lanes =
+            plan.lanes.iter().flat_map(|lane| lane.steps.iter().map(move |it| (it, Err(lane))));
+        let mut failed_wave = None;
+        for (number, (step, place)) in of_chain.chain(of_lanes).enumerate() {
+            let may_start = match place {
+                Ok(_) => failed_wave.is_none(),
+                Err(lane) => plan.may_start(lane, failed_wave.unwrap_or(plan.chain.len()), true),
+            };
+            if !may_start {
+                continue;
+            }
             if lost.is_some_and(|lost| number >= lost) {
                 self.journal.push(format!("{}: lost before {}", self.at, step.name()));
                 (self.quiesced_passes, self.in_sync_passes) = (0, 0);
@@ -339,7 +351,7 @@ impl World {
             }
             if !self.carry_out(step) {
                 self.journal.push(format!("{}: {} refused", self.at, step.name()));
-                break;
+                failed_wave = failed_wave.or(place.ok());
             }
         }
         let words: Vec<_> = steps.iter().map(Action::name).collect();

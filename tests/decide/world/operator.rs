@@ -93,6 +93,7 @@ impl World {
             created: None,
             hibernation: None,
             managed: Default::default(),
+            upkeep: Default::default(),
             odd_passwords: vec![],
             fullest_volume: None,
             space: Default::default(),
@@ -217,40 +218,58 @@ impl World {
     /// if the record has changed since the observation.
     pub fn carry_out(&mut self, plan: &Plan, version: u64, mut fate: impl FnMut(&Step) -> Fate) {
         let mut version = version;
-        for wave in &plan.waves {
-            let mut good = true;
-            for step in wave {
-                let fate = fate(step);
-                self.history.push(format!(
-                    "           {}{step:?}",
-                    if fate == Fate::Lands { "" } else { "LOST " }
-                ));
-                let swap = matches!(step, Step::Record(_));
-                match fate {
-                    Fate::Ends => return self.operator_restarts(),
-                    _ if swap && version != self.version => good = false,
-                    Fate::Lands => good &= self.act(step),
-                    Fate::Hangs if swap => {
-                        self.act(step);
-                        return self.operator_restarts();
-                    }
-                    Fate::Hangs => {
-                        if let Step::Failover { epoch, .. } = step {
-                            self.remember_failover(*epoch, FailoverAnswer::Unknown);
-                        }
-                        self.mail.push(step.clone());
-                        good = false;
-                    }
-                }
-                if swap && good {
-                    version = self.version;
-                }
+        let mut succeeded = 0;
+        for wave in &plan.chain {
+            match self.take_steps(wave, &mut version, &mut fate) {
+                None => return self.operator_restarts(),
+                Some(false) => break,
+                Some(true) => succeeded += 1,
             }
-            if !good {
-                break;
+        }
+        for lane in plan.lanes.iter().filter(|lane| plan.may_start(lane, succeeded, true)) {
+            if self.take_steps(&lane.steps, &mut version, &mut fate).is_none() {
+                return self.operator_restarts();
             }
         }
         self.engine();
+    }
+
+    /// Returns whether all steps have succeeded. `None`: the operator's process has ended.
+    fn take_steps(
+        &mut self,
+        steps: &[Step],
+        version: &mut u64,
+        fate: &mut impl FnMut(&Step) -> Fate,
+    ) -> Option<bool> {
+        let mut good = true;
+        for step in steps {
+            let fate = fate(step);
+            self.history.push(format!(
+                "           {}{step:?}",
+                if fate == Fate::Lands { "" } else { "LOST " }
+            ));
+            let swap = matches!(step, Step::Record(_));
+            match fate {
+                Fate::Ends => return None,
+                _ if swap && *version != self.version => good = false,
+                Fate::Lands => good &= self.act(step),
+                Fate::Hangs if swap => {
+                    self.act(step);
+                    return None;
+                }
+                Fate::Hangs => {
+                    if let Step::Failover { epoch, .. } = step {
+                        self.remember_failover(*epoch, FailoverAnswer::Unknown);
+                    }
+                    self.mail.push(step.clone());
+                    good = false;
+                }
+            }
+            if swap && good {
+                *version = self.version;
+            }
+        }
+        Some(good)
     }
 
     /// A batch whose answer was lost takes effect after all.
@@ -331,7 +350,7 @@ impl World {
 
     pub fn healthy(&mut self) -> Duration {
         self.until("healthy", Duration::from_secs(60), |_, plan| {
-            plan.reason == decide::Reason::Healthy && plan.waves.is_empty()
+            plan.reason == decide::Reason::Healthy && plan.is_empty()
         })
     }
 

@@ -3,7 +3,7 @@
 use crate::{
     controller::{
         readers::{ReadContext, Reader},
-        runtime::background::Background,
+        runtime::background::{Background, Task},
     },
     decide::observation::{ImageCheck, UpdateFacts},
     k8s::{Error, Kube, upgrade::JobView},
@@ -38,6 +38,8 @@ pub struct Checks<S: Subject> {
     known: BTreeMap<S, ImageCheck>,
     /// Jobs for earlier specs, which may still wait for an image or a place.
     old: Vec<String>,
+    /// The deletion of those Jobs, while it runs.
+    deletion: Option<Task<()>>,
     asked: Background<BTreeMap<S, Option<ImageCheck>>>,
 }
 
@@ -47,6 +49,7 @@ impl<S: Subject> Default for Checks<S> {
             of: S::Of::default(),
             known: BTreeMap::new(),
             old: Vec::new(),
+            deletion: None,
             asked: Background::default(),
         }
     }
@@ -77,8 +80,23 @@ impl<S: Subject> Checks<S> {
         }
     }
 
-    /// Asks for answers that are still missing, and deletes the Jobs for earlier specs. No
-    /// reconcile waits for that.
+    /// Deletes the Jobs for earlier specs in the background. A Job that cannot be deleted ends by
+    /// itself.
+    pub fn delete_old_jobs(&mut self, kube: &Kube, group: &Group) {
+        if self.old.is_empty() {
+            return;
+        }
+        let names = std::mem::take(&mut self.old);
+        let jobs: Vec<_> = names.iter().map(|job| resources::old_image_check(group, job)).collect();
+        let kube = kube.clone();
+        self.deletion = Some(Task::spawn(async move {
+            for job in &jobs {
+                let _ = kube.remove(job).await;
+            }
+        }));
+    }
+
+    /// Asks in the background for the results of Jobs that still run.
     async fn ask(&mut self, kube: &Kube, group: &Group) {
         if self.of != S::of(group) {
             let old = std::mem::take(&mut self.known)
@@ -93,21 +111,14 @@ impl<S: Subject> Checks<S> {
         let open = self.known.iter().filter(|(_, check)| is_open(check));
         let open: Vec<_> =
             open.map(|(subject, _)| (subject.job(&self.of, group), subject.clone())).collect();
-        if open.is_empty() && self.old.is_empty() {
+        if open.is_empty() {
             return;
         }
-        let old: Vec<_> =
-            self.old.iter().map(|job| resources::old_image_check(group, job)).collect();
         let ask = || {
             let kube = kube.clone();
             let namespace = group.namespace.clone();
             let uid = group.uid.clone();
             async move {
-                for job in &old {
-                    // A Job that cannot be deleted ends by itself. The new check does not wait for
-                    // that.
-                    let _ = kube.remove(job).await;
-                }
                 let mut answers = BTreeMap::new();
                 for (job, subject) in open {
                     // The status shows why there is no answer.
@@ -125,7 +136,6 @@ impl<S: Subject> Checks<S> {
         };
         self.asked.ask(AGAIN, ask).await;
         let Some(answers) = self.asked.take() else { return };
-        self.old.clear();
         for (subject, answer) in answers {
             match (self.known.get_mut(&subject), answer) {
                 (Some(ImageCheck::Fails { over, .. }), None) => *over = true,

@@ -12,7 +12,7 @@ use crate::{
         shared::Shared,
     },
     decide::{
-        Observation, Plan, Reason, Step,
+        Observation, Reason,
         observation::{FailedPod, Replica, UpdateFacts},
         reason::{Effect, Severity},
         rollout::template,
@@ -25,6 +25,8 @@ use crate::{
 use jiff::Timestamp;
 use serde_json::Value;
 use std::{collections::BTreeMap, sync::Arc};
+
+const PREVIOUS_SETTINGS_TITLE: &str = "reading or storing the previous pod settings";
 
 /// What is known of the update of one group's pods.
 #[derive(Default)]
@@ -115,9 +117,8 @@ impl Rollout {
         }
     }
 
-    /// Reads the settings that the pods had last when all of them were in order, and stores them
-    /// when they have changed. The next process needs them even if the spec changes while none
-    /// runs.
+    /// Reads the settings that the pods had last when all of them were in order. Notices if a
+    /// new StatefulSet lacks them.
     pub async fn recall(&mut self, shared: &Shared, group: &Group, failures: &mut Failures) {
         let kube = &shared.kube;
         let set = shared.stores.set(&group.namespace, &group.name.stateful_set(Mode::Synchronous));
@@ -127,13 +128,21 @@ impl Rollout {
         {
             self.unsaved = Some(Tries::first());
         }
-        let outcome = match self.unsaved {
-            _ if !self.has_recalled => self.read(kube, group).await,
-            Some(tries) if tries.is_due() => self.save(kube, group, tries).await,
-            _ => return,
-        };
-        let wrong = outcome.err().map(|error| error.to_string());
-        failures.work("reading or storing the previous pod settings", wrong);
+        if !self.has_recalled {
+            let error = self.read(kube, group).await.err();
+            failures.work(PREVIOUS_SETTINGS_TITLE, error.map(|error| error.to_string()));
+        }
+    }
+
+    /// Stores those settings when they have changed. The next process needs them even if the spec
+    /// changes while no operator runs.
+    pub async fn store(&mut self, kube: &Kube, group: &Group, failures: &mut Failures) {
+        if self.has_recalled
+            && let Some(tries) = self.unsaved.filter(|tries| tries.is_due())
+        {
+            let error = self.save(kube, group, tries).await.err();
+            failures.work(PREVIOUS_SETTINGS_TITLE, error.map(|error| error.to_string()));
+        }
     }
 
     /// Whether settings wait to be stored.
@@ -219,15 +228,6 @@ fn waits(last: Reason) -> bool {
 pub fn is_under_way(observation: &Observation) -> bool {
     observation.update.since.is_some()
         || observation.replicas.values().any(|replica| replica.pod.outdated)
-}
-
-/// Leaves out restarts for an update, because the objects of the group could not be applied: the
-/// pods would come back as they were.
-pub fn without_restarts(mut plan: Plan) -> Plan {
-    let is_of_update =
-        |step: &Step| matches!(step, Step::EmitEvent { reason: Reason::Updating, .. });
-    plan.waves.retain(|wave| !wave.iter().any(is_of_update));
-    plan
 }
 
 /// The StatefulSets for the replicas of `group`. Pods that are created may have to get the settings

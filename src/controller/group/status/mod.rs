@@ -253,7 +253,7 @@ fn password_versions(observation: &Observation, before: Before<'_>) -> BTreeMap<
     let listed = spec_login::desired(observation);
     versions
         .retain(|name, _| name == "sa" || listed.iter().any(|login| login.name.as_str() == name));
-    versions.extend(decide::maintain::setup::passwords_in_force(observation));
+    versions.extend(decide::maintain::passwords::in_force(observation));
     versions
 }
 

@@ -30,33 +30,31 @@ pub mod sets;
 pub mod upload;
 
 pub use reason::Reason;
+pub use requests::answers;
 
-use super::{Observation, Plan, diagnose::View};
+use super::{
+    Observation,
+    diagnose::View,
+    part::{Addition, Finding},
+};
 use crate::model::backup_spec::JobKind;
 
-/// Adds the steps for Jobs to the plan for a group whose primary serves. A restore that has failed
-/// is reported only now, so that it holds up no update: another image or a new CA may be its
-/// remedy.
-pub fn add_jobs(view: &View<'_>, plan: Plan) -> Plan {
+/// The steps for the Jobs of a group whose primary serves, and the state of its restore.
+/// `condition` is the reason that the group has without them.
+pub fn jobs(view: &View<'_>, condition: super::Reason) -> Addition {
     let observation = view.observation;
-    let mut steps = requests::steps(observation);
+    let mut steps = Vec::from_iter(requests::job_step(observation));
     steps.extend(requests::review(observation));
     steps.extend(jobs::step(observation, JobKind::Drill, drill::job(observation)));
     steps.extend(restore::steps(observation));
-    let plan = match restore::state(observation).filter(|(reason, _)| *reason != plan.reason) {
-        Some((reason, message)) if plan.reason == super::Reason::Healthy => {
-            Plan { reason, message, ..plan }
-        }
+    let finding = match restore::state(observation) {
+        Some((reason, _)) if reason == condition => None,
         // The update that brings the remedy may wait for a person.
-        Some((reason, message)) if plan.reason.is_idle() => {
-            Plan { reason, message: format!("{message}; also: {}", plan.message), ..plan }
-        }
-        Some((_, message)) => {
-            Plan { message: format!("{}; also: {message}", plan.message), ..plan }
-        }
-        None => plan,
+        Some((reason, message)) if condition.is_idle() => Some(Finding::Before(reason, message)),
+        Some((_, message)) => Some(Finding::After(message)),
+        None => None,
     };
-    plan.wave(steps)
+    Addition { finding, ..Addition::steps(steps) }
 }
 
 /// Condition `Imported`. `None`: the spec asks for no import. `awaited` says which logins and jobs

@@ -3,7 +3,7 @@
 use super::{jobs, recoverable};
 use crate::{
     decide::{
-        Observation, Step,
+        self, Observation, Step,
         observation::{BackupRequest, JobState, TakenBackup},
     },
     model::{
@@ -12,36 +12,62 @@ use crate::{
     },
 };
 
-pub fn steps(observation: &Observation) -> Vec<Step> {
-    let Some((first, others)) = observation.backups.requests.split_first() else {
+/// How far the oldest request is.
+enum RequestState {
+    Ended(JobOutcome, String),
+    /// No Job may run, for this reason.
+    Waits(String),
+    NeedsJob(Job),
+}
+
+/// Starts the Job of the oldest request, or deletes a Job that no request needs.
+pub fn job_step(observation: &Observation) -> Option<Step> {
+    let Some(first) = observation.backups.requests.first() else {
         // A Job that runs may belong to a request which the watch has not delivered yet.
-        let ended = jobs::present(observation, JobKind::Backup)
-            .filter(|job| matches!(job.state, JobState::Ended(_)));
-        return ended.map(|_| Step::DeleteJob(JobKind::Backup)).into_iter().collect();
+        let job = jobs::present(observation, JobKind::Backup)?;
+        return matches!(job.state, JobState::Ended(_)).then_some(Step::DeleteJob(JobKind::Backup));
+    };
+    match state(observation, first) {
+        RequestState::Ended(..) => None,
+        RequestState::Waits(_) => jobs::step(observation, JobKind::Backup, None),
+        RequestState::NeedsJob(job) => jobs::step(observation, JobKind::Backup, Some(job)),
+    }
+}
+
+/// Writes the status of each request. `obstacle` is the group's reason, if the group starts no Job
+/// in its present state.
+pub fn answers(observation: &Observation, obstacle: Option<decide::Reason>) -> Vec<Step> {
+    let Some((first, others)) = observation.backups.requests.split_first() else { return vec![] };
+    let held_up = |reason: decide::Reason| {
+        let [cause, ..] = reason.explained();
+        (None, format!("waiting for {} ({reason}): {cause}", observation.group.name))
+    };
+    let (outcome, message) = match (state(observation, first), obstacle) {
+        // The store is unknown, not absent.
+        _ if observation.group.failover_only => held_up(decide::Reason::InvalidSpec),
+        (RequestState::Ended(outcome, message), _) => (Some(outcome), message),
+        (RequestState::NeedsJob(job), _) if jobs::facts(observation, &job).is_some() => {
+            (None, jobs::in_words(observation, &job))
+        }
+        (_, Some(reason)) => held_up(reason),
+        (RequestState::Waits(why), None) => (None, format!("waiting: {why}")),
+        (RequestState::NeedsJob(job), None) => (None, jobs::in_words(observation, &job)),
     };
     let waiting = others
         .iter()
         .filter_map(|other| answer(other, None, "waiting for older Backup objects".into()));
-    serve(observation, first).into_iter().flatten().chain(waiting).collect()
+    answer(first, outcome, message).into_iter().chain(waiting).collect()
 }
 
-fn serve(observation: &Observation, request: &BackupRequest) -> [Option<Step>; 2] {
-    let refuse = |cause, message: String| {
-        let problem = Problem::new(cause, message.clone());
-        [
-            answer(
-                request,
-                Some(JobOutcome::Failed(problem)),
-                format!("{message}; then create a new Backup"),
-            ),
-            None,
-        ]
+fn state(observation: &Observation, request: &BackupRequest) -> RequestState {
+    let refused = |cause, message: String| {
+        let answer = format!("{message}; then create a new Backup");
+        RequestState::Ended(JobOutcome::Failed(Problem::new(cause, message)), answer)
     };
+    let name = &observation.group.name;
     let Some(backup) = &observation.group.backups.backup else {
-        return refuse(
-            BackupFault::Unsupported,
-            format!("{} has no object store. To fix: set its spec.backup", observation.group.name),
-        );
+        let message = format!("{name} has no object store. To fix: set its spec.backup");
+        return refused(BackupFault::Unsupported, message);
     };
     let task = PodTask::Once { keep_days: request.keep_days };
     let job = Job {
@@ -53,29 +79,26 @@ fn serve(observation: &Observation, request: &BackupRequest) -> [Option<Step>; 2
     };
     match jobs::outcome(observation, &job) {
         Some(JobOutcome::Done(done)) => {
-            return [answer(request, Some(JobOutcome::Done(done.clone())), done.in_words()), None];
+            return RequestState::Ended(JobOutcome::Done(done.clone()), done.in_words());
         }
-        Some(JobOutcome::Failed(problem)) => return refuse(problem.cause, problem.message.clone()),
+        Some(JobOutcome::Failed(problem)) => {
+            return refused(problem.cause, problem.message.clone());
+        }
         Some(JobOutcome::NothingToRestore) | None => {}
     }
-    let wrong = observation.backups.wrong_secrets.get(&backup.store.secret).cloned();
-    let is_early = recoverable::reports(observation).is_none();
-    let early = is_early.then(|| {
-        format!("no backup status yet; see condition Recoverable of {}", observation.group.name)
-    });
-    match recoverable::paused(observation)
-        .map(|why| why.to_string())
-        .or(wrong.or(early).filter(|_| jobs::facts(observation, &job).is_none()))
-    {
-        Some(why) => [
-            answer(request, None, format!("waiting: {why}")),
-            jobs::step(observation, JobKind::Backup, None),
-        ],
-        None => [
-            answer(request, None, jobs::in_words(observation, &job)),
-            jobs::step(observation, JobKind::Backup, Some(job)),
-        ],
+    if let Some(why) = recoverable::paused(observation) {
+        return RequestState::Waits(why.to_string());
     }
+    if jobs::facts(observation, &job).is_none() {
+        if let Some(why) = observation.backups.wrong_secrets.get(&backup.store.secret) {
+            return RequestState::Waits(why.clone());
+        }
+        if recoverable::reports(observation).is_none() {
+            let why = format!("no backup status yet; see condition Recoverable of {name}");
+            return RequestState::Waits(why);
+        }
+    }
+    RequestState::NeedsJob(job)
 }
 
 fn answer(request: &BackupRequest, outcome: Option<JobOutcome>, message: String) -> Option<Step> {

@@ -57,7 +57,7 @@ fn without_role(view: &View<'_>, leadership: &Leadership) -> Plan {
              voters are too few to cut off. To fix: end that process on its node, or start the \
              missing replicas"
         );
-        return housekeeping::add_steps(view, Plan::new(Reason::TooFewAnswers, message));
+        return housekeeping::waiting(view, Reason::TooFewAnswers, message);
     }
     let why = format!("{why}, and the process that was primary may still run");
     elect_if_allowed(view, OldPrimary::CutOff, &why)
@@ -134,7 +134,7 @@ fn silent(view: &View<'_>, leadership: &Leadership) -> Plan {
     if let Some(witness) = view.witness().filter(|_| !at_rest) {
         if let Some((reason, message)) = unhealthy::problem(view) {
             return unhealthy::replace(view)
-                .unwrap_or_else(|| housekeeping::add_steps(view, Plan::new(reason, message)));
+                .unwrap_or_else(|| housekeeping::waiting(view, reason, message));
         }
         let listens = session_timeout::in_force(view.observation) * 2;
         let again = if replica.is_some_and(|replica| replica.silent_for < listens) {
@@ -147,10 +147,7 @@ fn silent(view: &View<'_>, leadership: &Leadership) -> Plan {
              it stays primary; {}",
             connection::remedy(view)
         );
-        return housekeeping::add_steps(
-            view,
-            Plan::new(Reason::PrimaryUnreachable, message).recheck(again),
-        );
+        return housekeeping::waiting(view, Reason::PrimaryUnreachable, message).recheck(again);
     }
     if let Some(plan) = waiting_for_answers(view) {
         return plan;
@@ -173,10 +170,7 @@ fn silent(view: &View<'_>, leadership: &Leadership) -> Plan {
             .saturating_sub(view.observation.suspected_for)
             .max(Duration::from_millis(50))
             .min(WATCH);
-        return housekeeping::add_steps(
-            view,
-            Plan::new(Reason::PrimarySuspected, message).recheck(left),
-        );
+        return housekeeping::waiting(view, Reason::PrimarySuspected, message).recheck(left);
     }
     let why = format!("{primary} is unreachable{since} and no voter is connected to it");
     elect_if_allowed(view, OldPrimary::CutOff, &why)

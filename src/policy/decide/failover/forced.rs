@@ -16,6 +16,7 @@ use crate::{
     },
     model::{DatabaseName, Mode, ReplicaName, SequenceNumber, election::Forced},
 };
+use std::ops::ControlFlow::{self, Break, Continue};
 use std::time::Duration;
 
 /// How long an election waits for the replica that the user named. After that, the operator closes
@@ -24,43 +25,46 @@ const LIMIT: Duration = Duration::from_secs(15);
 /// States of an incomplete copy, which could not start as primary. It was being seeded or reverted.
 const HALF: [&str; 2] = ["REVERTING", "INITIALIZING"];
 
-/// Returns the plan that a `Failover` object leads to, or the given plan if there is none to
-/// handle. While a primary serves, `switchover` handles the requests.
-pub fn override_plan(view: &View<'_>, plan: Plan) -> Plan {
+/// Handles a `Failover` object while no primary serves. `usual` is the plan without the request.
+/// It breaks with the plan that opens an election. Otherwise `usual` stays in force, beside the
+/// refusal of a request that cannot succeed.
+pub fn plan_if_due(view: &View<'_>, usual: &Plan) -> ControlFlow<Plan, Option<Step>> {
     let record = view.record;
-    let served = view.primary_serves() && record.is_settled();
-    let Some(request) = view.observation.request.as_ref().filter(|_| !served) else { return plan };
+    let Some(request) = &view.observation.request else { return Continue(None) };
+    if view.primary_serves() && record.is_settled() {
+        return Continue(None);
+    }
     if record.cause.request.as_ref() == Some(&request.uid) {
         // A planned request stays valid for the next election. `switchover` answers it when a
         // primary serves.
         return if record.is_settled() && request.forced {
-            refused(plan, request, Reason::ElectionClosed, came_to_nothing(record))
+            refused(request, Reason::ElectionClosed, came_to_nothing(record))
         } else {
-            plan
+            Continue(None)
         };
     }
     if request.expired {
-        return refused(plan, request, Reason::Expired, EXPIRED.into());
+        return refused(request, Reason::Expired, EXPIRED.into());
     }
     if !request.forced {
-        let policy = plan.reason.has(Effect::PlannedOverrides);
-        return if policy { begin(view, request) } else { plan };
+        let policy = usual.reason.has(Effect::PlannedOverrides);
+        return if policy { Break(begin(view, request)) } else { Continue(None) };
     }
-    let waits = plan.reason.has(Effect::ForcedOverrides)
-        || plan.reason == Reason::PrimaryUnhealthy
-            && !plan.steps().any(|step| matches!(step, Step::Record(_)));
-    if !waits && plan.reason.severity() != Severity::Blocked {
-        return plan;
+    let waits = usual.reason.has(Effect::ForcedOverrides)
+        || usual.reason == Reason::PrimaryUnhealthy
+            && !usual.steps().any(|step| matches!(step, Step::Record(_)));
+    if !waits && usual.reason.severity() != Severity::Blocked {
+        return Continue(None);
     }
     // A refusal is final, and a busy target misses a probe now and then.
     let target = request.target.as_ref().and_then(|name| view.replica(name));
     if target.is_some_and(|target| target.facts().is_none() && target.silent_for < CANDIDATE_SILENT)
     {
-        return plan;
+        return Continue(None);
     }
     match illegal(view, request) {
-        Some(why) => refused(plan, request, Reason::NotLegal, why),
-        None => begin(view, request),
+        Some(why) => refused(request, Reason::NotLegal, why),
+        None => Break(begin(view, request)),
     }
 }
 
@@ -68,15 +72,10 @@ fn came_to_nothing(record: &Election) -> String {
     format!("the election closed without a promotion; the group is now at epoch {}", record.epoch)
 }
 
-fn refused(plan: Plan, request: &Request, reason: Reason, message: String) -> Plan {
+fn refused(request: &Request, reason: Reason, message: String) -> ControlFlow<Plan, Option<Step>> {
     let request = request.name.clone();
-    plan.wave([Step::UpdateFailoverStatus {
-        request,
-        epoch: None,
-        finished: Some(false),
-        reason,
-        message,
-    }])
+    let finished = Some(false);
+    Continue(Some(Step::UpdateFailoverStatus { request, epoch: None, finished, reason, message }))
 }
 
 fn begin(view: &View<'_>, request: &Request) -> Plan {

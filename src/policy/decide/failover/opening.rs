@@ -22,7 +22,7 @@ pub fn blocked(view: &View<'_>, reason: Reason, numbers: String) -> Plan {
     if let Some(message) = connection::of_voters(view).filter(|_| has_too_few) {
         let refused = setup::refused(view.observation);
         let (reason, message) = refused.unwrap_or((Reason::CannotConnect, message));
-        return housekeeping::add_steps(view, Plan::new(reason, message));
+        return housekeeping::waiting(view, reason, message);
     }
     let usual = || {
         let mut remedy = reason.remedy().unwrap_or_default().trim_end_matches('.').replace('`', "");
@@ -35,10 +35,7 @@ pub fn blocked(view: &View<'_>, reason: Reason, numbers: String) -> Plan {
         false => common_remedy(view).filter(|_| has_too_few),
     };
     let remedy = better.map_or_else(usual, String::from);
-    housekeeping::add_steps(
-        view,
-        Plan::new(reason, format!("{numbers}. To fix: {remedy}")).recheck(WATCH),
-    )
+    housekeeping::waiting(view, reason, format!("{numbers}. To fix: {remedy}")).recheck(WATCH)
 }
 
 /// A better remedy than to start the missing voters, if there is one.

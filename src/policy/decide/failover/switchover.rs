@@ -7,7 +7,7 @@ use crate::{
         Election, Observation, Plan, Reason, Step,
         diagnose::{View, list},
         election::{Cause, OldPrimary},
-        maintain::commit_quorum,
+        maintain::{commit_quorum, routing},
         observation::{EXPIRED, Request},
         timing::{ASKED_FOR, DELETED},
     },
@@ -69,30 +69,29 @@ pub fn successor<'a>(view: &View<'a>) -> Option<&'a ReplicaName> {
 
 /// Writes into the status of a `Failover` why it has to wait, if the plan does nothing else for it.
 /// The same reason is written only once.
-pub fn report_waiting(observation: &Observation, plan: Plan) -> Plan {
-    let Some(request) = &observation.request else { return plan };
+pub fn report_waiting(observation: &Observation, plan: &Plan) -> Option<Step> {
+    let request = observation.request.as_ref()?;
     let begun = |record: &Election| record.cause.request.as_ref() == Some(&request.uid);
     let is_served = |step: &Step| match step {
-        Step::UpdateFailoverStatus { .. } => true,
+        Step::UpdateFailoverStatus { request: answered, .. } => *answered == request.name,
         Step::Record(record) => begun(record),
         _ => false,
     };
-    let message = format!("not started: {}", plan.reason.explained()[0]);
-    if observation.record.as_ref().is_some_and(begun)
-        || plan.steps().any(is_served)
-        || request.message.as_ref() == Some(&message)
-    {
-        return plan;
+    if observation.record.as_ref().is_some_and(begun) || plan.steps().any(is_served) {
+        return None;
     }
-    let request = request.name.clone();
-    let reason = plan.reason;
-    plan.wave([Step::UpdateFailoverStatus {
-        request,
-        epoch: None,
-        finished: None,
-        reason,
-        message,
-    }])
+    not_started(&request.name, request.message.as_ref(), plan.reason)
+}
+
+/// The answer to a `Failover` that the group's state holds up, unless its status has that answer.
+pub fn not_started(request: &str, reported: Option<&String>, reason: Reason) -> Option<Step> {
+    let [cause, ..] = reason.explained();
+    let message = format!("not started: {cause}");
+    if reported == Some(&message) {
+        return None;
+    }
+    let request = request.into();
+    Some(Step::UpdateFailoverStatus { request, epoch: None, finished: None, reason, message })
 }
 
 fn serve(view: &View<'_>, request: &Request) -> ControlFlow<Plan, Option<Step>> {
@@ -111,6 +110,10 @@ fn serve(view: &View<'_>, request: &Request) -> ControlFlow<Plan, Option<Step>> 
     };
     let cause = &record.cause;
     if cause.request.as_ref() == Some(&request.uid) {
+        // Whoever waits for the answer connects right after it.
+        if !routing::is_routed(view) && !routing::is_refused(view) {
+            return Continue(None);
+        }
         let from = cause.from.as_ref().map_or("none", ReplicaName::as_str);
         let evidence =
             cause.forced.as_ref().map(|forced| format!("; evidence: {}", forced.evidence));

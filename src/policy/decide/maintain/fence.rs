@@ -19,6 +19,7 @@ use crate::{
     model::{
         ActiveUpgrade, DatabaseName, Fence, FenceState, GroupRole, ReplicaName, Slot, Writers,
         backup,
+        format::Format,
         hibernation::HibernationPhase,
         name::bracket,
         stage_fence::{StageFence, StageState},
@@ -177,13 +178,12 @@ pub fn before_promotion(view: &View<'_>) -> Vec<Step> {
     if twin::fence(view.observation).is_none() || view.primary_serves() {
         return vec![];
     }
-    let mut triggers = steps(view).steps;
-    triggers.retain(|(wave, _)| [Wave::CloseFence, Wave::Work].contains(wave));
-    triggers.sort_by_key(|(wave, _)| *wave);
+    let PartPlan { chain, work: on_secondaries, .. } = steps(view);
+    let on_primary = chain.into_iter().filter(|(wave, _)| *wave == Wave::CloseFence);
     let is_open = view.observation.routed.writers != Writers::Nobody
         && view.observation.routed.read_write.is_some();
     let route = is_open.then(|| Step::Route(Some(view.record.primary().clone())));
-    route.into_iter().chain(triggers.into_iter().map(|(_, step)| step)).collect()
+    route.into_iter().chain(on_primary.map(|(_, step)| step)).chain(on_secondaries).collect()
 }
 
 pub fn plan(view: &View<'_>) -> PartPlan {
@@ -207,6 +207,7 @@ fn steps(view: &View<'_>) -> PartPlan {
         Some(_) => Some(BTreeSet::new()),
         None => Some(databases(view)).filter(|all| !all.is_empty()),
     };
+    let mut is_incomplete = false;
     for (name, facts) in replicas(view) {
         let step = match of_stage(observation, name) {
             Some(fence)
@@ -223,28 +224,39 @@ fn steps(view: &View<'_>) -> PartPlan {
                 databases: databases.clone().unwrap_or_default(),
             },
         };
-        let wave = match (name == primary, is_closed(observation)) {
-            (true, true) => Wave::CloseFence,
-            (true, false) => Wave::LiftFence,
-            (false, _) => Wave::Work,
-        };
-        plan.steps.push((wave, step));
+        if locks_out_operator(facts, &step) {
+            is_incomplete = true;
+        } else if name != primary {
+            plan.work.push(step);
+        } else if is_closed(observation) {
+            plan.chain.push((Wave::CloseFence, step));
+        } else {
+            plan.chain.push((Wave::LiftFence, step));
+        }
     }
     match &observation.upgrade {
         None => plan,
+        Some(_) if is_incomplete => plan,
         Some(_) if given_up(observation).is_some() => close_stage(view, plan),
         Some(upgrade) => release(view, upgrade, plan),
     }
 }
 
+/// A fence lets in no other administrator than `quorate_admin`, which format 1 lacks. Such an
+/// instance gets its trigger after its migration.
+fn locks_out_operator(facts: &Facts, step: &Step) -> bool {
+    facts.setup.format == Format::FIRST
+        && matches!(step, Step::SetFence { fence: Some(_), .. } | Step::SetStageFence { .. })
+}
+
 /// Ends the writers of a stage that was given up, and lets it leave a deleted upgrade.
 fn close_stage(view: &View<'_>, plan: PartPlan) -> PartPlan {
     let observation = view.observation;
-    let has = |wanted| plan.steps.iter().any(|(wave, _)| *wave == wanted);
+    let has = |wanted| plan.chain.iter().any(|(wave, _)| *wave == wanted);
     // A replica that is away has to get the trigger, too.
     let all_answer = observation.wanted().all(|(_, replica)| replica.facts().is_some());
     let is_over =
-        observation.upgrade_gone && all_answer && !has(Wave::CloseFence) && !has(Wave::Work);
+        observation.upgrade_gone && all_answer && !has(Wave::CloseFence) && plan.work.is_empty();
     let ends = (is_over || has(Wave::CloseFence))
         .then(|| Step::EndWriters { replica: view.record.primary().clone() });
     plan.wave(Wave::EndSessions, ends)
@@ -290,7 +302,9 @@ fn links(view: &View<'_>, uid: &str) -> Vec<Step> {
 /// Gives the primary's permanent trigger to replicas that lack it, so that no failover opens it.
 fn keep(view: &View<'_>) -> PartPlan {
     let has_it = |facts: &Facts| facts.fence.as_ref().is_some_and(FenceFacts::is_permanent);
-    let lacking = replicas(view).into_iter().filter(|(_, facts)| !has_it(facts));
+    let lacking = replicas(view)
+        .into_iter()
+        .filter(|(_, facts)| !has_it(facts) && facts.setup.format != Format::FIRST);
     let step = |(name, _): (&ReplicaName, _)| Step::SetFence {
         replica: name.clone(),
         fence: Some(kept()),
@@ -312,7 +326,9 @@ fn orphans(view: &View<'_>) -> PartPlan {
         open: true,
         databases: BTreeSet::new(),
     };
-    PartPlan::default().wave(Wave::LiftFence, left.map(step))
+    let (on_primary, on_secondaries): (Vec<_>, Vec<_>) =
+        left.map(step).partition(|step| step.instance() == Some(view.record.primary()));
+    PartPlan::work(on_secondaries).wave(Wave::LiftFence, on_primary)
 }
 
 /// The members that answer and hold data.

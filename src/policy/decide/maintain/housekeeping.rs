@@ -3,7 +3,7 @@
 
 use super::{databases, rejoin};
 use crate::{
-    decide::{Election, Plan, Step, diagnose::View, twin},
+    decide::{Election, Plan, Reason, Step, diagnose::View, twin},
     model::{
         Mode, ReplicaName, Role, SecondaryConnections, quorum,
         replica::{SYNCHRONIZED, SYNCHRONIZING},
@@ -18,13 +18,11 @@ pub const RESOLVING: &str = "resolving";
 /// The label of a pod whose instance does not answer.
 const UNKNOWN: &str = "unknown";
 
-/// Adds steps for labels and for endpoints to a plan that otherwise waits. It leaves the readiness
-/// gates as they are: while no primary serves, a node drain must not remove the voters that an
-/// election needs.
-pub fn add_steps(view: &View<'_>, plan: Plan) -> Plan {
-    let mut steps = labels(view);
-    steps.extend(rejoin::open_endpoints(view));
-    plan.wave(steps)
+/// The plan for a group that waits. It only keeps labels and endpoints up to date, and leaves the
+/// readiness gates as they are: while no primary serves, a node drain must not remove the voters
+/// that an election needs.
+pub fn waiting(view: &View<'_>, reason: Reason, message: String) -> Plan {
+    Plan::new(reason, message).in_lanes(labels(view)).in_lanes(rejoin::open_endpoints(view))
 }
 
 /// Steps for pods whose labels are out of date.

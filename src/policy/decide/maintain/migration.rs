@@ -8,32 +8,23 @@ use crate::{
         Election, Observation, Plan, Reason, Step,
         diagnose::{View, list},
         observation::Replica,
+        part::Finding,
         reason::Severity,
     },
     model::{ReplicaName, format::Format},
 };
 
-/// Adds the steps that bring instances and pods to the current format. They join the last wave:
-/// there they hold up nothing if they fail.
-pub fn add_steps(view: &View<'_>, mut plan: Plan) -> Plan {
-    let observation = view.observation;
-    // A fence lets no other administrator in than `quorate_admin`, which format 1 lacks.
-    let locks_out = |step: &Step| match step {
-        Step::SetFence { replica, fence: Some(_), .. } | Step::SetStageFence { replica, .. } => {
-            has_format_1(observation, replica)
-        }
-        _ => false,
-    };
-    plan.waves.iter_mut().for_each(|wave| wave.retain(|step| !locks_out(step)));
-    plan.waves.retain(|wave| !wave.is_empty());
-    if !view.record.is_settled() || !view.primary_serves() {
-        return plan;
+/// The steps that bring instances and pods to the current format. An instance whose role `plan`
+/// changes is migrated later.
+pub fn steps(observation: &Observation, plan: &Plan) -> Vec<Step> {
+    let serves = |view: View<'_>| view.record.is_settled() && view.primary_serves();
+    if !View::of(observation).is_some_and(serves) {
+        return vec![];
     }
     let is_busy =
         |name| plan.steps().any(|step| step.is_of_elections() && step.instance() == Some(name));
     let idle = observation.replicas.iter().filter(|(name, _)| !is_busy(name));
-    let steps: Vec<_> = idle.filter_map(|(name, replica)| step(name, replica)).collect();
-    plan.join_last_wave(steps)
+    idle.filter_map(|(name, replica)| step(name, replica)).collect()
 }
 
 fn step(name: &ReplicaName, replica: &Replica) -> Option<Step> {
@@ -47,10 +38,6 @@ fn step(name: &ReplicaName, replica: &Replica) -> Option<Step> {
             .then(|| Step::Migrate { replica: name.clone(), from: format.number });
     }
     replica.pod.has_format_1.then(|| Step::MigratePod(name.clone()))
-}
-
-fn has_format_1(observation: &Observation, name: &ReplicaName) -> bool {
-    observation.facts(name).is_some_and(|facts| facts.setup.format == Format::FIRST)
 }
 
 /// Takes the members that a forced failover left behind from the instances, if the record has lost
@@ -82,13 +69,9 @@ pub fn leave_untouched(observation: &Observation) -> Option<Plan> {
 
 /// Names a secondary that is too new as the cause of what its silence leads to. A forced failover
 /// is no remedy for it.
-pub fn explain(observation: &Observation, plan: Plan) -> Plan {
-    let misses_one =
-        plan.reason == Reason::ReplicaDown || plan.reason.severity() == Severity::Blocked;
-    match too_new(observation, |_| misses_one) {
-        Some(message) => Plan { reason: Reason::NewerFormat, message, ..plan },
-        None => plan,
-    }
+pub fn explain(observation: &Observation, reason: Reason) -> Option<Finding> {
+    let misses_one = reason == Reason::ReplicaDown || reason.severity() == Severity::Blocked;
+    Some(Finding::Instead(Reason::NewerFormat, too_new(observation, |_| misses_one)?))
 }
 
 fn too_new(observation: &Observation, counts: impl Fn(&ReplicaName) -> bool) -> Option<String> {

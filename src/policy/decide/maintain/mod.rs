@@ -8,9 +8,11 @@ pub(super) mod housekeeping;
 
 pub(super) mod membership;
 pub(super) mod migration;
+pub mod passwords;
 pub mod rejoin;
 pub mod removed;
 pub(super) mod requirements;
 pub(super) mod routing;
 pub mod session_timeout;
 pub mod setup;
+pub mod upkeep;

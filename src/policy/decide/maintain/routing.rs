@@ -27,7 +27,7 @@ fn refused<'a>(view: &View<'a>) -> Option<&'a Failing> {
         .filter(|it| it.lasting >= REFUSED)
 }
 
-/// Whether the Services cannot be changed at present. Other work does not have to wait for that.
+/// Whether the Services cannot be changed at present.
 pub fn is_refused(view: &View<'_>) -> bool {
     refused(view).is_some()
 }

@@ -3,7 +3,7 @@
 
 use crate::{
     decide::{
-        Observation, Plan, Reason, Step,
+        Observation, Reason, Step,
         diagnose::{View, list},
         observation::{Facts, Probe, Replica},
         twin,
@@ -118,7 +118,7 @@ const SETS_PASSWORD: Duration = Duration::from_secs(180);
 /// attempt writes a line to the error log of the instance.
 const ASKED_AGAIN: Duration = Duration::from_secs(60);
 
-fn as_admin(replica: &Replica) -> bool {
+pub(super) fn as_admin(replica: &Replica) -> bool {
     replica
         .admin_refused
         .is_none_or(|refusal| refusal.lasting < SETS_PASSWORD || refusal.asked >= ASKED_AGAIN)
@@ -171,47 +171,15 @@ pub fn older_certificates(view: &View<'_>) -> Option<String> {
 }
 
 /// Sets up instances again that refuse a login of the operator, or on which the login lacks a
-/// right. The login was changed, or the instance is new. This happens in every reconcile, whatever
-/// else the plan does.
-pub fn restore_access(observation: &Observation, plan: Plan) -> Plan {
+/// right. The login was changed, or the instance is new.
+pub fn restore_access(observation: &Observation) -> Vec<Step> {
     let refuses = |replica: &Replica| match &replica.probe {
         Probe::LoginRefused => true,
         Probe::Answered(_) => replica.admin_refused.is_some(),
         Probe::Silent { .. } => false,
     };
     let refused = observation.wanted().filter(|(_, replica)| refuses(replica) && as_admin(replica));
-    let steps = refused.map(|(name, _)| Step::Provision(name.clone()));
-    let steps: Vec<_> = steps.filter(|step| !plan.steps().any(|known| known == step)).collect();
-    plan.join_last_wave(steps)
-}
-
-/// Sets the passwords on instances that have older ones than the Secrets.
-pub fn passwords(observation: &Observation) -> Vec<Step> {
-    let version = &observation.passwords;
-    let is_other =
-        |facts: &Facts| facts.group.is_some() && facts.stored.passwords.as_ref() != Some(version);
-    let is_due = |replica: &Replica| {
-        !version.is_empty() && as_admin(replica) && replica.facts().is_some_and(is_other)
-    };
-    let others = observation.wanted().filter(|(_, replica)| is_due(replica));
-    others
-        .map(|(name, _)| Step::SetPasswords { replica: name.clone(), version: version.clone() })
-        .collect()
-}
-
-/// The logins that have the password of their Secret on every replica, each with the version of
-/// that Secret.
-pub fn passwords_in_force(observation: &Observation) -> Vec<(String, String)> {
-    let has = |replica: &Replica, login: &str| {
-        let Some(facts) = replica.facts() else { return false };
-        let exists = login == "sa" || facts.logins.keys().any(|name| name.as_str() == login);
-        facts.stored.passwords.as_ref() == Some(&observation.passwords)
-            && (exists || !replica.mode.holds_data())
-    };
-    let versions = observation.password_versions.clone().into_iter();
-    versions
-        .filter(|(login, _)| observation.wanted().all(|(_, replica)| has(replica, login)))
-        .collect()
+    refused.map(|(name, _)| Step::Provision(name.clone())).collect()
 }
 
 /// Disables `sa` on members, if the spec asks for it.

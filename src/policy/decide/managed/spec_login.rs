@@ -120,7 +120,7 @@ fn users(view: &View<'_>, on_primary: &Facts, login: &Login) -> Option<Differenc
         login: name.clone(),
         roles: roles.map(|(database, roles)| (database.clone(), roles.clone())).collect(),
     };
-    let steps = events.chain([ensure]).filter(|_| unlike.is_some()).collect();
+    let steps = [ensure].into_iter().chain(events).filter(|_| unlike.is_some()).collect();
     Some(Difference { steps, ..Difference::new(Reason::LoginMissing, message) })
 }
 

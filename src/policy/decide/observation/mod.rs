@@ -11,6 +11,7 @@ mod pod;
 mod replica;
 pub mod twin;
 pub mod upgrade;
+mod upkeep;
 
 pub use backup::{
     BackupFacts, BackupRequest, JobFacts, JobState, LastDrill, Reported, RestoreFailure,
@@ -23,6 +24,7 @@ pub use facts::{
 };
 pub use pod::{FailedPod, ImageCheck, Pod, UpdateFacts, Volume};
 pub use replica::{Diagnosis, InstanceHealth, LoginRefusal, Probe, Replica, Unasked};
+pub use upkeep::{UpkeepFacts, Workload};
 
 use super::Election;
 use crate::model::{
@@ -130,6 +132,8 @@ pub struct Observation {
     /// The connection Secrets that the group has, or is to have.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub connection_secrets: BTreeSet<String>,
+    #[serde(default, skip_serializing_if = "UpkeepFacts::is_empty")]
+    pub upkeep: UpkeepFacts,
     /// The logins whose Secrets have a line end or a byte order mark in the password.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub odd_passwords: Vec<String>,
@@ -363,6 +367,7 @@ impl Observation {
             passwords: String::new(),
             password_versions: BTreeMap::new(),
             connection_secrets: BTreeSet::new(),
+            upkeep: UpkeepFacts::default(),
             odd_passwords: Vec::new(),
             claims: None,
             created: None,

@@ -263,7 +263,8 @@ pub fn failing(steps: &[Failing]) -> Option<String> {
 }
 
 /// For errors whose texts do not say what to do.
-const REMEDIES: [(i32, &str); 2] = [
+const REMEDIES: [(i32, &str); 3] = [
+    (15118, "put a password that SQL Server's policy accepts into the Secret of that login"),
     (
         15517,
         "the owner of a database has no login on this instance; create that login, or, if you \

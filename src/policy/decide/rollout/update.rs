@@ -16,6 +16,7 @@ use crate::{
         maintain::databases,
         managed,
         observation::{FailedPod, Pod, Replica},
+        part::{Addition, Finding},
         reason::{Effect, Severity},
         timing::YOUNG,
         twin,
@@ -26,7 +27,10 @@ use crate::{
         version::{major, parts},
     },
 };
-use std::time::Duration;
+use std::{
+    ops::ControlFlow::{self, Break, Continue},
+    time::Duration,
+};
 
 /// How long the whole group has to be in order before the next pod restarts. A replica that comes
 /// back beside a young primary may be refused for minutes.
@@ -40,8 +44,6 @@ const RELEASE: &str = "new pods still get the previous settings. To roll out new
                        the value of spec.update.restart";
 const CROWDED: &str =
     "queued: the operator's --updates-at-once limits how many groups restart pods";
-/// How often the operator checks whether the nodes have tried a new image.
-const CHECKED: Duration = Duration::from_secs(2);
 
 /// The state of an update, for the status.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -100,21 +102,23 @@ pub fn afterwards(observation: &Observation) -> Option<String> {
     ))
 }
 
-/// Adds the next step of an update to the plan for a group whose primary serves.
-pub fn advance(view: &View<'_>, plan: Plan) -> Plan {
+/// The next step of an update, for a group whose primary serves and that has `plan` so far. It
+/// breaks with the election in which the primary hands over.
+pub fn advance(view: &View<'_>, plan: &Plan) -> ControlFlow<Plan, Addition> {
     let old = outdated(view);
     let group = &view.observation.group;
     if !view.observation.is_applied() {
-        return plan;
+        return Continue(Addition::default());
     }
     let Some(next) =
-        old.first().filter(|next| plan.reason == Reason::Healthy || waits_alone(view, &plan, next))
+        old.first().filter(|next| plan.reason == Reason::Healthy || waits_alone(view, plan, next))
     else {
-        return if group.update.is_manual() {
+        let finding = if group.update.is_manual() {
             left(view, plan, &old)
         } else {
             explain(view, plan, &old)
         };
+        return Continue(Addition::finding(finding));
     };
     let failed =
         view.observation.update.current_failure().filter(|failed| old.contains(&failed.name));
@@ -123,21 +127,20 @@ pub fn advance(view: &View<'_>, plan: Plan) -> Plan {
             "{name} {why} with the new settings, and was reverted. To fix: correct the spec, or \
              change spec.update.restart to retry"
         );
-        return Plan { reason: Reason::UpdateStopped, message, ..plan };
+        return Continue(Addition::instead(Reason::UpdateStopped, message));
     }
     let what =
         format!("{} of {} pods {}", old.len(), group.replicas.len(), why_outdated(view, &old));
-    let waits =
-        |reason, why: String| Plan { reason, message: format!("{what}; {why}"), ..plan.clone() };
+    let waits = |reason, why: String| Addition::instead(reason, format!("{what}; {why}"));
     if let Some(upgrade) = &view.observation.upgrade {
         let why = format!("they restart when RollingUpgrade {} has ended", upgrade.name);
-        return waits(Reason::PodsOutdated, why);
+        return Continue(waits(Reason::PodsOutdated, why));
     }
     if let Some((reason, why, steps)) = precheck::unproven(view, &old) {
-        return waits(reason, why).wave(steps).recheck(CHECKED);
+        return Continue(Addition { steps, ..waits(reason, why) });
     }
     if group.update.is_manual() {
-        return by_hand(view, next, waits);
+        return Continue(by_hand(view, next, waits));
     }
     // When only the primary that has handed over is left, the update ends without regard to the
     // window.
@@ -153,30 +156,30 @@ pub fn advance(view: &View<'_>, plan: Plan) -> Plan {
              spec.update.window",
             utc(opens)
         );
-        return waits(Reason::OutsideWindow, why);
+        return Continue(waits(Reason::OutsideWindow, why));
     }
     if view.is_leaving(next) {
-        return Plan { reason: Reason::Updating, message: restarts(&old), ..plan };
+        return Continue(Addition::instead(Reason::Updating, restarts(&old)));
     }
-    if !plan.waves.is_empty() || view.observation.update.in_order_for < CALM {
+    if !plan.is_empty() || view.observation.update.in_order_for < CALM {
         let does = if next == view.record.primary() { "switches over" } else { "restarts" };
         let why =
             format!("{next} {does} next, once the group has been healthy for {} s", CALM.as_secs());
-        return waits(Reason::Updating, why);
+        return Continue(waits(Reason::Updating, why));
     }
     if let Some((reason, why)) = keeps_from_restarting(view, next) {
-        return waits(reason, why);
+        return Continue(waits(reason, why));
     }
     if next == view.record.primary() {
         return hand_over(view, next, waits);
     }
     if view.observation.update.crowded && !databases::waits_for_its_version(view, next) {
-        return waits(Reason::Updating, CROWDED.into());
+        return Continue(waits(Reason::Updating, CROWDED.into()));
     }
     let message = restarts(&old) + &precheck::untried(view);
     let announce = Step::EmitEvent { reason: Reason::Updating, message: message.clone() };
-    Plan { reason: Reason::Updating, message, ..plan }
-        .wave([Step::DeletePod(next.clone()), announce])
+    let steps = vec![Step::DeletePod(next.clone()), announce];
+    Continue(Addition { steps, ..Addition::instead(Reason::Updating, message) })
 }
 
 fn why_outdated(view: &View<'_>, old: &[ReplicaName]) -> &'static str {
@@ -193,7 +196,11 @@ fn why_outdated(view: &View<'_>, old: &[ReplicaName]) -> &'static str {
 }
 
 /// Says how people restart the pods, if the spec leaves that to them.
-fn by_hand(view: &View<'_>, next: &ReplicaName, waits: impl Fn(Reason, String) -> Plan) -> Plan {
+fn by_hand(
+    view: &View<'_>,
+    next: &ReplicaName,
+    waits: impl Fn(Reason, String) -> Addition,
+) -> Addition {
     if let Some(why) = cannot_go_back(view, next) {
         return waits(Reason::UpdateBlocked, why);
     }
@@ -211,18 +218,18 @@ fn by_hand(view: &View<'_>, next: &ReplicaName, waits: impl Fn(Reason, String) -
 
 /// Says what a group with problems, whose pods people restart, lacks before a broken pod can get
 /// the new settings.
-fn left(view: &View<'_>, plan: Plan, old: &[ReplicaName]) -> Plan {
+fn left(view: &View<'_>, plan: &Plan, old: &[ReplicaName]) -> Option<Finding> {
     let broken = old.iter().find(|name| is_behind(view, name));
     let next = match precheck::unproven(view, old) {
-        _ if old.is_empty() => return plan,
+        _ if old.is_empty() => return None,
         Some((_, why, _)) => why,
         None if !is_released(view.observation) => RELEASE.into(),
         None => match broken {
             Some(name) => format!("to give {name} the new settings: {}", delete(view, name)),
-            None => return plan,
+            None => return None,
         },
     };
-    Plan { message: format!("{}; {next}", plan.message), ..plan }
+    Some(Finding::Instead(plan.reason, format!("{}; {next}", plan.message)))
 }
 
 /// Whether nothing is wrong but that a replica gets no data, because it has an older version than
@@ -326,8 +333,9 @@ fn keeps_writes_waiting(view: &View<'_>, next: &ReplicaName) -> Option<String> {
 fn hand_over(
     view: &View<'_>,
     primary: &ReplicaName,
-    waits: impl Fn(Reason, String) -> Plan,
-) -> Plan {
+    waits: impl Fn(Reason, String) -> Addition,
+) -> ControlFlow<Plan, Addition> {
+    let waits = |reason, why| Continue(waits(reason, why));
     let group = &view.observation.group;
     let converts = conversion(view);
     let Some(target) = switchover::successor(view) else {
@@ -386,7 +394,7 @@ fn hand_over(
     let again = view.observation.update.since.filter(|_| came_back);
     let cause = Cause { planned: true, target: Some(target.clone()), again, ..Cause::default() };
     let why = format!("{primary} switches over before restarting with the new settings");
-    open_election(view, OldPrimary::HandsOver, cause, &why)
+    Break(open_election(view, OldPrimary::HandsOver, cause, &why))
 }
 
 /// The version of the new image, if its major version is newer than that of the primary.
@@ -423,18 +431,18 @@ fn delete(view: &View<'_>, pod: &ReplicaName) -> String {
 }
 
 /// Says that an update is the cause if only pods that have restarted for it are not in order yet.
-fn explain(view: &View<'_>, plan: Plan, old: &[ReplicaName]) -> Plan {
+fn explain(view: &View<'_>, plan: &Plan, old: &[ReplicaName]) -> Option<Finding> {
     if !plan.reason.has(Effect::Restarting)
         || old.is_empty() && view.observation.update.since.is_none()
     {
-        return plan;
+        return None;
     }
     let waits =
         |name: &ReplicaName| view.is_leaving(name) || databases::waits_for_its_version(view, name);
     if old.iter().any(|name| is_behind(view, name) && !waits(name)) {
         // Its pod may need the new settings to work again.
-        let unproven = precheck::unproven(view, old).map(|(_, why, _)| format!("; {why}"));
-        return Plan { message: plan.message.clone() + &unproven.unwrap_or_default(), ..plan };
+        let (_, why, _) = precheck::unproven(view, old)?;
+        return Some(Finding::Instead(plan.reason, format!("{}; {why}", plan.message)));
     }
     let failed = failed(view, old);
     if let Some(FailedPod { name, .. }) = failed.first() {
@@ -465,11 +473,11 @@ fn explain(view: &View<'_>, plan: Plan, old: &[ReplicaName]) -> Plan {
             .collect();
         let message =
             format!("{}; healthy pods are not restarted. To fix: {remedy}", all.join("; "));
-        return Plan { reason: Reason::UpdateStopped, message, ..plan };
+        return Some(Finding::Instead(Reason::UpdateStopped, message));
     }
     if view.observation.update.failed.is_some() {
-        return plan;
+        return None;
     }
     let message = format!("a pod is starting with the new settings: {}", plan.message);
-    Plan { reason: Reason::Updating, message, ..plan }
+    Some(Finding::Instead(Reason::Updating, message))
 }

@@ -9,54 +9,63 @@ use super::{
     backup::{self, cutover, restore},
     diagnose::View,
     failover::switchover,
-    maintain::routing,
     managed,
-    part::{Concern, PartPlan, Wave},
+    part::{Addition, Concern, Finding, PartPlan, Wave},
     rollout::update,
     timing::{POLL, WATCH},
     twin,
 };
 use parts::{PARTS, Runs};
-use std::{collections::BTreeMap, ops::ControlFlow};
+use std::{
+    collections::BTreeMap,
+    ops::ControlFlow::{self, Break, Continue},
+};
 
 pub fn maintain(view: &View<'_>) -> Plan {
     let mut all = match switchover::plan_if_due(view) {
-        ControlFlow::Break(plan) => return plan,
-        ControlFlow::Continue(answer) => PartPlan::work(answer),
+        Break(election) => return election,
+        Continue(answer) => PartPlan::work(answer),
     };
     let has_spec = !view.observation.group.failover_only;
     let mut record = view.record.clone();
+    let mut work = vec![std::mem::take(&mut all.work)];
     for (_, part) in PARTS.iter().filter(|(runs, _)| has_spec || *runs == Runs::Always) {
-        let PartPlan { steps, waits } = part(view, &mut record);
-        all.steps.extend(steps);
-        all.waits.extend(waits);
+        let own = part(view, &mut record);
+        all.chain.extend(own.chain);
+        work.push(own.work);
+        all.retries.extend(own.retries);
+        all.waits.extend(own.waits);
     }
 
-    let (reason, message) = with_cutover(view, condition(all.waits));
-    let waves = waves(view, all.steps);
-    let works = waves.keys().any(|wave| *wave < Wave::Reseed) || managed::is_busy(view.observation);
-    let plan = Plan::new(reason, message).waves(waves.into_values().collect()).recheck(if works {
-        POLL
-    } else {
-        WATCH
-    });
-    if has_spec { add_later_work(view, plan) } else { plan }
+    let is_working = !all.chain.is_empty()
+        || work.iter().any(|steps| !steps.is_empty())
+        || managed::is_busy(view.observation);
+    let (reason, message) = condition(all.waits);
+    let plan = Plan::new(reason, message).waves(waves(all.chain));
+    let plan = work.into_iter().fold(plan, Plan::in_lanes).in_lanes(all.retries);
+    let plan = plan.recheck(if is_working { POLL } else { WATCH }).with(of_cutover(view, reason));
+    if !has_spec {
+        return plan;
+    }
+
+    // An update needs a healthy group. A failed restore or a twin that lags are reported after it,
+    // because the update may be their remedy.
+    let plan = match of_update(view, &plan) {
+        Break(election) => return election,
+        Continue(update) => plan.with(update),
+    };
+    let jobs = backup::jobs(view, plan.reason);
+    let plan = plan.with(jobs);
+    let readiness = twin::readiness(view, plan.reason);
+    plan.with(readiness)
 }
 
-fn waves(view: &View<'_>, steps: Vec<(Wave, Step)>) -> BTreeMap<Wave, Vec<Step>> {
+fn waves(steps: Vec<(Wave, Step)>) -> Vec<Vec<Step>> {
     let mut waves = BTreeMap::<_, Vec<_>>::new();
     for (wave, step) in steps {
         waves.entry(wave).or_default().push(step);
     }
-    // While the API server refuses to change the Services, replicas can still come back. A fence
-    // that closes has to wait for them.
-    if routing::is_refused(view)
-        && !waves.contains_key(&Wave::CloseFence)
-        && let Some(route) = waves.remove(&Wave::Route)
-    {
-        waves.insert(Wave::RefusedRoute, route);
-    }
-    waves
+    waves.into_values().collect()
 }
 
 /// The reason and the message of the most severe concern.
@@ -75,16 +84,13 @@ fn condition(mut waits: Vec<(Concern, Reason, String)>) -> (Reason, String) {
     (reason, message)
 }
 
-/// Work that depends on the condition: pods restart only in a healthy group, and a failed restore
-/// or a twin that lags must not hold that up.
-fn add_later_work(view: &View<'_>, plan: Plan) -> Plan {
+fn of_update(view: &View<'_>, plan: &Plan) -> ControlFlow<Plan, Addition> {
     let observation = view.observation;
     let is_busy = twin::is_urgent(observation)
         || observation.hibernation.is_some()
         || observation.running_cutover().is_some()
         || restore::for_cutover(observation).is_some();
-    let plan = if is_busy { plan } else { update::advance(view, plan) };
-    twin::add_readiness(view, backup::add_jobs(view, plan))
+    if is_busy { Continue(Addition::default()) } else { update::advance(view, plan) }
 }
 
 /// Condition `Imported`. `None`: the spec asks for no import.
@@ -98,13 +104,15 @@ pub fn imported(observation: &super::Observation) -> Option<(backup::Reason, Str
 
 /// Copies that are missing or not synchronized are what a cutover is about. Other problems are
 /// named beside it.
-fn with_cutover(view: &View<'_>, (reason, message): (Reason, String)) -> (Reason, String) {
-    let Some((own, step)) = cutover::state(view.observation) else { return (reason, message) };
+fn of_cutover(view: &View<'_>, reason: Reason) -> Addition {
+    let Some((own, step)) = cutover::state(view.observation) else { return Addition::default() };
     let step = managed::awaited_by_import(view).map(|it| format!("{it}; {step}")).unwrap_or(step);
     let is_joining = view.observation.running_cutover().is_some_and(|it| !it.unjoined.is_empty());
-    match reason {
-        Reason::Healthy | Reason::LoginMissing => (own, step),
-        Reason::NotSynchronizing | Reason::DatabaseRemoved if is_joining => (own, step),
-        _ => (own, format!("{step}; also: {message}")),
-    }
+    Addition::finding(match reason {
+        Reason::Healthy | Reason::LoginMissing => Finding::Instead(own, step),
+        Reason::NotSynchronizing | Reason::DatabaseRemoved if is_joining => {
+            Finding::Instead(own, step)
+        }
+        _ => Finding::Before(own, step),
+    })
 }

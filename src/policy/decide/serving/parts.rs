@@ -11,7 +11,7 @@ use crate::{
         maintain::{
             commit_quorum, databases, fence,
             housekeeping::{self, is_stored, store_settled},
-            membership, rejoin, removed, requirements, routing, session_timeout, setup,
+            membership, passwords, rejoin, removed, requirements, routing, session_timeout, setup,
         },
         managed::{self, spec_login},
         part::{Concern, PartPlan, Wave},
@@ -29,8 +29,8 @@ pub enum Runs {
 
 pub type PlanPart = fn(&View<'_>, &mut Election) -> PartPlan;
 
-/// Parts that change the record come before `stored_record` and `group_role`, which write it
-/// again. No other order matters here: [`Wave`] orders the steps, and [`Concern`] the messages.
+/// Parts that change the record come before `stored_record`, which writes it. No other order
+/// matters here: [`Wave`] orders the chain, and [`Concern`] the messages.
 pub const PARTS: &[(Runs, PlanPart)] = &[
     (Runs::Always, followers),
     (Runs::Always, health),
@@ -40,6 +40,7 @@ pub const PARTS: &[(Runs, PlanPart)] = &[
     (Runs::WithSpec, |view, _| PartPlan::work(session_timeout::steps(view))),
     (Runs::Always, copies),
     (Runs::Always, instances),
+    (Runs::Always, group_role),
     (Runs::Always, stored_record),
     (Runs::WithSpec, certificates),
     (Runs::WithSpec, new_databases),
@@ -49,7 +50,6 @@ pub const PARTS: &[(Runs, PlanPart)] = &[
     (Runs::Always, services),
     (Runs::Always, twin_link),
     (Runs::Always, |view, _| fence::plan(view)),
-    (Runs::Always, group_role),
 ];
 
 /// Records who follows the primary, and lets replicas join.
@@ -84,7 +84,7 @@ fn restored_databases(view: &View<'_>, record: &mut Election) -> PartPlan {
     let is_refused = commit_quorum::refusal(view).is_some();
     let quorum = if is_refused { 0 } else { commit_quorum::wanted(view) };
     let has_logins = managed::awaited_by_import(view).is_none();
-    // A restore that has failed is reported by `backup::add_jobs`.
+    // A restore that has failed is reported by `backup::jobs`.
     let runs = restore::state(view.observation).filter(|(reason, _)| *reason == Reason::Restoring);
     PartPlan::work(cutover::advance(view, record, quorum, has_logins)).waits(Concern::Restore, runs)
 }
@@ -92,15 +92,15 @@ fn restored_databases(view: &View<'_>, record: &mut Election) -> PartPlan {
 /// Brings secondaries back to the primary, and gives them their copies.
 fn copies(view: &View<'_>, _: &mut Election) -> PartPlan {
     PartPlan::work(rejoin::steps(view, databases::may_be_followed(view)))
-        .wave(Wave::Reseed, membership::seeding_again(view))
-        .wave(Wave::Checkpoint, databases::checkpoints(view))
+        .retries(membership::seeding_again(view))
+        .retries(databases::checkpoints(view))
         .waits(Concern::Copies, secondaries::problems(view))
 }
 
 /// The operator's logins, endpoints and passwords.
 fn instances(view: &View<'_>, _: &mut Election) -> PartPlan {
     let observation = view.observation;
-    PartPlan::work(setup::steps(observation).into_iter().chain(setup::passwords(observation)))
+    PartPlan::work(setup::steps(observation).into_iter().chain(passwords::steps(observation)))
         .waits(Concern::Instances, setup::refused(observation))
         .waits(Concern::Instances, requirements::unmet(observation))
 }
@@ -140,8 +140,8 @@ fn logins(view: &View<'_>, _: &mut Election) -> PartPlan {
 
 fn existing_databases(view: &View<'_>, _: &mut Election) -> PartPlan {
     PartPlan::work(databases::resume(view))
-        .wave(Wave::Reseed, removed::steps(view))
-        .wave(Wave::Uploads, upload::steps(view.observation))
+        .retries(removed::steps(view))
+        .retries(upload::steps(view.observation))
         .waits(Concern::Databases, databases::problem(view))
 }
 
@@ -154,10 +154,7 @@ fn services(view: &View<'_>, _: &mut Election) -> PartPlan {
     let former = view.observation.staying.iter().filter(gave_up);
     PartPlan::work(housekeeping::labels(view).into_iter().chain(housekeeping::gates(view)))
         .wave(Wave::Route, route)
-        .wave(
-            Wave::FormerPrimaries,
-            former.filter_map(|name| fence::end_sessions(view.observation, name)),
-        )
+        .retries(former.filter_map(|name| fence::end_sessions(view.observation, name)))
         .waits_as(Concern::Address, Reason::NoAddress, routing::without_address(view))
 }
 
@@ -170,5 +167,10 @@ fn twin_link(view: &View<'_>, _: &mut Election) -> PartPlan {
 }
 
 fn group_role(view: &View<'_>, record: &mut Election) -> PartPlan {
-    PartPlan::work(role::steps(view.observation, record))
+    let role = role::to_record(view.observation);
+    if role == record.role {
+        return PartPlan::default();
+    }
+    record.role = role;
+    PartPlan::work(role::event(view.observation))
 }

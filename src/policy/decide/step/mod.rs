@@ -1,6 +1,7 @@
 //! The steps that a plan consists of.
 
 mod cutover;
+mod lane;
 mod title;
 pub mod twin;
 
@@ -9,6 +10,7 @@ pub use cutover::CutoverStep;
 use super::{
     Election, Reason,
     distributed::{DropAs, LinkStep},
+    observation::Workload,
     proof::Proof,
 };
 use crate::model::{
@@ -47,12 +49,15 @@ pub enum Step {
     SetOwners,
     /// Make the instance create a new certificate for its mirroring endpoint.
     RotateCertificate(ReplicaName),
-    /// Set the current passwords of all logins, and store the versions of their Secrets.
+    /// Set the passwords of the operator's own logins, and store the list of password versions.
     SetPasswords {
         replica: ReplicaName,
-        /// In the format of [`super::Observation::passwords`].
+        /// In the format of [`crate::model::passwords`].
         version: String,
     },
+    /// Set the password of `sa` or of an application's login, and add the version of its Secret to
+    /// the stored list.
+    SetPassword { replica: ReplicaName, login: LoginName, version: String },
     /// Import the public certificate of another replica (DER, lower-case hex), create a login for
     /// it, and let it connect to the endpoint.
     ImportPartner { replica: ReplicaName, partner: ReplicaName, certificate: String },
@@ -200,7 +205,7 @@ pub enum Step {
         login: LoginName,
         roles: BTreeMap<DatabaseName, Vec<String>>,
     },
-    /// Change a setting, key, login or job. No pass waits for it, and no later wave depends on it.
+    /// Change a setting, key, login or job. No reconcile waits for the answer.
     Managed { replica: ReplicaName, epoch: u64, change: Box<ObjectChange> },
     /// Create or change the logon trigger of a fence, or drop it.
     SetFence {
@@ -261,6 +266,17 @@ pub enum Step {
     DeleteJob(JobKind),
     /// Write the status of the `Backup` object of this name. Without an outcome it is not finished.
     UpdateBackupStatus { request: String, outcome: Option<JobOutcome>, message: String },
+    /// Create or update the connection Secret of this name.
+    WriteConnectionSecret(String),
+    /// Delete a connection Secret that no login names.
+    DeleteConnectionSecret(String),
+    /// Delete a batch of old entries of Quorate's own backups from `msdb`.
+    TrimHistory { replica: ReplicaName, retention_days: u32 },
+    /// Request another size for a claim, if the claim still requests `from` bytes.
+    ResizeClaim { claim: String, from: u64, size: String },
+    /// Change an annotation of a workload, so that its controller ends its backoff and tries to
+    /// create the missing pods.
+    RetryPods(Workload),
     /// Create an event with one sentence on the `AvailabilityGroup`.
     EmitEvent { reason: Reason, message: String },
 }
@@ -332,6 +348,8 @@ impl Step {
             | Self::SetSessionTimeout { primary, .. }
             | Self::SetSeeding { primary, .. } => Some(primary),
             Self::SetPasswords { replica, .. }
+            | Self::SetPassword { replica, .. }
+            | Self::TrimHistory { replica, .. }
             | Self::Migrate { replica, .. }
             | Self::ImportPartner { replica, .. }
             | Self::CreateGroup { replica, .. }
@@ -386,6 +404,10 @@ impl Step {
             | Self::StartJob(_)
             | Self::DeleteJob(_)
             | Self::UpdateBackupStatus { .. }
+            | Self::WriteConnectionSecret(_)
+            | Self::DeleteConnectionSecret(_)
+            | Self::ResizeClaim { .. }
+            | Self::RetryPods(_)
             | Self::EmitEvent { .. } => None,
         }
     }

@@ -2,6 +2,7 @@
 //! `orders-1: joining the availability group fails: ..`.
 
 use super::Step;
+use crate::decide::observation::Workload;
 
 impl Step {
     /// Describes the step in a few words. It leaves out numbers that change from pass to pass, so
@@ -12,7 +13,16 @@ impl Step {
             Self::Migrate { from, .. } => &format!("migrating from format {from}"),
             Self::MigratePod(replica) => &format!("labelling pod {replica} with its settings hash"),
             Self::RotateCertificate(_) => "replacing the endpoint certificate",
-            Self::SetPasswords { .. } => "changing login passwords",
+            Self::SetPasswords { .. } => "changing the operator's passwords",
+            Self::SetPassword { login, .. } => &format!("setting the password of login {login}"),
+            Self::WriteConnectionSecret(name) => &format!("writing connection Secret {name}"),
+            Self::DeleteConnectionSecret(name) => &format!("deleting connection Secret {name}"),
+            Self::TrimHistory { .. } => "deleting old backup history from msdb",
+            Self::ResizeClaim { claim, .. } => &format!("expanding PVC {claim}"),
+            Self::RetryPods(Workload::Replicas(mode)) => {
+                &format!("asking Kubernetes to retry its missing {} pods", mode.keyword())
+            }
+            Self::RetryPods(Workload::BackupPod) => "asking Kubernetes to retry its backup pod",
             Self::ImportPartner { partner, .. } => {
                 &format!("importing the certificate of {partner}")
             }

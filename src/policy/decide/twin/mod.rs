@@ -29,7 +29,11 @@ pub use report::{TwinReport, available, report};
 pub use steps::{heartbeat, holds_rotation, reopened, steps};
 
 use super::{
-    Election, Observation, Plan, Step, diagnose::View, observation::upgrade::ProgressByName, role,
+    Election, Observation, Plan, Step,
+    diagnose::View,
+    observation::{twin::LeaderRequest, upgrade::ProgressByName},
+    part::{Addition, Finding},
+    role,
     timing::POLL,
 };
 use crate::{
@@ -41,6 +45,7 @@ use crate::{
 };
 use pair::Pair;
 use requests::RequestVerdict;
+use std::ops::ControlFlow::{self, Break, Continue};
 
 /// A database that had not arrived before a forced change is missing, and must not begin empty. The
 /// status keeps that.
@@ -150,58 +155,49 @@ pub fn blocks_promotion(view: &View<'_>) -> Option<String> {
     })
 }
 
-/// Adds to a plan what the twin means for condition `Ready`.
-pub fn add_readiness(view: &View<'_>, plan: Plan) -> Plan {
-    let Some((reason, message)) = report::readiness(view) else { return plan };
-    match (reason, plan.reason) {
-        (_, decide::Reason::Healthy) => Plan { reason, message, ..plan },
-        (decide::Reason::Following, _) | (_, decide::Reason::Updating) => plan,
-        _ => Plan { reason, message: format!("{message}; also: {}", plan.message), ..plan },
-    }
+/// What the twin means for condition `Ready`. `condition` is the reason that the group has
+/// without the twin.
+pub fn readiness(view: &View<'_>, condition: decide::Reason) -> Addition {
+    let Some((reason, message)) = report::readiness(view) else { return Addition::default() };
+    Addition::finding(match (reason, condition) {
+        (_, decide::Reason::Healthy) => Some(Finding::Instead(reason, message)),
+        (decide::Reason::Following, _) | (_, decide::Reason::Updating) => None,
+        _ => Some(Finding::Before(reason, message)),
+    })
 }
 
-/// Writes the next record instead of the steps of a plan, if there is one. Otherwise answers the
-/// request.
-pub fn advance(view: &View<'_>, mut plan: Plan) -> Plan {
-    let request = view
-        .observation
-        .twin
-        .request
-        .as_ref()
-        .map(|request| (request, requests::judge(view, request)));
-    if let Some(next) = next(view, request.as_ref().map(|(_, verdict)| verdict)) {
+/// Breaks with a plan that only writes the twin's next record, if one is due, because the steps of
+/// `usual` follow from the outdated record. Otherwise it answers a request to change the leader.
+pub fn plan_if_due(view: &View<'_>, usual: &Plan) -> ControlFlow<Plan, Addition> {
+    let request = view.observation.twin.request.as_ref();
+    let verdict = request.map(|request| requests::judge(view, request));
+    if let Some(next) = next(view, verdict.as_ref()) {
         let announcement = event(view, &next)
             .map(|message| Step::EmitEvent { reason: decide::Reason::LeaderChanged, message });
         // The present state may be the only cause of a new role.
         let role = view.record.role.and(role::to_record(view.observation));
         let election = Election { twin: Some(Box::new(next)), role, ..view.record.clone() };
-        return Plan::new(plan.reason, plan.message)
+        let plan = Plan::new(usual.reason, usual.message.clone())
             .record(election)
-            .wave(announcement.into_iter().chain(role::event(view.observation)))
-            .recheck_now();
+            .wave(announcement.into_iter().chain(role::event(view.observation)));
+        return Break(plan.recheck_now());
     }
-    let answer = request.and_then(|(request, verdict)| {
-        let (finished, reason, message) = match verdict {
-            RequestVerdict::Wait(why) if request.message.as_ref() != Some(&why) => {
-                (None, decide::Reason::ChangingLeader, why)
-            }
-            RequestVerdict::Wait(_) | RequestVerdict::Begin(_) => return None,
-            RequestVerdict::Done(what) => (Some(true), decide::Reason::LeaderChanged, what),
-            RequestVerdict::Refuse(reason, why) => (Some(false), reason, why),
-        };
-        let request = request.name.clone();
-        Some(Step::UpdateFailoverStatus { request, epoch: None, finished, reason, message })
-    });
-    // In a wave of its own, a step before it that keeps failing would prevent it.
-    if let Some(answer) = answer {
-        match plan.waves.first_mut() {
-            Some(first) => first.push(answer),
-            None => plan.waves.push(vec![answer]),
+    let answer = request.zip(verdict).and_then(|(request, verdict)| answer(request, verdict));
+    let recheck = is_leader_changing(view.observation).then_some(POLL);
+    Continue(Addition { recheck, ..Addition::steps(answer) })
+}
+
+fn answer(request: &LeaderRequest, verdict: RequestVerdict) -> Option<Step> {
+    let (finished, reason, message) = match verdict {
+        RequestVerdict::Wait(why) if request.message.as_ref() != Some(&why) => {
+            (None, decide::Reason::ChangingLeader, why)
         }
-    }
-    let recheck =
-        if is_leader_changing(view.observation) { plan.recheck.min(POLL) } else { plan.recheck };
-    plan.recheck(recheck)
+        RequestVerdict::Wait(_) | RequestVerdict::Begin(_) => return None,
+        RequestVerdict::Done(what) => (Some(true), decide::Reason::LeaderChanged, what),
+        RequestVerdict::Refuse(reason, why) => (Some(false), reason, why),
+    };
+    let request = request.name.clone();
+    Some(Step::UpdateFailoverStatus { request, epoch: None, finished, reason, message })
 }
 
 /// The record that follows the present one. What the twin reports comes before what a user asks

@@ -295,19 +295,19 @@ pub fn translated(observation: &UpgradeObservation) -> Option<UpgradeObservation
     })
 }
 
-/// Adds the links to the plan of a step, and keeps the step from ending before the copies are as
-/// far as the stage.
-pub fn prepare(view: &UpgradeView<'_>, plan: Plan) -> Plan {
+/// The plan that keeps the upgrade from going on to step `next`, while the copies are not as far as
+/// the stage.
+pub fn wait_for_copies(view: &UpgradeView<'_>, next: UpgradeStep) -> Option<Plan> {
     let record = view.record;
-    let next = plan.upgrade_step(Some(record));
     if record.step == UpgradeStep::ReadyForUpgrade
         && next == UpgradeStep::ReadOnly
         && let Some(why) = lacks_logins(view)
     {
-        return view.wait(Reason::NotReady, why);
+        return Some(view.wait(Reason::NotReady, why));
     }
-    let is_due = (UpgradeStep::Seeding..=UpgradeStep::ReadyForUpgrade).contains(&next);
-    let Some(pairs) = pairs(view.observation).filter(|_| is_due) else { return plan };
+    if next == record.step || !links_are_due(next) {
+        return None;
+    }
     let wait = |pair: &GeoPair<'_>| match record.step {
         UpgradeStep::Seeding => Some(view.wait(Reason::Seeding, pair.behind(record)?)),
         UpgradeStep::EndpointsOffline if pair.copy.found.is_some() => {
@@ -315,8 +315,19 @@ pub fn prepare(view: &UpgradeView<'_>, plan: Plan) -> Plan {
         }
         _ => None,
     };
-    let plan = pairs.iter().find_map(wait).filter(|_| next != record.step).unwrap_or(plan);
-    plan.wave(pairs.iter().flat_map(|pair| pair.link(view)))
+    pairs(view.observation)?.iter().find_map(wait)
+}
+
+fn links_are_due(step: UpgradeStep) -> bool {
+    (UpgradeStep::Seeding..=UpgradeStep::ReadyForUpgrade).contains(&step)
+}
+
+/// The steps that link the copies, for an upgrade that is in step `next` after this reconcile.
+pub fn links(view: &UpgradeView<'_>, next: UpgradeStep) -> Vec<Action> {
+    if !links_are_due(next) {
+        return vec![];
+    }
+    pairs(view.observation).iter().flatten().flat_map(|pair| pair.link(view)).collect()
 }
 
 /// What the copies need in any step: their claims, and to go on where the promotion of the stage

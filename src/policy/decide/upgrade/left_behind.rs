@@ -2,7 +2,7 @@
 //! connections.
 
 use super::{
-    Action, Plan, Reason, Record, UpgradeObservation, UpgradeStep, observation::Participant,
+    Action, Reason, Record, UpgradeObservation, UpgradeStep, observation::Participant,
     record::TrafficMove, sessions, traffic, view::at,
 };
 use crate::{decide::distributed::ClientSession, model::Slot};
@@ -21,39 +21,54 @@ fn versions(record: &Record) -> Option<(Slot, Slot)> {
     }
 }
 
-/// Adds the steps that make those clients reconnect.
-pub fn add_steps(observation: &UpgradeObservation, plan: Plan) -> Plan {
+/// The steps that make those clients reconnect, beside a plan that writes no record.
+pub fn reconnect(observation: &UpgradeObservation) -> Option<Reconnect> {
     let desired = &observation.desired;
-    let is_wanted = desired.database.is_some() || desired.restarts_old_pods;
-    let is_free = !plan.steps().any(|step| matches!(step, Action::Record(_)));
-    let Some(record) = observation.record.as_ref().filter(|_| is_wanted && is_free) else {
-        return plan;
+    if desired.database.is_none() && !desired.restarts_old_pods {
+        return None;
+    }
+    let record = observation.record.as_ref()?;
+    let (from, to) = versions(record)?;
+    let is_moving = matches!(record.step, UpgradeStep::Switching | UpgradeStep::RollingBack);
+    if is_moving || traffic::online(observation) != Some(to) {
+        return None;
+    }
+    let write = |traffic_move| {
+        vec![Action::Record(Box::new(Record {
+            traffic_move: Some(traffic_move),
+            ..record.clone()
+        }))]
     };
-    let is_routed = |(_, to): &(Slot, Slot)| {
-        let is_moving = matches!(record.step, UpgradeStep::Switching | UpgradeStep::RollingBack);
-        !is_moving && traffic::online(observation) == Some(*to)
-    };
-    let Some((from, _)) = versions(record).filter(is_routed) else { return plan };
-    let with = |traffic_move| Record { traffic_move: Some(traffic_move), ..record.clone() };
     let Some(traffic_move) = record.traffic_move.filter(|it| it.from == from) else {
         let traffic_move = TrafficMove { from, at: observation.at, has_restarted_pods: false };
-        return plan.record(with(traffic_move)).recheck_now();
+        let waves = vec![write(traffic_move)];
+        return Some(Reconnect { waves, kills: vec![], recheck: Duration::ZERO });
     };
     let left = observation.slot(from);
     let elapsed = observation.at.saturating_sub(traffic_move.at);
-    let group = left.found.as_ref().filter(|_| desired.database.is_some());
-    let kills = group.into_iter().flat_map(|group| end_sessions(group, elapsed));
-    let mut plan = plan.join_last_wave(kills.collect());
-    if elapsed <= ROUTES_FOLLOW {
-        plan.recheck = plan.recheck.min(Duration::from_secs(1));
+    let kills = match &left.found {
+        Some(group) if desired.database.is_some() => end_sessions(group, elapsed).collect(),
+        _ => vec![],
+    };
+    let mut waves = Vec::new();
+    if desired.restarts_old_pods
+        && !traffic_move.has_restarted_pods
+        && let Some(selector) = left.endpoint.as_ref().and_then(|endpoint| endpoint.target())
+    {
+        waves.push(vec![Action::RestartPods { selector, before: traffic_move.at / 1_000 }]);
+        waves.push(write(TrafficMove { has_restarted_pods: true, ..traffic_move }));
     }
-    let selector = left.endpoint.as_ref().and_then(|endpoint| endpoint.target());
-    match selector.filter(|_| desired.restarts_old_pods && !traffic_move.has_restarted_pods) {
-        Some(selector) => plan
-            .join_last_wave(vec![Action::RestartPods { selector, before: traffic_move.at / 1_000 }])
-            .record(with(TrafficMove { has_restarted_pods: true, ..traffic_move })),
-        None => plan,
-    }
+    let recheck = if elapsed <= ROUTES_FOLLOW { Duration::from_secs(1) } else { Duration::MAX };
+    Some(Reconnect { waves, kills, recheck })
+}
+
+pub struct Reconnect {
+    /// Waves for the end of the chain. The record notes the restart of pods after it succeeded.
+    pub waves: Vec<Vec<Action>>,
+    /// Steps that end sessions, for lanes.
+    pub kills: Vec<Action>,
+    /// The next reconcile follows no later than this.
+    pub recheck: Duration,
 }
 
 /// Ends the sessions that may have come through `spec.traffic.database`. That includes those of

@@ -80,12 +80,18 @@ const AGAIN: &str = "correct the script or the spec to retry on a fresh copy";
 pub fn decide(observation: &UpgradeObservation) -> Plan {
     let translated = geo::translated(observation);
     let observation = translated.as_ref().unwrap_or(observation);
-    let plan = plan(observation).wave(geo::upkeep(observation));
-    let leads = plan.steps().any(|step| matches!(step, Action::Lead { .. }));
-    let plan = plan.wave(traffic::fill_selector(observation).filter(|_| !leads));
-    let mut plan = left_behind::add_steps(observation, plan);
+    let mut plan = plan(observation).in_lanes(geo::upkeep(observation));
+    if !plan.steps().any(|step| matches!(step, Action::Lead { .. })) {
+        plan = plan.in_lanes(traffic::fill_selector(observation));
+    }
+    if !plan.steps().any(|step| matches!(step, Action::Record(_)))
+        && let Some(reconnect) = left_behind::reconnect(observation)
+    {
+        plan.recheck = plan.recheck.min(reconnect.recheck);
+        plan = plan.waves(reconnect.waves).in_lanes(reconnect.kills);
+    }
     // Writers wait, and the next pass will find the effect of these steps.
-    if plan.recheck == view::QUICK && !plan.waves.is_empty() {
+    if plan.recheck == view::QUICK && !plan.is_empty() {
         plan.recheck = Duration::ZERO;
     }
     let silent = observation
@@ -129,10 +135,11 @@ fn plan(observation: &UpgradeObservation) -> Plan {
     if record.step.is_last() && !discard::is_wanted(observation, record) {
         return match UpgradeView::of(observation).filter(|_| record.step == UpgradeStep::RolledBack)
         {
-            Some(view) => with_upkeep(
-                &view,
-                stage_writes::record(&view).unwrap_or_else(|| over(observation, record)),
-            ),
+            Some(view) => {
+                let plan = stage_writes::record(&view).unwrap_or_else(|| over(observation, record));
+                let upkeep = upkeep(&view, &plan);
+                plan.in_lanes(upkeep)
+            }
             None => over(observation, record),
         };
     }
@@ -164,19 +171,23 @@ fn plan(observation: &UpgradeObservation) -> Plan {
         .into_iter()
         .chain(geo::linked_copies(observation))
         .flat_map(|it| logins::steps(&view, it));
-    with_upkeep(&view, geo::prepare(&view, step(&view)).join_last_wave(logins.collect()))
+    let usual = step(&view);
+    let next = usual.upgrade_step(Some(record));
+    let plan = geo::wait_for_copies(&view, next).unwrap_or(usual);
+    let upkeep = upkeep(&view, &plan);
+    plan.in_lanes(geo::links(&view, next)).in_lanes(logins).in_lanes(upkeep)
 }
 
-/// Adds what the stage needs in every step, also after a rollback: its fence, and the copies that
-/// the promotion has suspended.
-fn with_upkeep(view: &UpgradeView<'_>, plan: Plan) -> Plan {
+/// What the stage needs beside the plan of every step, also after a rollback: its fence, the copies
+/// that the promotion has suspended, and renewed certificates.
+fn upkeep(view: &UpgradeView<'_>, plan: &Plan) -> Vec<Action> {
     let record = view.record;
     let is_ours = view.stage_claim().is_some();
     let is_promoted = record.has_barrier() && record.proven.is_empty();
     let resumes = if is_ours && is_promoted { links::resumes(view.stage) } else { vec![] };
     let has_claim = plan.steps().any(|step| matches!(step, Action::Claim(Slot::Stage, _)));
     let fence = if has_claim { vec![] } else { stage_fence::upkeep(view) };
-    plan.wave(fence.into_iter().chain(resumes)).wave(prepare::renewed_trusts(view))
+    [fence, resumes, prepare::renewed_trusts(view)].concat()
 }
 
 fn step(view: &UpgradeView<'_>) -> Plan {
@@ -260,7 +271,7 @@ fn over(observation: &UpgradeObservation, record: &Record) -> Plan {
         geo::empty(observation, record).or_else(|| retry::if_corrected(observation, record))
     {
         // Another attempt may wait for a person. Production must not keep the link that long.
-        return if plan.waves.is_empty() { plan.wave(leftovers) } else { plan };
+        return if plan.is_empty() { plan.wave(leftovers) } else { plan };
     }
     let message = match &record.failure {
         Some(failure) => {

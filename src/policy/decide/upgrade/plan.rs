@@ -2,7 +2,7 @@
 
 use super::{Instance, LinkStep, Reason, Record, UpgradeStep};
 use crate::{
-    decide::plan,
+    decide::plan::{self, Needs, PlanStep},
     model::{ActiveUpgrade, ReplicaName, Slot, upgrade::ScriptOrder},
 };
 use serde::{Deserialize, Serialize};
@@ -81,6 +81,33 @@ pub enum Action {
     ForgetWatchdog,
     /// Publish a Kubernetes event.
     EmitEvent(Reason, String),
+}
+
+impl PlanStep for Action {
+    fn lane(&self) -> Option<(String, Needs)> {
+        Some(match self {
+            Self::Sql(at, LinkStep::Managed(_)) => {
+                (format!("logins of {}", at.replica), Needs::Record)
+            }
+            Self::Sql(at, _) => (format!("replica {}", at.replica), Needs::Record),
+            Self::Claim(slot, _) => (format!("claim of {slot:?}"), Needs::Record),
+            // A route that the chain sets must not be overtaken.
+            Self::Lead { .. } | Self::LeadDatabase { .. } | Self::RestartPods { .. } => {
+                ("traffic".into(), Needs::Chain)
+            }
+            Self::Record(_)
+            | Self::RunScript(_)
+            | Self::ForgetScript
+            | Self::ForgetRehearsal
+            | Self::StartWatchdog { .. }
+            | Self::ForgetWatchdog => ("Jobs".into(), Needs::Chain),
+            Self::EmitEvent(..) => return None,
+        })
+    }
+
+    fn is_record(&self) -> bool {
+        matches!(self, Self::Record(_) | Self::Claim(..))
+    }
 }
 
 impl Action {

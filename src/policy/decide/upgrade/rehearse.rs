@@ -204,7 +204,7 @@ impl RehearsalRun<'_> {
             (view.observation.job != ScriptJobState::Absent).then_some(Action::ForgetRehearsal);
         let plan = self.wait(format!("detaching and recovering the copies on {lent}"));
         let plan = plan.wave(old).wave(copies);
-        match self.log_bytes().filter(|_| plan.waves.is_empty()) {
+        match self.log_bytes().filter(|_| plan.is_empty()) {
             Some(log_before) => self.to(
                 RehearsalPhase::Running { since: view.observation.at, log_before },
                 "starting the script",

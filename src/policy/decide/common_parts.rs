@@ -1,0 +1,125 @@
+//! The parts that need no serving primary. Each says in which states of the group it runs, so a
+//! special state replaces only the main plan.
+
+use super::{
+    Observation, Plan, Step, backup, clone,
+    diagnose::View,
+    failover::switchover,
+    growth, hibernation,
+    maintain::{connection, migration, setup, upkeep},
+    part::Addition,
+    rollout::replace,
+    strays::OwnVolumes,
+    volumes,
+};
+use GroupState::{Electing, Hibernating, NewerFormat, Paused, Refused, Running};
+
+/// Which rules have made the main plan.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum GroupState {
+    /// The group serves, is being built or imported, or waits for replicas.
+    Running,
+    /// Clients wait for each reconcile.
+    Electing,
+    /// Hibernation stops or starts the pods, or they are stopped.
+    Hibernating,
+    Paused,
+    /// Kubernetes has refused an object of a group that has never served.
+    Refused,
+    /// The primary has a format that this program must not change.
+    NewerFormat,
+}
+
+/// What a part may read.
+pub struct Situation<'a> {
+    pub observation: &'a Observation,
+    pub own: &'a OwnVolumes<'a>,
+    pub state: GroupState,
+    /// The main plan, with what earlier parts have added.
+    pub plan: &'a Plan,
+}
+
+type CommonPart = fn(&Situation<'_>) -> Addition;
+
+/// The order matters only for messages: a part sees the reason that the parts before it have left.
+pub const COMMON_PARTS: &[(&[GroupState], CommonPart)] = &[
+    (&[Running, Electing], operator_access),
+    (&[Running, Electing], copied_instances),
+    (&[Running, Electing], formats),
+    (&[Running, Electing], broken_pods),
+    (&[Running, Electing], missing_pods),
+    (&[Running], backup_history),
+    (&[Running, Hibernating, Refused], connection_secrets),
+    (&[Running, Hibernating, Refused, NewerFormat], volume_sizes),
+    (&[Running, Hibernating, Refused, Paused], deletion_policy),
+    (&[Running, Electing], waiting_hibernation),
+    (&[Running, Electing, Hibernating, Refused, Paused, NewerFormat], failover_requests),
+    (&[Running, Hibernating, Refused, Paused, NewerFormat], backup_requests),
+];
+
+fn operator_access(Situation { own, plan, .. }: &Situation<'_>) -> Addition {
+    let is_new = |step: &Step| !plan.steps().any(|planned| planned == step);
+    Addition::steps(setup::restore_access(&own.observation).into_iter().filter(is_new))
+}
+
+fn copied_instances(Situation { observation, own, plan, .. }: &Situation<'_>) -> Addition {
+    let steps = clone::stop_endpoints(observation);
+    Addition { steps, ..Addition::finding(own.finding(plan.reason)) }
+}
+
+fn formats(Situation { observation, own, plan, .. }: &Situation<'_>) -> Addition {
+    let steps = migration::steps(&own.observation, plan);
+    Addition { steps, ..Addition::finding(migration::explain(observation, plan.reason)) }
+}
+
+fn broken_pods(Situation { observation, .. }: &Situation<'_>) -> Addition {
+    let steps = replace::replace_broken(observation);
+    if steps.is_empty() {
+        return Addition::steps(connection::restart_untrusted(observation));
+    }
+    Addition::steps(steps)
+}
+
+fn missing_pods(situation: &Situation<'_>) -> Addition {
+    Addition::steps(upkeep::missing_pods(situation.observation))
+}
+
+fn backup_history(situation: &Situation<'_>) -> Addition {
+    Addition::steps(upkeep::backup_history(&situation.own.observation))
+}
+
+fn connection_secrets(situation: &Situation<'_>) -> Addition {
+    Addition::steps(upkeep::connection_secrets(situation.observation))
+}
+
+fn volume_sizes(situation: &Situation<'_>) -> Addition {
+    Addition::steps(growth::steps(situation.observation))
+}
+
+fn deletion_policy(situation: &Situation<'_>) -> Addition {
+    Addition::steps(volumes::set_owners(situation.observation))
+}
+
+fn waiting_hibernation(Situation { observation, plan, .. }: &Situation<'_>) -> Addition {
+    Addition::finding(hibernation::finding(observation, plan))
+}
+
+/// Tells `Failover` objects why they wait. While the group runs, `twin` answers those that ask for
+/// another leader.
+fn failover_requests(Situation { observation, state, plan, .. }: &Situation<'_>) -> Addition {
+    let mut steps = Vec::from_iter(switchover::report_waiting(observation, plan));
+    let is_judged = matches!(state, Running | Electing) && observation.record.is_some();
+    if !is_judged && let Some(request) = &observation.twin.request {
+        // A request with a message may have begun before the group came into this state.
+        if request.message.is_none() {
+            steps.extend(switchover::not_started(&request.name, None, plan.reason));
+        }
+    }
+    Addition::steps(steps)
+}
+
+fn backup_requests(Situation { observation, state, plan, .. }: &Situation<'_>) -> Addition {
+    let serves = |view: View<'_>| view.record.is_settled() && view.primary_serves();
+    let starts_jobs = *state == Running && View::of(observation).is_some_and(serves);
+    Addition::steps(backup::answers(observation, (!starts_jobs).then_some(plan.reason)))
+}

@@ -1,0 +1,68 @@
+//! Brings the passwords of the Secrets to every instance. Each login has a step of its own, so a
+//! password that SQL Server refuses holds up no other login.
+
+use super::setup::as_admin;
+use crate::{
+    decide::{Observation, Step},
+    model::{
+        ReplicaName,
+        passwords::{OPERATOR, SEPARATOR, by_name, entries, entry_name, login_of, up_to_date},
+    },
+};
+use std::collections::BTreeSet;
+
+pub fn steps(observation: &Observation) -> Vec<Step> {
+    let wanted = observation.passwords.as_str();
+    let mut steps = Vec::new();
+    for (name, replica) in observation.wanted() {
+        let Some(facts) = replica.facts() else { continue };
+        let stored = facts.stored.passwords.as_deref();
+        let differs = !wanted.is_empty() && stored != Some(wanted);
+        if differs && facts.group.is_some() && as_admin(replica) {
+            steps.extend(on_instance(name, wanted, stored));
+        }
+    }
+    steps
+}
+
+/// The operator's step rewrites the stored list without duplicates and without logins that have
+/// left the spec. It keeps the stored version of each login, which only that login's step changes.
+fn on_instance(replica: &ReplicaName, wanted: &str, stored: Option<&str>) -> Vec<Step> {
+    let stored_versions = by_name(stored);
+    let mut list = Vec::new();
+    let mut of_logins = Vec::new();
+    for (name, version) in entries(wanted) {
+        let stored_version = stored_versions.get(name).copied();
+        let kept = if name == OPERATOR { Some(version) } else { stored_version };
+        list.extend(kept.map(|kept| format!("{name} {kept}")));
+        if stored_version != Some(version)
+            && let Some(login) = login_of(name)
+        {
+            let version = version.into();
+            of_logins.push(Step::SetPassword { replica: replica.clone(), login, version });
+        }
+    }
+    let list = list.join(SEPARATOR);
+    let mut steps = Vec::new();
+    if stored != Some(&list) {
+        steps.push(Step::SetPasswords { replica: replica.clone(), version: list });
+    }
+    steps.extend(of_logins);
+    steps
+}
+
+/// The logins that have the password of their Secret on every replica, each with the version of
+/// that Secret.
+pub fn in_force(observation: &Observation) -> Vec<(String, String)> {
+    let mut versions = observation.password_versions.clone();
+    for (_, replica) in observation.wanted() {
+        let Some(facts) = replica.facts() else { return vec![] };
+        let stored = facts.stored.passwords.as_deref();
+        let current = BTreeSet::from_iter(up_to_date(&observation.passwords, stored));
+        versions.retain(|login, _| {
+            let exists = login == "sa" || facts.logins.keys().any(|name| name.as_str() == login);
+            current.contains(entry_name(login).as_str()) && (exists || !replica.mode.holds_data())
+        });
+    }
+    versions.into_iter().collect()
+}

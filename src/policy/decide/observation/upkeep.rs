@@ -1,0 +1,34 @@
+//! What the readers have found to be out of date, apart from the availability group itself.
+
+use crate::model::{Mode, ReplicaName};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct UpkeepFacts {
+    /// Connection Secrets that are missing, differ from what they should hold, or could not be
+    /// compared.
+    pub outdated_secrets: BTreeSet<String>,
+    /// Connection Secrets that no login of any group names.
+    pub unused_secrets: BTreeSet<String>,
+    /// Replicas whose backup history in `msdb` is due to be trimmed.
+    pub untrimmed: BTreeSet<ReplicaName>,
+    /// Workloads that lack a pod, and whose controller was not asked recently to try again.
+    pub lacking_pods: BTreeSet<Workload>,
+}
+
+/// An object of Kubernetes that creates pods of the group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Workload {
+    /// The StatefulSet of the replicas of this mode.
+    Replicas(Mode),
+    /// The Deployment of the backup pod.
+    BackupPod,
+}
+
+impl UpkeepFacts {
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+}

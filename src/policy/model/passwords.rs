@@ -1,0 +1,78 @@
+//! The list of password versions that an instance stores: `sa UID/N; operator UID/N; LOGIN UID/N`.
+//! Each entry has the UID and resourceVersion of the Secret from which a password was set.
+//!
+//! A login that gets a new password appends its entry, so the last entry for a name counts.
+
+use super::LoginName;
+use std::{collections::BTreeMap, fmt::Write as _};
+
+/// The entry for the operator's own three logins.
+pub const OPERATOR: &str = "operator";
+pub const SEPARATOR: &str = "; ";
+
+/// The name of a login's entry. Quorate knows its logins by these names, so no login may pass for
+/// another one, or for [`OPERATOR`].
+pub fn entry_name(login: &str) -> String {
+    let is_plain = login.chars().all(|c| c.is_ascii_alphanumeric() || "_-.".contains(c))
+        && !login.eq_ignore_ascii_case(OPERATOR);
+    if is_plain {
+        return login.into();
+    }
+    login.bytes().fold("#".into(), |mut name, byte| {
+        let _ = write!(name, "{byte:02x}");
+        name
+    })
+}
+
+/// The login that an entry is for. `None` for [`OPERATOR`].
+pub fn login_of(entry_name: &str) -> Option<LoginName> {
+    if entry_name == OPERATOR {
+        return None;
+    }
+    let Some(hex) = entry_name.strip_prefix('#') else { return LoginName::new(entry_name).ok() };
+    let byte = |at: usize| u8::from_str_radix(hex.get(at..at + 2)?, 16).ok();
+    let bytes: Option<Vec<_>> = (0..hex.len()).step_by(2).map(byte).collect();
+    LoginName::new(String::from_utf8(bytes?).ok()?).ok()
+}
+
+/// The names and versions of a list, in their order.
+pub fn entries(list: &str) -> impl Iterator<Item = (&str, &str)> {
+    list.split(SEPARATOR).filter_map(|entry| entry.split_once(' '))
+}
+
+/// The version that counts for each name.
+pub fn by_name(list: Option<&str>) -> BTreeMap<&str, &str> {
+    let mut versions = BTreeMap::new();
+    for (name, version) in entries(list.unwrap_or_default()) {
+        versions.insert(name, version);
+    }
+    versions
+}
+
+/// The names whose version in `stored` is the one in `wanted`.
+pub fn up_to_date<'a>(wanted: &'a str, stored: Option<&str>) -> Vec<&'a str> {
+    let stored = by_name(stored);
+    let same = entries(wanted).filter(|(name, version)| stored.get(name) == Some(version));
+    same.map(|(name, _)| name).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_login_has_an_entry_of_its_own() {
+        for login in ["sa", "app", "operator", "Operator", "a b; sa", "#61", "Zoë"] {
+            let name = entry_name(login);
+            assert!(name != OPERATOR && !name.contains([' ', ';']), "{name}");
+            assert_eq!(login_of(&name).unwrap().as_str(), login);
+        }
+    }
+
+    #[test]
+    fn the_last_entry_of_a_name_counts() {
+        let stored = Some("; app u/1; sa u/2; operator u/3; app u/12");
+        assert_eq!(up_to_date("sa u/2; operator u/4; app u/12", stored), ["sa", "app"]);
+        assert_eq!(up_to_date("app u/1", stored), [""; 0]);
+    }
+}

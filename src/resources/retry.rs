@@ -1,0 +1,23 @@
+//! The annotation that ends the backoff of a controller of Kubernetes.
+
+use super::backup::unwanted_deployment;
+use crate::{decide::observation::Workload, model::Group};
+use jiff::Timestamp;
+use serde_json::{Value, json};
+
+const RETRY: &str = "quorate.dev/retry";
+
+/// Any change of a StatefulSet queues it at once. A Deployment passes its annotations on to its
+/// ReplicaSet, which has the same effect there. The pod template stays as it is.
+pub fn retry_annotation(group: &Group, workload: Workload, now: Timestamp) -> Value {
+    let (kind, name) = match workload {
+        Workload::Replicas(mode) => ("StatefulSet", json!(group.name.stateful_set(mode))),
+        Workload::BackupPod => {
+            ("Deployment", json!(unwanted_deployment(group).pointer("/metadata/name")))
+        }
+    };
+    let annotations = json!({ RETRY: format!("{now:.0}") });
+    let metadata =
+        json!({ "name": name, "namespace": group.namespace, "annotations": annotations });
+    json!({ "apiVersion": "apps/v1", "kind": kind, "metadata": metadata })
+}

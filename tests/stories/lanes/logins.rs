@@ -1,0 +1,88 @@
+//! Each login fails alone, and is reported alone.
+
+use crate::{
+    objects::warning,
+    ordinary::login,
+    stage::{Setup, Stage, seconds},
+};
+use serde_json::json;
+
+fn key(stage: &Stage, secret: &str, key: &str) -> String {
+    String::from_utf8(stage.host.secret("shop", secret, key).unwrap_or_default()).unwrap()
+}
+
+async fn logs_in(stage: &Stage, user: &str, password: &str) -> bool {
+    let client = stage.connection_as("app", "orders-rw.shop.svc", user, password);
+    client.in_master().run("SELECT 1").await.is_ok()
+}
+
+fn set_password(stage: &Stage, secret: &str, base64: &str) {
+    stage.plane.api.change("user", "secrets", "shop", secret, |secret| {
+        secret["data"]["password"] = base64.into();
+    });
+}
+
+async fn with_three_logins(seed: u64) -> Stage {
+    let stage = Stage::empty(Setup::new(seed));
+    let mut app = login(&stage, "app", "First-word-1");
+    app["connectionSecret"] = "app-db".into();
+    let reports = login(&stage, "reports", "First-word-2");
+    let shop = json!({ "name": "shop", "connectionSecret": "shop-db" });
+    stage.start("operator");
+    stage.change(|spec| spec["logins"] = json!([app, reports, shop]));
+    stage.becomes_ready().await;
+    stage
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_refused_password_locks_no_other_login_out_and_is_named() {
+    let stage = with_three_logins(10_890).await;
+    let generated = key(&stage, "shop-db", "password");
+    login(&stage, "reports", "tooplainword");
+    login(&stage, "app", "Second-word-1");
+    stage.plane.api.remove("user", "secrets", "shop", "shop-db", None);
+    let message = warning(&stage, "StepFails").await;
+    assert!(message.contains("login reports") && !message.contains("login app"), "{message}");
+    stage.pass(seconds(30)).await;
+
+    assert_eq!(key(&stage, "app-db", "password"), "Second-word-1");
+    assert_ne!(key(&stage, "shop-db", "password"), generated);
+    for (user, secret) in [("app", "app-db"), ("shop", "shop-db")] {
+        assert!(logs_in(&stage, user, &key(&stage, secret, "password")).await, "{user}");
+    }
+    assert!(logs_in(&stage, "reports", "First-word-2").await);
+    let changed = stage.events("PasswordChanged").join("\n");
+    assert!(changed.contains("app") && !changed.contains("reports"), "{changed}");
+
+    login(&stage, "reports", "Second-word-2");
+    stage.becomes_ready_within(seconds(60)).await;
+    assert!(logs_in(&stage, "reports", "Second-word-2").await);
+    stage.rests().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_refused_password_of_sa_stops_no_other_rotation() {
+    let stage = with_three_logins(10_891).await;
+    // "weak"
+    set_password(&stage, "orders-admin", "d2Vhaw==");
+    login(&stage, "app", "Second-word-1");
+    assert!(warning(&stage, "StepFails").await.contains("login sa"));
+    assert!(logs_in(&stage, "app", &key(&stage, "app-db", "password")).await);
+    assert_eq!(key(&stage, "app-db", "password"), "Second-word-1");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_refused_password_in_a_connection_secret_does_not_get_into_its_connection_strings() {
+    let stage = with_three_logins(10_892).await;
+    let before = key(&stage, "shop-db", "odbc");
+    // "weak"
+    set_password(&stage, "shop-db", "d2Vhaw==");
+    assert!(warning(&stage, "StepFails").await.contains("login shop"));
+    assert_eq!(key(&stage, "shop-db", "odbc"), before);
+
+    // "Typed-word-3"
+    set_password(&stage, "shop-db", "VHlwZWQtd29yZC0z");
+    let follows = |stage: &Stage| key(stage, "shop-db", "odbc").contains("Typed-word-3");
+    stage.until("the strings follow", seconds(60), follows).await;
+    assert!(logs_in(&stage, "shop", "Typed-word-3").await);
+}

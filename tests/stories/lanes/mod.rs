@@ -1,0 +1,7 @@
+//! A step waits only for what it depends on (docs/design/architecture.md, "Chain and lanes").
+
+mod cases;
+mod controllers;
+mod logins;
+mod requests;
+mod steps;

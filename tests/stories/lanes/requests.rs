@@ -1,0 +1,79 @@
+//! A group answers its requests in every state.
+
+use crate::{
+    recovery::{protected, says, setup},
+    stage::{Setup, Stage, condition_of, seconds},
+};
+use serde_json::json;
+
+fn ask_for_both(stage: &Stage) {
+    let spec = ("spec", json!({ "availabilityGroup": "orders" }));
+    stage.with(("quorate.dev/v1alpha1", "Backup"), ("shop", "now"), spec);
+    stage.ask("move", "orders-1");
+}
+
+/// Waits until both requests say that they wait, and why.
+async fn both_wait_for(stage: &Stage, cause: &str) {
+    for (plural, name) in [("backups", "now"), ("failovers", "move")] {
+        let request = |stage: &Stage| stage.plane.api.find(plural, "shop", name).unwrap();
+        let names_cause = |stage: &Stage| request(stage)["status"].to_string().contains(cause);
+        stage.until(&format!("{plural}: {cause}"), seconds(20), names_cause).await;
+        assert_eq!(condition_of(&request(stage), "Succeeded").unwrap().0, "Unknown");
+    }
+}
+
+async fn backup_succeeds(stage: &Stage) {
+    let has_succeeded = |stage: &Stage| {
+        let request = stage.plane.api.find("backups", "shop", "now").unwrap();
+        condition_of(&request, "Succeeded").is_some_and(|(status, _)| status == "True")
+    };
+    stage.until("the backup is taken", seconds(300), has_succeeded).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_paused_group_answers_and_starts_no_job() {
+    let (stage, _bucket) = protected(setup(10_895)).await;
+    stage.change(|spec| spec["paused"] = true.into());
+    says(&stage, "Ready", "Paused", 10).await;
+    ask_for_both(&stage);
+    both_wait_for(&stage, "paused").await;
+    assert!(stage.plane.api.find("jobs", "shop", "orders-backup").is_none());
+    stage.change(|spec| spec["paused"] = false.into());
+    backup_succeeds(&stage).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_hibernated_group_answers() {
+    let (stage, _bucket) = protected(setup(10_896)).await;
+    stage.change(|spec| spec["hibernate"] = true.into());
+    says(&stage, "Ready", "Hibernated", 300).await;
+    ask_for_both(&stage);
+    both_wait_for(&stage, "hibernate").await;
+    stage.change(|spec| spec["hibernate"] = false.into());
+    backup_succeeds(&stage).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_group_whose_objects_are_refused_answers() {
+    let stage = Stage::empty(setup(10_897));
+    stage.with(
+        ("v1", "Service"),
+        ("shop", "orders-rw"),
+        ("spec", json!({ "ports": [{ "port": 1 }] })),
+    );
+    stage.start("operator");
+    stage.apply();
+    says(&stage, "Ready", "NameTaken", 10).await;
+    ask_for_both(&stage);
+    both_wait_for(&stage, "name").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_group_whose_first_spec_is_invalid_answers() {
+    let stage = Stage::empty(Setup::new(10_898).spec(|spec| spec["acceptEula"] = false.into()));
+    stage.start("operator");
+    stage.apply();
+    says(&stage, "Ready", "InvalidSpec", 10).await;
+    ask_for_both(&stage);
+    both_wait_for(&stage, "InvalidSpec").await;
+}
