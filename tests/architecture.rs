@@ -222,3 +222,30 @@ fn every_document_that_the_source_names_is_there() {
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
+
+/// A name says what is limited, and in which way: `LEASE_RETRY_DELAY`, `MAX_OPEN_CALLS`.
+#[test]
+fn durations_and_limits_have_a_subject_and_a_role() {
+    let roles = ["TIMEOUT", "DELAY", "INTERVAL", "PERIOD", "WINDOW", "AGE", "MARGIN", "THRESHOLD"];
+    let units = ["KIB", "MIB", "GIB"];
+    let numbers = ["u32", "u64", "usize", "i64", "f64"];
+    let mut wrong = Vec::new();
+    for (path, text) in sources("src").iter().filter(|(path, _)| !path.ends_with("tests.rs")) {
+        let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
+        for line in code.lines().filter(|line| !line.trim_start().starts_with("//")) {
+            let Some((_, constant)) = line.split_once("const ") else { continue };
+            let Some((name, rest)) = constant.split_once(": ") else { continue };
+            let Some((kind, _)) = rest.split_once(" =") else { continue };
+            let last_word = name.rsplit_once('_').map(|(_, word)| word.trim_end_matches('S'));
+            let is_good = if kind.contains("Duration") {
+                last_word.is_some_and(|word| roles.contains(&word))
+            } else {
+                !numbers.contains(&kind) || last_word.is_some() || units.contains(&name)
+            };
+            if !is_good {
+                wrong.push(format!("{}: {name}", path.display()));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "durations end in one of {roles:?}: {wrong:#?}");
+}

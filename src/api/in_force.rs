@@ -181,7 +181,7 @@ mod tests {
         let backup = json!({ "store": { "endpoint": "s3", "bucket": "b", "secretName": "s" }, "schedule": "never" });
         let update = json!({ "window": { "schedule": "never", "minutes": 60 } });
         let two = json!([{ "name": "orders" }, { "name": "stock" }]);
-        let large = json!({ "annotations": { "a": "x".repeat(size::LARGEST) } });
+        let large = json!({ "annotations": { "a": "x".repeat(size::MAX_SPEC_BYTES) } });
         // What is changed at once, and what of it is in force.
         let table = [
             (

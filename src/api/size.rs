@@ -7,7 +7,7 @@ use serde_json::Value;
 use std::cmp::Reverse;
 
 /// Bytes of a spec as JSON.
-pub(super) const LARGEST: usize = 128 * 1_024;
+pub(super) const MAX_SPEC_BYTES: usize = 128 * 1_024;
 /// An annotation with the names of the emptied fields. It exists in memory only: the API server
 /// refuses such a key.
 const EMPTIED: &str = "too large";
@@ -16,13 +16,13 @@ const EMPTIED: &str = "too large";
 /// whether it did.
 pub fn shrink(spec: &mut Value, metadata: &mut ObjectMeta) -> bool {
     let mut left = size(spec);
-    let Some(fields) = spec.as_object_mut().filter(|_| left > LARGEST) else { return false };
+    let Some(fields) = spec.as_object_mut().filter(|_| left > MAX_SPEC_BYTES) else { return false };
     let mut fields: Vec<_> = fields.iter_mut().collect();
     fields.sort_by_cached_key(|(_, value)| Reverse(size(value)));
     let mut names = Vec::new();
     for (name, value) in fields {
         let before = size(value);
-        if left > LARGEST {
+        if left > MAX_SPEC_BYTES {
             empty(name, value);
         }
         let saved = before - size(value);

@@ -178,8 +178,11 @@ fn encryption(
         needed.map(|(_, [name, ..])| name).filter(|it| !it.is_empty()).collect();
     let mut certificates = Vec::new();
     for (name, number) in names.into_iter().zip(1..) {
-        let secret =
-            format!("{}-{}-{number}", group.name, object_name(name, api::parse::LONGEST_NAME));
+        let secret = format!(
+            "{}-{}-{number}",
+            group.name,
+            object_name(name, api::parse::MAX_GROUP_NAME_LENGTH)
+        );
         findings.add(
             Manual,
             format!(

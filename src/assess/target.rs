@@ -9,16 +9,16 @@ use super::{
 };
 use crate::{
     api::v1alpha1::availability_group::Edition,
-    model::name::LONGEST_HOST,
+    model::name::MAX_SERVER_NAME_LENGTH,
     sql::assess::{SourceDatabase, SourceServer},
 };
 
 /// The year in an image's tag, with its major version.
 const YEARS: [(&str, u32); 4] = [("2017", 14), ("2019", 15), ("2022", 16), ("2025", 17)];
 /// The limit of `spec.databases`.
-const MOST_DATABASES: usize = 100;
+const MAX_DATABASES: usize = 100;
 /// The names of pods end in `-0` and the like.
-const LONGEST_WITH_AGENT: usize = LONGEST_HOST - 2;
+const MAX_NAME_LENGTH_WITH_AGENT: usize = MAX_SERVER_NAME_LENGTH - 2;
 
 /// What is not chosen follows from the source.
 #[derive(Default)]
@@ -69,7 +69,7 @@ pub fn choose<'a>(
     let is_basic = matches!(edition, Edition::Standard | Edition::StandardDeveloper);
     let (most, limit) = match is_basic {
         true => (1, "A group of edition Standard holds one database"),
-        false => (MOST_DATABASES, "A group holds 100 databases"),
+        false => (MAX_DATABASES, "A group holds 100 databases"),
     };
     let (databases, others) = source.databases.split_at(most.min(source.databases.len()));
     findings.about(
@@ -96,14 +96,14 @@ pub fn choose<'a>(
         choices.image.clone().unwrap_or_else(|| format!("mcr.microsoft.com/mssql/server:{tag}"));
     check_version(source, &image, findings);
     let name = choices.name.clone().unwrap_or_else(|| match databases {
-        [only] => object_name(&only.name, LONGEST_WITH_AGENT),
-        _ => object_name(&source.name, LONGEST_WITH_AGENT),
+        [only] => object_name(&only.name, MAX_NAME_LENGTH_WITH_AGENT),
+        _ => object_name(&source.name, MAX_NAME_LENGTH_WITH_AGENT),
     });
     findings.about(
         Blocked,
         "Agent does not start in the pods of a group with so long a name",
-        (name.len() > LONGEST_WITH_AGENT).then_some(&name),
-        &format!("pass a --name of at most {LONGEST_WITH_AGENT} characters"),
+        (name.len() > MAX_NAME_LENGTH_WITH_AGENT).then_some(&name),
+        &format!("pass a --name of at most {MAX_NAME_LENGTH_WITH_AGENT} characters"),
     );
     NewGroup {
         name,

@@ -9,14 +9,14 @@
 //! deletes in the opposite order, manifests first, so that no manifest names a missing file.
 
 use super::{
-    error::{BUSY, BackupError},
+    error::{BACKUP_IN_PROGRESS, BackupError},
     folder::{Folder, new_files},
     line::{self, OwnLine},
 };
 use crate::{
     decide::backup::{
         chain::Chain,
-        coverage::{BackupFailures, MOST_HOLES},
+        coverage::{BackupFailures, MAX_HOLES},
         due::{self, BackupHistory, Log, Primary},
         receipt::{Catalogue, Header, Receipt},
         retire::retire,
@@ -161,7 +161,7 @@ impl<'a> DatabaseLoops<'a> {
                         && (error.cause.is_none() || began.elapsed() > COSTLY_FAILURE_THRESHOLD);
                     let delay = due::pause(failures, is_costly);
                     self.known.lock().listed = None;
-                    if failures > 1 && !error.is(&[BUSY]) {
+                    if failures > 1 && !error.is(&[BACKUP_IN_PROGRESS]) {
                         let otherwise = if error.is_transient {
                             BackupFault::LogBackupLate
                         } else {
@@ -340,7 +340,7 @@ impl<'a> DatabaseLoops<'a> {
         *catalogue = Box::pin(self.folder.refresh(at)).await?;
         let chain = Chain::new(&catalogue.receipts);
         let mut foreign_backups = BTreeMap::new();
-        for gap in chain.gaps().iter().rev().take(MOST_HOLES + 1) {
+        for gap in chain.gaps().iter().rev().take(MAX_HOLES + 1) {
             let known = self.known.lock().foreign_backups.get(&gap.last).cloned();
             let by = match known {
                 Some(by) => by,

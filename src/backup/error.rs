@@ -8,7 +8,7 @@ use crate::{
 use std::collections::BTreeMap;
 
 /// SQL Server's error while another backup of the database is running.
-pub(super) const BUSY: i32 = 3023;
+pub(super) const BACKUP_IN_PROGRESS: i32 = 3023;
 /// SQL Server's error for a request that Azure has failed or refused.
 const REMOTE_FAILURE: i32 = 3271;
 /// This many bytes always fit into a blob: 50,000 blocks of SQL Server's smallest block size.
@@ -28,7 +28,7 @@ const MIN_BLOB_CAPACITY_BYTES: u64 = 50_000 * 65_536;
 const TRANSIENT_ERRORS: &[i32] = &[
     911,
     916,
-    BUSY,
+    BACKUP_IN_PROGRESS,
     3059,
     3062,
     3101,

@@ -9,7 +9,7 @@ use super::{
 use crate::{
     decide::backup::{
         due::{self, BackupHistory, Primary},
-        receipt::{self, Catalogue, EPOCHS, Files, Header, MOST_STRIPES, Orphan, Receipt},
+        receipt::{self, Catalogue, EPOCHS_PER_ERA, Files, Header, MAX_STRIPES, Orphan, Receipt},
     },
     model::{
         DatabaseName,
@@ -17,7 +17,7 @@ use crate::{
     },
     sql::backup::{
         take,
-        url::{LONGEST_URL, Media, writing_credential},
+        url::{MAX_URL_LENGTH, Media, writing_credential},
     },
 };
 use std::time::Duration;
@@ -82,14 +82,15 @@ impl<'a> Folder<'a> {
         loop {
             let files = new_files(primary, kind, stripes);
             let media = self.media(&files);
-            if media.urls.iter().any(|url| url.chars().count() > LONGEST_URL) {
-                let message =
-                    format!("its URL exceeds {LONGEST_URL} characters. To fix: use a shorter path");
+            if media.urls.iter().any(|url| url.chars().count() > MAX_URL_LENGTH) {
+                let message = format!(
+                    "its URL exceeds {MAX_URL_LENGTH} characters. To fix: use a shorter path"
+                );
                 return Err(BackupError::new(BackupFault::Unsupported, message).during(what));
             }
             let batch = take::backup(
                 &pod.order.group,
-                primary.epoch % EPOCHS,
+                primary.epoch % EPOCHS_PER_ERA,
                 &self.name,
                 kind,
                 &media,
@@ -120,9 +121,9 @@ impl<'a> Folder<'a> {
                 }
                 Err(error)
                     if error.is_too_large(pod.order.store.provider, bytes / u64::from(stripes))
-                        && stripes < MOST_STRIPES =>
+                        && stripes < MAX_STRIPES =>
                 {
-                    stripes = MOST_STRIPES.min(stripes * 2)
+                    stripes = MAX_STRIPES.min(stripes * 2)
                 }
                 // The file name is removed, so that the message is the same for each retry.
                 Err(error) => {

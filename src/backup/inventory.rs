@@ -5,7 +5,7 @@ use super::{
     backups::Backups, database::StreamContext, error::BackupError, line::write_record,
     pod::BackupPod,
 };
-use crate::{decide::backup::lines::MOST_LINES, model::line::Inventory};
+use crate::{decide::backup::lines::MAX_LINES, model::line::Inventory};
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -56,7 +56,7 @@ async fn take(pod: &BackupPod, shared: &StreamContext<'_>) -> Result<Inventory, 
             Some(_) => {}
         }
     }
-    let lines = backups.lines.newest().into_iter().take(MOST_LINES).cloned().collect();
+    let lines = backups.lines.newest().into_iter().take(MAX_LINES).cloned().collect();
     Ok(Inventory {
         at,
         lines,

@@ -1,7 +1,7 @@
 //! The Job of a `Backup` object: one full backup of every database.
 
 use super::{
-    error::{BUSY, BackupError},
+    error::{BACKUP_IN_PROGRESS, BackupError},
     folder::Folder,
     line,
     pod::BackupPod,
@@ -82,7 +82,7 @@ async fn full<'a>(
         line.unchecked.remove(name).map_or(Ok(()), Err)?;
         let folder = Folder::new(pod, &line.name, name, database);
         match folder.take(at, &primary, database, BackupKind::Full).await {
-            Err(error) if error.is(&[BUSY]) => {
+            Err(error) if error.is(&[BACKUP_IN_PROGRESS]) => {
                 pod.log(format!("waiting for another backup of {name}"))
             }
             taken => return taken.map(|(receipt, header)| (folder, receipt, header)),

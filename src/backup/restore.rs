@@ -22,8 +22,8 @@ use crate::{
     model::{
         DatabaseName,
         backup::{
-            BackupFault, BackupReport, HEARTBEAT, JobOutcome, JobResult, RESTORED, Restore, Source,
-            SqlAddress, WAITS,
+            BackupFault, BackupReport, JobOutcome, JobResult, REPORT_INTERVAL, RESTORED, Restore,
+            Source, SqlAddress, WAITS,
         },
     },
     sql::{
@@ -188,7 +188,7 @@ impl<'a> RestoreWork<'a> {
         let (at, primary) = self.pod.primary().await?;
         let failover = async {
             loop {
-                sleep(HEARTBEAT).await;
+                sleep(REPORT_INTERVAL).await;
                 if self
                     .pod
                     .primary()
@@ -381,7 +381,7 @@ impl<'a> RestoreWork<'a> {
         let mut work = Box::pin(work);
         loop {
             let heartbeat = async {
-                sleep(HEARTBEAT * 2 / 3).await;
+                sleep(REPORT_INTERVAL * 2 / 3).await;
                 pod.execute_best_effort(
                     at,
                     &unfinished

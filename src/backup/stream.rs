@@ -18,7 +18,7 @@ use crate::{
     decide::backup::{
         coverage::{Situation, summary},
         due::Pressure,
-        receipt::EPOCHS,
+        receipt::EPOCHS_PER_ERA,
     },
     model::{
         DatabaseName,
@@ -129,7 +129,7 @@ impl BackupLoop<'_> {
             "the primary of {} is {}, in epoch {}",
             pod.order.group,
             at.host,
-            primary.epoch % EPOCHS
+            primary.epoch % EPOCHS_PER_ERA
         );
         let mut databases = pod.databases(at).await?;
         let full_probe = full_probe.filter(|full_probe| {

@@ -20,8 +20,8 @@ use tokio::time::{Instant, sleep};
 const MANAGER: &str = "kubectl-quorate";
 /// How long Quorate may take to notice that an old approval is gone, and how often the command
 /// checks.
-const NOTICES: Duration = Duration::from_secs(30);
-const POLL: Duration = Duration::from_millis(500);
+const APPROVAL_REMOVAL_TIMEOUT: Duration = Duration::from_secs(30);
+const APPROVAL_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Stops all work on a group, or goes on with it.
 pub async fn pause(session: KubeSession, name: &str, paused: bool) -> Result<String, String> {
@@ -102,14 +102,14 @@ pub async fn approve(session: KubeSession, name: &str, step: Approval) -> Result
         change(&session, &upgrade, json!({ "approved": steps })).await.map_err(first)?;
         let began = Instant::now();
         while is_old(&session.find(name).await?, step) {
-            if began.elapsed() > NOTICES {
+            if began.elapsed() > APPROVAL_REMOVAL_TIMEOUT {
                 return Err(format!(
                     "an earlier attempt's approval of {step} was removed, but Quorate has not \
                      noticed. To fix: check that the operator is running, then approve {step} \
                      again"
                 ));
             }
-            sleep(POLL).await;
+            sleep(APPROVAL_POLL_INTERVAL).await;
         }
     }
     steps.push(step);

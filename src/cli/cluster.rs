@@ -10,7 +10,7 @@ use kube::{
 use std::{env, path::PathBuf, process::Command, time::Duration};
 
 /// Time limit for connecting to the API server.
-const CONNECT: Duration = Duration::from_secs(5);
+const API_CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The cluster and the namespace, as for kubectl.
 #[derive(Debug, clap::Args)]
@@ -127,7 +127,7 @@ impl Cluster {
         config.proxy_url.take_if(|proxy| is_exempt(&config.cluster_url, proxy));
         // A repeated request could be carried out twice.
         config.default_retry = false;
-        config.connect_timeout = Some(CONNECT);
+        config.connect_timeout = Some(API_CONNECT_TIMEOUT);
         config.read_timeout = Some(self.request_timeout).filter(|limit| !limit.is_zero());
         let namespace = self.namespace.clone().unwrap_or_else(|| config.default_namespace.clone());
         Ok(KubeSession {

@@ -37,7 +37,7 @@ pub fn prepare_certificate(
         ("hadr.hadrenabled", "1"),
     ];
     /// Only the user of SQL Server may read the files.
-    const MODE: u32 = 0o400;
+    const FILE_MODE: u32 = 0o400;
 
     for setting in &settings {
         let key = setting.split('=').next().unwrap_or_default();
@@ -54,7 +54,7 @@ pub fn prepare_certificate(
         let source = from.join(name);
         let copy = folder.join(name);
         let bytes = fs::read(&source).map_err(|error| named(&source, error))?;
-        super::prepare::write(&copy, &bytes, MODE).map_err(|error| named(&copy, error))?;
+        super::prepare::write(&copy, &bytes, FILE_MODE).map_err(|error| named(&copy, error))?;
     }
     let fixed = FIXED.map(|(key, value)| format!("{key}={value}"));
     Ok(DEFAULTS.map(String::from).into_iter().chain(settings).chain(fixed).collect())

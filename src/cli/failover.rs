@@ -5,7 +5,7 @@ use crate::{
     api::{
         AvailabilityGroup, Failover,
         condition::{find, holds},
-        v1alpha1::{FailoverSpec, failover::EXPIRES_AFTER_SECONDS},
+        v1alpha1::{FailoverSpec, failover::DEFAULT_EXPIRY_SECONDS},
     },
     model::condition::ConditionType,
 };
@@ -14,10 +14,10 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// How often the command asks what has become of its request.
-const ASKS: Duration = Duration::from_millis(500);
+const REQUEST_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The command gives up after this time. Quorate gives up a request that could not begin a minute
 /// earlier.
-const LONGEST: Duration = Duration::from_secs(EXPIRES_AFTER_SECONDS as u64 + 60);
+const FAILOVER_COMMAND_TIMEOUT: Duration = Duration::from_secs(DEFAULT_EXPIRY_SECONDS as u64 + 60);
 
 /// Moves the primary role to `target`, or to any synchronized secondary. Returns what has happened.
 pub async fn failover(
@@ -51,7 +51,7 @@ pub async fn ask(session: &KubeSession, spec: FailoverSpec) -> Result<String, St
     ));
     let mut last = String::new();
     let ended = loop {
-        sleep(ASKS).await;
+        sleep(REQUEST_POLL_INTERVAL).await;
         let message = match session.get::<Failover>(&name).await {
             Ok(Some(found)) if found.finished() => break found,
             Ok(Some(found)) => {
@@ -65,7 +65,7 @@ pub async fn ask(session: &KubeSession, spec: FailoverSpec) -> Result<String, St
             print_progress(&message);
             last = message;
         }
-        if began.elapsed() > LONGEST {
+        if began.elapsed() > FAILOVER_COMMAND_TIMEOUT {
             let deleted = session.api::<Failover>().delete(&name, &DeleteParams::default()).await;
             deleted.map_err(|error| {
                 format!(

@@ -13,7 +13,7 @@ use tokio::sync::watch;
 const LAST_WORDS: &str = "/dev/termination-log";
 /// Kubernetes reads at most this many bytes of it (Kubernetes docs, "Determine the Reason for Pod
 /// Failure").
-pub const MOST_LAST_WORDS: usize = 4096;
+pub const MAX_TERMINATION_MESSAGE_BYTES: usize = 4096;
 
 /// Runs `work` on one thread. Its argument becomes true when the process is asked to stop.
 pub fn operated<T>(
@@ -42,7 +42,7 @@ pub fn say(line: &str) {
 /// Writes the termination message to the given file, or to that of Kubernetes if it exists.
 pub fn last_words(given: Option<&Path>, words: &str) {
     if let Some(file) = given.or_else(|| Some(Path::new(LAST_WORDS)).filter(|file| file.exists())) {
-        let end = words.floor_char_boundary(MOST_LAST_WORDS);
+        let end = words.floor_char_boundary(MAX_TERMINATION_MESSAGE_BYTES);
         if let Err(error) = fs::write(file, words.get(..end).unwrap_or_default()) {
             eprintln!("{}: {error}", file.display());
         }

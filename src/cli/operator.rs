@@ -14,10 +14,10 @@ use std::{
 /// The namespace in which `deploy/` installs the operator.
 pub const SYSTEM: &str = "quorate-system";
 /// The operator closes a connection to its health port before this time.
-const ANSWER: Duration = Duration::from_secs(20);
+const HEALTH_PORT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// No more bytes of an answer are read.
-const LARGEST: u64 = 64 << 20;
+const MAX_ANSWER_BYTES: u64 = 64 << 20;
 
 /// The environment variable in which a person names the namespace of the operator.
 const CHOSEN: &str = "QUORATE_OPERATOR_NAMESPACE";
@@ -97,7 +97,7 @@ impl Leader {
 fn get(port: u16, path: &str) -> io::Result<String> {
     let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;
     let mut answer = String::new();
-    stream.set_read_timeout(Some(ANSWER))?;
+    stream.set_read_timeout(Some(HEALTH_PORT_TIMEOUT))?;
     write!(stream, "GET {path} HTTP/1.0\r\n\r\n")?;
-    stream.take(LARGEST).read_to_string(&mut answer).map(|_| answer)
+    stream.take(MAX_ANSWER_BYTES).read_to_string(&mut answer).map(|_| answer)
 }

@@ -2,7 +2,7 @@
 
 use super::{
     Exit,
-    job::{self, MOST_LAST_WORDS},
+    job::{self, MAX_TERMINATION_MESSAGE_BYTES},
     screen::printable,
 };
 use crate::{
@@ -107,7 +107,9 @@ fn json(mut outcome: JobOutcome) -> String {
     loop {
         let text = serde_json::to_string(&outcome).unwrap_or_default();
         match &mut outcome {
-            JobOutcome::Failed(Problem { message, .. }) if text.len() > MOST_LAST_WORDS / 2 => {
+            JobOutcome::Failed(Problem { message, .. })
+                if text.len() > MAX_TERMINATION_MESSAGE_BYTES / 2 =>
+            {
                 message.truncate(message.floor_char_boundary(message.len() * 9 / 10));
             }
             _ => return text,
@@ -125,7 +127,7 @@ mod tests {
             BackupFault::RestoreFailed,
             "ä\"\u{1}".repeat(5000),
         )));
-        assert!((1000..MOST_LAST_WORDS).contains(&text.len()));
+        assert!((1000..MAX_TERMINATION_MESSAGE_BYTES).contains(&text.len()));
         assert!(matches!(serde_json::from_str(&text), Ok(JobOutcome::Failed(_))));
     }
 

@@ -11,7 +11,7 @@ use std::{
 };
 
 /// The user and the group of SQL Server may read and write the file.
-const MODE: u32 = 0o660;
+const FILE_MODE: u32 = 0o660;
 
 /// The text of `mssql.conf`. If a setting is given several times, the last value counts. Errors
 /// name the setting.
@@ -50,7 +50,8 @@ fn first_spelling<'a, V>(known: &BTreeMap<&'a str, V>, name: &'a str) -> &'a str
 pub fn prepare(to: &Path, settings: &[String]) -> Result<String, String> {
     let text = configuration(settings)?;
     let file = to.join("mssql.conf");
-    write(&file, text.as_bytes(), MODE).map_err(|error| format!("{}: {error}", file.display()))?;
+    write(&file, text.as_bytes(), FILE_MODE)
+        .map_err(|error| format!("{}: {error}", file.display()))?;
     Ok(format!("wrote {}", file.display()))
 }
 
@@ -67,7 +68,7 @@ pub fn trust(to: &Path, certificates: &[String]) -> Result<(), String> {
         }
         certificates.iter().enumerate().try_for_each(|(number, certificate)| {
             fs::create_dir_all(&folder)?;
-            write(&folder.join(format!("{OURS}{number}.crt")), certificate.as_bytes(), MODE)
+            write(&folder.join(format!("{OURS}{number}.crt")), certificate.as_bytes(), FILE_MODE)
         })
     };
     replace().map_err(|error| format!("{}: {error}", folder.display()))
@@ -150,6 +151,6 @@ mod tests {
         prepare(to.path(), &["a.b=2".into()]).unwrap();
         let file = to.path().join("mssql.conf");
         assert_eq!(fs::read_to_string(&file).unwrap(), "[a]\nb = 2\n");
-        assert_eq!(fs::metadata(&file).unwrap().permissions().mode() & 0o777, MODE);
+        assert_eq!(fs::metadata(&file).unwrap().permissions().mode() & 0o777, FILE_MODE);
     }
 }

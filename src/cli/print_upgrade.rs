@@ -10,7 +10,7 @@ use crate::{
             backup::RestoreFrom,
         },
     },
-    model::{Group, GroupName, claim, name::LONGEST_HOST, quantity},
+    model::{Group, GroupName, claim, name::MAX_SERVER_NAME_LENGTH, quantity},
     resources::{card_name, service_hosts},
 };
 use kube::ResourceExt as _;
@@ -191,7 +191,7 @@ fn to_do(production: &AvailabilityGroup, stage: &Group) -> Vec<String> {
     }
     if stage.pods.has_agent() && stage.replicas.keys().any(|it| it.is_too_long()) {
         notes.push(format!(
-            "Rename {new}: Agent starts in no pod whose name exceeds {LONGEST_HOST} characters."
+            "Rename {new}: Agent starts in no pod whose name exceeds {MAX_SERVER_NAME_LENGTH} characters."
         ));
     }
     if let Some(secret) = &stage.pods.tls_secret {

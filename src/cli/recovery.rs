@@ -30,7 +30,7 @@ use std::{ops::ControlFlow, time::Duration};
 use tokio::time::sleep;
 
 /// How often the commands ask how far the work is.
-const ASKS: Duration = Duration::from_secs(1);
+const PROGRESS_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Debug, clap::Args)]
 pub struct Wanted {
@@ -71,7 +71,7 @@ async fn follow<K: Kind>(
 ) -> Result<String, String> {
     let mut last = String::new();
     loop {
-        sleep(ASKS).await;
+        sleep(PROGRESS_POLL_INTERVAL).await;
         let message = match session.get(name).await.map(|found| found.map(&check)) {
             Ok(None) => return Err(format!("{name} was deleted before completion")),
             Ok(Some(ControlFlow::Break(answer))) => return answer,

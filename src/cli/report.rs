@@ -32,7 +32,7 @@ use std::{
 };
 
 /// The newest lines of each log.
-const LINES: i64 = 10_000;
+const MAX_LOG_LINES: i64 = 10_000;
 /// Holds a whole manifest, with everything that a user once wrote into it.
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
@@ -191,7 +191,7 @@ impl SupportBundle {
                     let params = LogParams {
                         container,
                         previous,
-                        tail_lines: Some(LINES),
+                        tail_lines: Some(MAX_LOG_LINES),
                         ..LogParams::default()
                     };
                     match api.logs(name, &params).await {

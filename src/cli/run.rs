@@ -22,9 +22,9 @@ use tokio::{
 };
 
 /// Time limit for connecting to the API server.
-const CONNECT: Duration = Duration::from_secs(3);
+const API_CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time limit for the one call to the API server that is made before the operator starts.
-const CALL: Duration = Duration::from_secs(5);
+const STARTUP_CALL_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Debug, clap::Args)]
 pub struct RunArguments {
@@ -147,7 +147,7 @@ fn again() -> Exit {
 async fn clients(workers: &Handle) -> Result<[kube::Client; 3], String> {
     let mut config = kube::Config::infer().await.map_err(|error| error.to_string())?;
     config.default_retry = false;
-    config.connect_timeout = Some(CONNECT);
+    config.connect_timeout = Some(API_CONNECT_TIMEOUT);
     let client = || kube::Client::try_from(config.clone()).map_err(|error| error.to_string());
     let own = client()?;
     let _workers = workers.enter();
@@ -160,8 +160,9 @@ async fn own_image(arguments: &RunArguments, client: &kube::Client) -> Result<St
         return Ok(image.clone());
     }
     let pods: Api<Pod> = Api::namespaced(client.clone(), &arguments.lease_namespace);
-    let pod =
-        timeout(CALL, pods.get(&arguments.identity)).await.map_err(|_| "timed out".to_string())?;
+    let pod = timeout(STARTUP_CALL_TIMEOUT, pods.get(&arguments.identity))
+        .await
+        .map_err(|_| "timed out".to_string())?;
     let spec = pod.map_err(|error| error.to_string())?.spec.unwrap_or_default();
     let image = spec.containers.into_iter().next().and_then(|container| container.image);
     image.ok_or_else(|| format!("pod {} has no image", arguments.identity))

@@ -5,7 +5,7 @@ use std::sync::OnceLock;
 use textwrap::{Options, WordSplitter};
 
 /// Width of a screen, in characters.
-const WIDTH: usize = 80;
+const SCREEN_WIDTH: usize = 80;
 
 /// A time with how long ago it was: `2026-12-02T03:10:00Z (5 min ago)`.
 pub fn ago(time: Timestamp, now: Timestamp) -> String {
@@ -74,8 +74,10 @@ fn with_firm_commands(text: &str) -> String {
 /// A paragraph whose lines begin below the text of the first one.
 pub fn wrapped(head: &str, text: &str) -> String {
     let indent = " ".repeat(head.len().max(2));
-    let options =
-        Options::new(WIDTH).initial_indent(head).subsequent_indent(&indent).break_words(false);
+    let options = Options::new(SCREEN_WIDTH)
+        .initial_indent(head)
+        .subsequent_indent(&indent)
+        .break_words(false);
     let options = options.word_splitter(WordSplitter::NoHyphenation);
     let text = with_firm_commands(printable(text).trim_end());
     textwrap::fill(&text, options).replace(FIRM, " ") + "\n"

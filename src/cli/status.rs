@@ -65,7 +65,7 @@ pub async fn everywhere(session: KubeSession) -> Result<String, String> {
 }
 
 /// How often `--watch` asks. No event shows that the operator has stopped.
-const ASKS: Duration = Duration::from_secs(2);
+const WATCH_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Shows the status again whenever it has changed, until nobody reads it any more. An error is
 /// shown in its place.
@@ -78,7 +78,7 @@ pub async fn watch(status: impl AsyncFn() -> Result<String, String>) -> Result<S
             return Ok(String::new());
         }
         shown = now;
-        tokio::time::sleep(ASKS).await;
+        tokio::time::sleep(WATCH_POLL_INTERVAL).await;
     }
 }
 

@@ -50,7 +50,7 @@ use watch::errors;
 pub const LEASE: &str = "quorate";
 
 /// After a panic, the loop of the object starts again after this time.
-const RESTART: Duration = Duration::from_secs(60);
+const PANIC_RESTART_DELAY: Duration = Duration::from_secs(60);
 
 /// Everything that the operator gets from outside. Simulation tests pass their own versions.
 pub struct Options {
@@ -241,6 +241,6 @@ async fn contained(
          minute. Please report it with the operator log"
     );
     let _ = AssertUnwindSafe(Box::pin(report(why)).instrument(span)).catch_unwind().await;
-    sleep(RESTART).await;
+    sleep(PANIC_RESTART_DELAY).await;
     true
 }

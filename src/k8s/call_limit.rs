@@ -9,9 +9,9 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 
 /// The limit for all calls. When hundreds of groups lose their instances at once, their calls would
 /// otherwise crowd out the renewal of the Lease, and each would take a connection and its memory.
-const ALL: usize = 64;
+const MAX_OPEN_CALLS: usize = 64;
 /// The limit for one namespace, so that a slow webhook there does not delay a failover elsewhere.
-const EACH: usize = 16;
+const MAX_OPEN_CALLS_PER_NAMESPACE: usize = 16;
 
 pub struct CallLimit {
     all: Semaphore,
@@ -24,7 +24,7 @@ pub type CallPermit<'a> = (OwnedSemaphorePermit, SemaphorePermit<'a>);
 
 impl CallLimit {
     pub fn new() -> Self {
-        Self { all: Semaphore::new(ALL), each: Mutex::default() }
+        Self { all: Semaphore::new(MAX_OPEN_CALLS), each: Mutex::default() }
     }
 
     /// Waits for a slot. Calls get theirs in the order in which they came.
@@ -37,7 +37,7 @@ impl CallLimit {
         let mut each = self.each.lock();
         each.get(namespace).and_then(Weak::upgrade).unwrap_or_else(|| {
             each.retain(|_, semaphore| semaphore.strong_count() > 0);
-            let new = Arc::new(Semaphore::new(EACH));
+            let new = Arc::new(Semaphore::new(MAX_OPEN_CALLS_PER_NAMESPACE));
             each.insert(namespace.into(), Arc::downgrade(&new));
             new
         })

@@ -27,10 +27,10 @@ use std::{sync::Arc, time::Duration};
 use tokio::time::{sleep, timeout};
 
 /// Longest time of a call.
-const CALL: Duration = Duration::from_secs(5);
+const API_CALL_TIMEOUT: Duration = Duration::from_secs(5);
 /// A read on which the speed of a failover depends is sent again after this time, over another
 /// connection.
-const AGAIN: Duration = Duration::from_secs(1);
+const URGENT_READ_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Field managers. Each concern has its own, so that `managedFields` shows what wrote a field.
 pub mod manager {
@@ -77,8 +77,10 @@ impl Kube {
 
     /// Waits until one more call may be open.
     async fn slot(&self, namespace: Option<&str>, what: &str) -> Result<CallPermit<'_>, Error> {
-        let slot =
-            timeout(CALL, self.call_limit.take(namespace.unwrap_or_default())).await.ok().flatten();
+        let slot = timeout(API_CALL_TIMEOUT, self.call_limit.take(namespace.unwrap_or_default()))
+            .await
+            .ok()
+            .flatten();
         slot.ok_or_else(|| {
             Error::Retry(format!(
                 "{what}: not sent, because the API server is slow with other calls"
@@ -94,9 +96,12 @@ impl Kube {
         call: impl Future<Output = kube::Result<T>>,
     ) -> Result<T, Error> {
         let _slot = self.slot(namespace, what).await?;
-        match timeout(CALL, call).await {
+        match timeout(API_CALL_TIMEOUT, call).await {
             Ok(answer) => answer.map_err(|error| Error::from_kube(what, error)),
-            Err(_) => Err(Error::Retry(format!("{what}: no response within {} s", CALL.as_secs()))),
+            Err(_) => Err(Error::Retry(format!(
+                "{what}: no response within {} s",
+                API_CALL_TIMEOUT.as_secs()
+            ))),
         }
     }
 
@@ -116,7 +121,7 @@ impl Kube {
             loop {
                 tokio::select! {
                     Some(answer) = calls.next() => return answer,
-                    () = sleep(AGAIN) => calls.push(call()),
+                    () = sleep(URGENT_READ_RETRY_DELAY) => calls.push(call()),
                 }
             }
         };
@@ -135,7 +140,7 @@ impl Kube {
         tokio::select! {
             biased;
             answer = call => answer.map_err(|error| Error::from_kube(what, error)),
-            _ = timeout(CALL, self.permits.expired()) => Err(Error::Lost(format!("{what}: no response in time"))),
+            _ = timeout(API_CALL_TIMEOUT, self.permits.expired()) => Err(Error::Lost(format!("{what}: no response in time"))),
         }
     }
 }

@@ -10,9 +10,9 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 /// Most events that are read for one object. Users may write events, too, and could write many.
-const MOST_EVENTS: u32 = 5;
+const MAX_EVENTS: u32 = 5;
 /// Most characters of an event's text that are reported.
-const LONGEST_NOTE: usize = 300;
+const MAX_NOTE_LENGTH: usize = 300;
 
 impl Kube {
     /// Deletes a pod, so that its StatefulSet re-creates it. The UID makes sure that it is the pod
@@ -42,7 +42,7 @@ impl Kube {
         for maker in makers {
             let fields =
                 format!("reason=FailedCreate,regarding.kind={kind},regarding.name={maker}");
-            let params = ListParams::default().fields(&fields).limit(MOST_EVENTS);
+            let params = ListParams::default().fields(&fields).limit(MAX_EVENTS);
             let events =
                 match self.list(namespace, &format!("events of {namespace}"), &params).await {
                     Ok(events) => events,
@@ -54,7 +54,7 @@ impl Kube {
         refusals
             .into_iter()
             .max()
-            .map(|(at, note)| format!("{note:.LONGEST_NOTE$} ({at:.0})"))
+            .map(|(at, note)| format!("{note:.MAX_NOTE_LENGTH$} ({at:.0})"))
             .unwrap_or_default()
     }
 

@@ -1,6 +1,6 @@
 //! Uncached reads.
 
-use super::{AGAIN, Error, Kube};
+use super::{Error, Kube, URGENT_READ_RETRY_DELAY};
 use crate::api::{AvailabilityGroup, RollingUpgrade};
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
@@ -44,7 +44,7 @@ impl Kube {
         loop {
             match self.read(None, "API groups", self.client.list_api_groups()).await {
                 Ok(found) => return found.groups.iter().any(|group| group.name == OPENSHIFT),
-                Err(Error::Retry(_) | Error::Lost(_)) => sleep(AGAIN).await,
+                Err(Error::Retry(_) | Error::Lost(_)) => sleep(URGENT_READ_RETRY_DELAY).await,
                 Err(error) => {
                     tracing::warn!(%error, "assuming this cluster is not OpenShift");
                     return false;

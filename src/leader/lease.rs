@@ -19,19 +19,19 @@ use tokio::{
 
 /// Time limit for each call to the API server. Some API servers answer only after two seconds, and
 /// a leader needs time for three calls before its last renewal expires.
-const CALL: Duration = Duration::from_secs(3);
+const LEASE_CALL_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Time limit for releasing the Lease, so that a process that is stopped hands over within two
 /// seconds.
-const RELEASE: Duration = Duration::from_millis(1_500);
+const LEASE_RELEASE_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// Pause before the operator repeats a call that failed or was overtaken by another write.
-const AGAIN: Duration = Duration::from_millis(200);
+const LEASE_RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// A call that takes longer, or fails, shows a slow API server.
-const SLOW: Duration = Duration::from_millis(500);
+const SLOW_CALL_THRESHOLD: Duration = Duration::from_millis(500);
 /// After such a call, a leader writes long Leases for this time.
-const CAREFUL: Duration = Duration::from_secs(30);
+const LONG_LEASE_PERIOD: Duration = Duration::from_secs(30);
 
 /// Why the Lease loop ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -153,7 +153,7 @@ impl Candidate {
     /// Reads the Lease. A leader does so only after a conflict or a lost answer.
     async fn read(&mut self) -> bool {
         let asked = Instant::now();
-        let answer = timeout(CALL, self.api.get_opt(&self.name)).await;
+        let answer = timeout(LEASE_CALL_TIMEOUT, self.api.get_opt(&self.name)).await;
         self.note_speed(asked, matches!(answer, Ok(Ok(_))));
         match answer {
             Ok(Ok(lease)) => {
@@ -169,7 +169,7 @@ impl Candidate {
     }
 
     fn note_speed(&mut self, asked: Instant, is_answered: bool) {
-        if !is_answered || asked.elapsed() > SLOW {
+        if !is_answered || asked.elapsed() > SLOW_CALL_THRESHOLD {
             self.slow = Some(Instant::now());
         }
     }
@@ -206,7 +206,7 @@ impl Candidate {
     /// so that it expires before the Lease does. Returns the pause before the next turn.
     async fn write(&mut self, term: i32) -> Duration {
         let asked = Instant::now();
-        let validity = if self.was_fast_for(CAREFUL) { SHORT } else { LONG };
+        let validity = if self.was_fast_for(LONG_LEASE_PERIOD) { SHORT } else { LONG };
         let until = asked + validity.permit;
         // A shorter Lease may take effect although its answer is lost.
         self.sender.send_modify(|permit| {
@@ -215,7 +215,11 @@ impl Candidate {
         self.lease = self.put(&self.next(&self.me, term, validity)).await;
         self.note_speed(asked, self.lease.is_some());
         if self.lease.is_none() {
-            return if self.leading.is_some() { AGAIN.min(self.pause()) } else { RETRY_PERIOD };
+            return if self.leading.is_some() {
+                LEASE_RETRY_DELAY.min(self.pause())
+            } else {
+                RETRY_PERIOD
+            };
         }
         self.leading = Some(asked + LONG.permit);
         self.sender.send_replace(Some(Permit { term, until }));
@@ -234,8 +238,11 @@ impl Candidate {
             }
         };
         // Within a short permit there has to be time for a second attempt.
-        let limit =
-            if self.leading.is_some() && self.was_fast_for(CAREFUL) { RETRY_PERIOD } else { CALL };
+        let limit = if self.leading.is_some() && self.was_fast_for(LONG_LEASE_PERIOD) {
+            RETRY_PERIOD
+        } else {
+            LEASE_CALL_TIMEOUT
+        };
         match timeout(limit, call).await.ok()? {
             Ok(lease) => {
                 self.forbidden = false;
@@ -270,10 +277,10 @@ impl Candidate {
     /// Removes the holder from the Lease, so that the next leader need not wait. The operator
     /// repeats this when a renewal that was under way at the stop came in between.
     async fn release(&mut self) {
-        let _ = timeout(RELEASE, async {
+        let _ = timeout(LEASE_RELEASE_TIMEOUT, async {
             loop {
                 if self.lease.is_none() && !self.read().await {
-                    sleep(AGAIN).await;
+                    sleep(LEASE_RETRY_DELAY).await;
                     continue;
                 }
                 let Some(observed) =

@@ -41,9 +41,9 @@ const AUTHORITIES: &str = "/authorities";
 /// Key of the password that `sa` has in a drill.
 const DRILL: &str = "drill";
 /// Seconds after which a drill that has not ended counts as failed, and gives its volume back.
-const LONGEST_DRILL: u32 = 48 * 3_600;
+const DRILL_TIMEOUT_SECONDS: u32 = 48 * 3_600;
 /// Seconds after which a pod leaves a node that is lost. The default of Kubernetes is 300.
-const LOST_NODE: u32 = 30;
+const NODE_LOSS_TOLERATION_SECONDS: u32 = 30;
 
 /// The Secret with generated passwords: that of the login which takes backups, and that of `sa` in
 /// drills.
@@ -120,7 +120,7 @@ pub fn job(group: &Group, job: &Job) -> Value {
     let mut spec = json!({ "backoffLimit": 0, "podFailurePolicy": { "rules": [evicted] } });
     if job.kind == JobKind::Drill {
         template = with_server(group, job.bytes, template);
-        spec = with(spec, "activeDeadlineSeconds", json!(LONGEST_DRILL));
+        spec = with(spec, "activeDeadlineSeconds", json!(DRILL_TIMEOUT_SECONDS));
     }
     let spec = with(spec, "template", template);
     let annotations = json!({ ID: job.id, OWN_IMAGE: group.pods.prepare_image });
@@ -203,7 +203,8 @@ fn memory_mib(group: &Group) -> u64 {
     (64 + receipts / 1_024).next_multiple_of(512)
 }
 
-/// The data goes between SQL Server and the store. The container only holds the list of the backups.
+/// The data goes between SQL Server and the store. The container only holds the list of the
+/// backups.
 pub fn resources(group: &Group) -> Value {
     let limits = json!({ "cpu": "1", "memory": format!("{}Mi", memory_mib(group)) });
     json!({ "requests": { "cpu": "10m", "memory": "32Mi" }, "limits": limits })
@@ -269,7 +270,7 @@ fn template(group: &Group, component: &str, store: &Store, task: &PodTask) -> Va
         container = super::with_own_probes(container);
     }
     let leaves = ["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"]
-        .map(|key| json!({ "key": key, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": LOST_NODE }));
+        .map(|key| json!({ "key": key, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": NODE_LOSS_TOLERATION_SECONDS }));
     let theirs = settings.pod.get("tolerations").and_then(Value::as_array).into_iter().flatten();
     let pod = json!({
         "nodeSelector": node_selector(&settings),

@@ -11,10 +11,10 @@ use serde_json::{Value, json};
 
 /// Seconds after which a check without an answer ends. Kubernetes pulls the image again and again
 /// until then.
-const LONGEST: u32 = 3_600;
+const CHECK_TIMEOUT_SECONDS: u32 = 3_600;
 /// Seconds for which a finished Job stays, for people to look at. An image that has failed is tried
 /// again after that.
-const KEPT: u32 = 600;
+const FINISHED_JOB_TTL_SECONDS: u32 = 600;
 /// Fields of a pod that it needs to run on the node of the replica.
 const KEPT_FIELDS: [&str; 3] = ["tolerations", "priorityClassName", "serviceAccountName"];
 
@@ -93,8 +93,8 @@ fn check(
     let labels = with(json!(group.pods.labels), "sidecar.istio.io/inject", json!("false"));
     let spec = json!({
         "backoffLimit": 0,
-        "activeDeadlineSeconds": LONGEST,
-        "ttlSecondsAfterFinished": KEPT,
+        "activeDeadlineSeconds": CHECK_TIMEOUT_SECONDS,
+        "ttlSecondsAfterFinished": FINISHED_JOB_TTL_SECONDS,
         "template": { "metadata": { "labels": labels, "annotations": group.pods.annotations }, "spec": pod },
     });
     with(object(group, "batch/v1", "Job", name, true), "spec", spec)

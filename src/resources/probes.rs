@@ -4,13 +4,12 @@
 use super::merged;
 use serde_json::{Value, json};
 
-const HOUR: u32 = 3_600;
+const SECONDS_PER_HOUR: u32 = 3_600;
 
 /// A probe that never restarts its container. It could not tell a long recovery or restore from a
 /// hang, and the operator replaces what is sick.
 pub(super) fn harmless_liveness(handler: Value) -> Value {
-    let never =
-        json!({ "initialDelaySeconds": HOUR, "periodSeconds": HOUR, "failureThreshold": i32::MAX });
+    let never = json!({ "initialDelaySeconds": SECONDS_PER_HOUR, "periodSeconds": SECONDS_PER_HOUR, "failureThreshold": i32::MAX });
     merged(handler, never)
 }
 

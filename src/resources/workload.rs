@@ -15,12 +15,12 @@ use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
 
 /// The user and the group of SQL Server's image, and of Quorate's own.
-pub(super) const USER: i64 = 10_001;
+pub(super) const USER_ID: i64 = 10_001;
 /// Seconds that a pod has to stop. A switchover and a clean shutdown fit into them.
-const GRACE: i64 = 120;
+const TERMINATION_GRACE_SECONDS: i64 = 120;
 /// Seconds between the deletion of a pod and SIGTERM. In this time the primary role moves to
 /// another replica, which takes a real SQL Server 3 to 6 seconds.
-const PRE_STOP: i64 = 20;
+const PRE_STOP_DELAY_SECONDS: i64 = 20;
 /// The server itself replaces the image's start script, which does not pass SIGTERM on. With that
 /// script, every pod would end by SIGKILL after its whole grace period.
 pub(super) const SERVER: &str = "/opt/mssql/bin/sqlservr";
@@ -38,7 +38,7 @@ const ISTIO: (&str, &str) = ("proxy.istio.io/config", r#"{"terminationDrainDurat
 pub(super) const LAST_WORDS: &str = "FallbackToLogsOnError";
 /// Seconds that an instance may take to start. Crash recovery and upgrade scripts can take up to an
 /// hour.
-const STARTUP_FAILURES: i64 = 3_600;
+const STARTUP_TIMEOUT_SECONDS: i64 = 3_600;
 /// Fields of the spec that the pods of replicas get as they are.
 const SCHEDULING: [&str; 3] = ["priorityClassName", "tolerations", "topologySpreadConstraints"];
 /// The same for every pod in which SQL Server runs.
@@ -214,7 +214,7 @@ fn template(group: &Group, mode: Mode, settings: &PodSettings) -> Value {
     let (native, plain): (Vec<_>, Vec<_>) =
         sidecars.partition(|it| it.get("restartPolicy").is_some());
     let spec = json!({
-        "terminationGracePeriodSeconds": GRACE,
+        "terminationGracePeriodSeconds": TERMINATION_GRACE_SECONDS,
         "readinessGates": [{ "conditionType": GATE }],
         "nodeSelector": node_selector(settings),
         "affinity": affinity(group, settings),
@@ -318,7 +318,7 @@ fn confined_pod(group: &Group) -> Value {
         "fsGroupChangePolicy": "OnRootMismatch",
         "seccompProfile": { "type": "RuntimeDefault" },
     });
-    let user = (!group.pods.cluster_chooses_user).then_some(USER);
+    let user = (!group.pods.cluster_chooses_user).then_some(USER_ID);
     merged(context, json!({ "runAsUser": user, "runAsGroup": user, "fsGroup": user }))
 }
 
@@ -401,8 +401,8 @@ pub(super) fn server(group: &Group, mode: Mode, settings: &PodSettings) -> Value
         // pod depends on the operator's readiness gate and labels.
         "readinessProbe": { "tcpSocket": { "port": "sql" }, "periodSeconds": 10, "timeoutSeconds": 10 },
         "livenessProbe": harmless_liveness(json!({ "tcpSocket": { "port": "sql" } })),
-        "startupProbe": { "tcpSocket": { "port": "sql" }, "periodSeconds": 1, "failureThreshold": STARTUP_FAILURES },
-        "lifecycle": { "preStop": { "sleep": { "seconds": PRE_STOP } } },
+        "startupProbe": { "tcpSocket": { "port": "sql" }, "periodSeconds": 1, "failureThreshold": STARTUP_TIMEOUT_SECONDS },
+        "lifecycle": { "preStop": { "sleep": { "seconds": PRE_STOP_DELAY_SECONDS } } },
         "resources": settings.resources,
         "terminationMessagePolicy": LAST_WORDS,
         "securityContext": confined_server(),

@@ -7,9 +7,9 @@ use std::time::Duration;
 use tiberius::{ColumnData, Row};
 
 /// Longest text that is accepted from an instance, in bytes. The record of elections has a few KiB.
-const LONGEST_TEXT: usize = 64 * 1024;
+const MAX_TEXT_BYTES: usize = 64 * 1024;
 /// Largest certificate in bytes. One with an RSA key of 4096 bits has 2 KiB.
-const LARGEST_CERTIFICATE: usize = 8 * 1024;
+const MAX_CERTIFICATE_BYTES: usize = 8 * 1024;
 
 /// Reads the cells of a row by column name, whatever width the instance chose for its types.
 pub struct Cells<'a>(pub &'a Row);
@@ -72,7 +72,7 @@ impl Cells<'_> {
     /// Any character type.
     pub fn text(&self, column: &str) -> Result<Option<String>, String> {
         match self.cell(column)? {
-            ColumnData::String(Some(value)) if value.len() > LONGEST_TEXT => {
+            ColumnData::String(Some(value)) if value.len() > MAX_TEXT_BYTES => {
                 Err(format!("column {column} is too long"))
             }
             ColumnData::String(value) => Ok(value.as_ref().map(ToString::to_string)),
@@ -101,7 +101,7 @@ impl Cells<'_> {
     /// Any binary type. Certificates, SIDs and password hashes are read this way.
     pub fn bytes(&self, column: &str) -> Result<Option<Vec<u8>>, String> {
         match self.cell(column)? {
-            ColumnData::Binary(Some(value)) if value.len() > LARGEST_CERTIFICATE => {
+            ColumnData::Binary(Some(value)) if value.len() > MAX_CERTIFICATE_BYTES => {
                 Err(format!("column {column} is too long"))
             }
             ColumnData::Binary(value) => Ok(value.as_ref().map(|bytes| bytes.to_vec())),

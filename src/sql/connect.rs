@@ -73,18 +73,18 @@ impl Dial for Tcp {
 
 /// Time for one look-up of a name. The resolver of a pod takes this long for a first try that gets
 /// no answer.
-const FOUND: Duration = Duration::from_secs(5);
+const DNS_LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time in which a TCP connection is accepted, even if its first packet is lost.
-const ACCEPTED: Duration = Duration::from_secs(2);
+const TCP_CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Largest answer in bytes. A normal probe of a group gets a few KiB.
-const LARGEST_ANSWER: usize = 4 * 1024 * 1024;
+const MAX_ANSWER_BYTES: usize = 4 * 1024 * 1024;
 /// Most columns of a result set. One byte on the wire can stand for eight cells that are NULL, and
 /// each of them takes 50 bytes in memory.
-const MOST_COLUMNS: usize = 64;
+const MAX_COLUMNS: usize = 64;
 /// Most cells of one answer.
-const MOST_CELLS: usize = 100_000;
+const MAX_CELLS: usize = 100_000;
 /// Bytes that a cell takes in memory, whatever its size on the wire.
-const CELL: usize = 50;
+const BYTES_PER_CELL: usize = 50;
 /// Its row shows that a batch ran to its end. SQL Server may give up a commit and end the session
 /// without an error message, which the driver takes for a success (Microsoft's KB 3014867).
 const CONFIRM: &str = "SELECT 1 AS quorate_confirmed";
@@ -133,12 +133,12 @@ type CachedSession = Arc<tokio::sync::Mutex<Option<Box<Session>>>>;
 
 /// A connection that was not used for this long is closed, because each takes about 30 KiB. The
 /// probes of a group at rest use theirs more often.
-const UNUSED: Duration = Duration::from_secs(90);
+const IDLE_CONNECTION_TIMEOUT: Duration = Duration::from_secs(90);
 /// Shortest time between two searches for unused connections.
-const SWEEP: Duration = Duration::from_secs(1);
+const CONNECTION_SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// From this number of connections on, which some 200 groups have, [`Servers::release`] closes
 /// some.
-const MANY: usize = 800;
+const MAX_SPARE_CONNECTIONS: usize = 800;
 
 struct Cached {
     session: CachedSession,
@@ -293,14 +293,19 @@ impl Servers {
 
     /// Whether an address accepts a TCP connection.
     pub async fn accepts(&self, address: &str, port: u16) -> bool {
-        matches!(tokio::time::timeout(ACCEPTED, self.dialer.dial(address, port)).await, Ok(Ok(_)))
+        matches!(
+            tokio::time::timeout(TCP_CONNECT_TIMEOUT, self.dialer.dial(address, port)).await,
+            Ok(Ok(_))
+        )
     }
 
     /// Looks names up before an instance gets them. SQL Server 2025 was observed to never look up a
     /// name again that it did not find at first (nocentino/sql-on-k8s-operator).
     pub async fn find(&self, names: &[String]) -> Result<(), Error> {
         for name in names {
-            if let Ok(Err(error)) = tokio::time::timeout(FOUND, self.dialer.find(name)).await {
+            if let Ok(Err(error)) =
+                tokio::time::timeout(DNS_LOOKUP_TIMEOUT, self.dialer.find(name)).await
+            {
                 return Err(Error::Retry(format!("cluster DNS cannot resolve {name}: {error}")));
             }
         }
@@ -311,7 +316,7 @@ impl Servers {
     /// That of login `but` to its default database stays, and so does one on which a batch runs.
     pub fn release(&self, instance: &str, but: Option<&str>) {
         let all = &mut self.sessions.lock().all;
-        let has_many = all.len() >= MANY;
+        let has_many = all.len() >= MAX_SPARE_CONNECTIONS;
         let first = |instance: String| (instance, String::new(), None, "");
         let own = first(instance.into())..first(format!("{instance}\0"));
         let goes = |(_, login, database, _): &PoolKey, cached: &mut Cached| {
@@ -326,11 +331,12 @@ impl Servers {
             (target.key.clone(), target.login.clone(), target.database.clone(), target.program);
         let now = Instant::now();
         let mut sessions = self.sessions.lock();
-        if now.duration_since(sessions.swept) >= SWEEP {
+        if now.duration_since(sessions.swept) >= CONNECTION_SWEEP_INTERVAL {
             sessions.swept = now;
-            let has_many = sessions.all.len() >= MANY;
+            let has_many = sessions.all.len() >= MAX_SPARE_CONNECTIONS;
             let is_needed = |cached: &Cached| {
-                now.duration_since(cached.used) < UNUSED && !(has_many && cached.is_spare)
+                now.duration_since(cached.used) < IDLE_CONNECTION_TIMEOUT
+                    && !(has_many && cached.is_spare)
             };
             sessions.all.retain(|_, cached| is_needed(cached) || cached.is_busy());
         }
@@ -418,7 +424,7 @@ impl Session {
     }
 
     async fn answer(&mut self, batch: &str) -> Result<Vec<Vec<Row>>, Error> {
-        self.wire.lock().left = LARGEST_ANSWER;
+        self.wire.lock().left = MAX_ANSWER_BYTES;
         let answer = self.read(batch).await;
         self.wire.lock().held.iter_mut().for_each(AnswerSize::end);
         answer
@@ -435,8 +441,8 @@ impl Session {
             };
             // A result set without columns takes memory, too.
             cells += columns + 1;
-            let fits = self.wire.lock().hold(CELL * (columns + 1));
-            if columns > MOST_COLUMNS || cells > MOST_CELLS || !fits {
+            let fits = self.wire.lock().hold(BYTES_PER_CELL * (columns + 1));
+            if columns > MAX_COLUMNS || cells > MAX_CELLS || !fits {
                 return Err(Error::Lost("the answer is too large".into()));
             }
             match (item, sets.last_mut()) {
@@ -463,7 +469,7 @@ async fn dial(dialer: &dyn Dial, target: &Target, answers: &Budget) -> Result<Sh
         .dial(target.address.as_deref().unwrap_or(&target.host), target.port)
         .await
         .map_err(|error| Error::Retry(format!("{}:{}: {error}", target.host, target.port)))?;
-    Ok(SharedStream::new(Limited { stream, left: LARGEST_ANSWER, held: Some(answers.held()) }))
+    Ok(SharedStream::new(Limited { stream, left: MAX_ANSWER_BYTES, held: Some(answers.held()) }))
 }
 
 pub(super) fn config(target: &Target) -> Config {
@@ -548,18 +554,19 @@ mod tests {
         };
         open("gone");
         open("there");
-        tokio::time::advance(UNUSED / 2).await;
+        tokio::time::advance(IDLE_CONNECTION_TIMEOUT / 2).await;
         open("there");
-        tokio::time::advance(UNUSED / 2).await;
+        tokio::time::advance(IDLE_CONNECTION_TIMEOUT / 2).await;
         assert_eq!(open("there"), ["there"]);
         servers.release("there", None);
         assert_eq!(open("there-1"), ["there", "there-1"], "a few connections stay");
-        (0..MANY).for_each(|number| drop(servers.cached(&target(&number.to_string()))));
+        (0..MAX_SPARE_CONNECTIONS)
+            .for_each(|number| drop(servers.cached(&target(&number.to_string()))));
         let _runs = servers.cached(&target("there-2"));
         servers.release("there-2", None);
         servers.release("there-1", Some("a"));
-        tokio::time::advance(SWEEP).await;
-        assert_eq!(open("0").split_off(MANY), ["there-1", "there-2"]);
+        tokio::time::advance(CONNECTION_SWEEP_INTERVAL).await;
+        assert_eq!(open("0").split_off(MAX_SPARE_CONNECTIONS), ["there-1", "there-2"]);
     }
 
     #[tokio::test(start_paused = true)]

@@ -32,7 +32,7 @@ pub struct Refusal {
 }
 
 /// Longest message of an instance that is reported, in characters.
-const LONGEST_MESSAGE: usize = 500;
+const MAX_MESSAGE_LENGTH: usize = 500;
 
 /// Error numbers that the conditions in the operator's own batches throw. User-defined numbers
 /// start at 50000.
@@ -98,8 +98,8 @@ const NOT_ACCESSIBLE: &[i32] = &[976, 978, 982, 983, 988];
 
 /// Errors after which a statement may have had its effect all the same (sql-server-ha sources and
 /// `sys.messages`). 41131: bringing online timed out. 41149: cancelled or timed out. 41159: join
-/// not rolled back. 41160, 41181: did not become primary. 41189: updated, but not applied.
-/// 3303, 6005: a commit was given up, or the instance shuts down. The driver reports only this first
+/// not rolled back. 41160, 41181: did not become primary. 41189: updated, but not applied. 3303,
+/// 6005: a commit was given up, or the instance shuts down. The driver reports only this first
 /// error, and not the one that then ends the session.
 const DOUBTFUL: &[i32] = &[3303, 6005, 41_131, 41_149, 41_159, 41_160, 41_181, 41_189];
 
@@ -229,7 +229,7 @@ fn refusal(token: &tiberius::error::TokenError) -> Refusal {
         statement: None,
         number: i32::try_from(token.code()).unwrap_or(i32::MAX),
         class: token.class(),
-        message: message_of(token).chars().take(LONGEST_MESSAGE).collect(),
+        message: message_of(token).chars().take(MAX_MESSAGE_LENGTH).collect(),
     }
 }
 

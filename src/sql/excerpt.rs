@@ -2,7 +2,7 @@
 //! passwords, keys or users' data.
 
 /// Longest excerpt, in characters. It has to fit into an event beside the error.
-const LONGEST: usize = 400;
+const MAX_EXCERPT_LENGTH: usize = 400;
 /// A line with one of these words changes something. The others check conditions.
 const ACTS: [&str; 14] = [
     "ALTER", "BACKUP", "CREATE", "DELETE", "DENY", "DROP", "EXEC", "GRANT", "INSERT", "KILL",
@@ -22,7 +22,7 @@ pub fn excerpt(batch: &str) -> String {
     let shown = if acting.is_empty() { masked.clone() } else { acting.join(" ") };
     let words: Vec<_> = shown.split_whitespace().collect();
     let text = words.join(" ");
-    match text.char_indices().nth(LONGEST) {
+    match text.char_indices().nth(MAX_EXCERPT_LENGTH) {
         Some((end, _)) => format!("{}…", text.split_at(end).0),
         None => text,
     }
@@ -96,6 +96,6 @@ mod tests {
         ] {
             assert_eq!(excerpt(batch), shown);
         }
-        assert_eq!(excerpt(&"é".repeat(999)).chars().count(), LONGEST + 1);
+        assert_eq!(excerpt(&"é".repeat(999)).chars().count(), MAX_EXCERPT_LENGTH + 1);
     }
 }

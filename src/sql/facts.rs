@@ -153,7 +153,7 @@ fn read_stored(rows: &[Row]) -> Result<Stored, String> {
         .flatten()
         .and_then(|text| serde_json::from_str::<Election>(&text).ok());
     let epoch = u64::try_from(epoch).map_err(|_| format!("stored epoch {epoch}"))?;
-    let settled = settled.filter(|record| record.serial <= Election::HIGHEST_SERIAL);
+    let settled = settled.filter(|record| record.serial <= Election::MAX_SERIAL);
     // Format 1 lacks these columns.
     let optional = |column| if row.cell(column).is_ok() { row.number(column) } else { Ok(None) };
     let follows =
@@ -274,10 +274,10 @@ fn namespace_in(url: &str) -> Option<String> {
 
 /// A group has at most nine replicas with data and one without, and one more while a replica is
 /// exchanged.
-const MOST_MEMBERS: usize = 16;
+const MAX_MEMBERS: usize = 16;
 
 fn read_members(rows: &[Row]) -> Result<BTreeMap<ReplicaName, Member>, String> {
-    if rows.len() > MOST_MEMBERS {
+    if rows.len() > MAX_MEMBERS {
         return Err(format!("{} members of a group", rows.len()));
     }
     let mut members = BTreeMap::new();

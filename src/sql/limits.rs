@@ -20,10 +20,10 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Duplex for T {}
 pub type Stream = Box<dyn Duplex>;
 
 /// Bytes that all large answers may have together.
-const TOGETHER: usize = 16 * 1024 * 1024;
+const MAX_TOTAL_ANSWER_BYTES: usize = 16 * 1024 * 1024;
 /// From this size on an answer is large. A probe of a group with 300 databases is smaller, and is
 /// therefore always read.
-const LARGE: usize = 1024 * 1024;
+const LARGE_ANSWER_BYTES: usize = 1024 * 1024;
 
 /// Counts the bytes of the large answers. Clones share the counter.
 #[derive(Clone, Default)]
@@ -49,7 +49,7 @@ impl AnswerSize {
         let before = self.large();
         self.bytes = self.bytes.saturating_add(bytes);
         let more = self.large() - before;
-        self.budget.0.fetch_add(more, Relaxed) + more <= TOGETHER || more == 0
+        self.budget.0.fetch_add(more, Relaxed) + more <= MAX_TOTAL_ANSWER_BYTES || more == 0
     }
 
     /// Stops counting the answer, because it is no longer in memory.
@@ -59,7 +59,7 @@ impl AnswerSize {
     }
 
     fn large(&self) -> usize {
-        self.bytes.saturating_sub(LARGE)
+        self.bytes.saturating_sub(LARGE_ANSWER_BYTES)
     }
 }
 
@@ -158,15 +158,15 @@ mod tests {
         let budget = Budget::default();
         let mut large: Vec<_> = (0..4).map(|_| budget.held()).collect();
         assert!(
-            large.iter_mut().all(|held| held.add(LARGE + TOGETHER / 4)),
+            large.iter_mut().all(|held| held.add(LARGE_ANSWER_BYTES + MAX_TOTAL_ANSWER_BYTES / 4)),
             "each has a small part that does not count"
         );
         let mut one_more = budget.held();
-        assert!(!one_more.add(LARGE + 1));
-        assert!(budget.held().add(LARGE));
+        assert!(!one_more.add(LARGE_ANSWER_BYTES + 1));
+        assert!(budget.held().add(LARGE_ANSWER_BYTES));
         drop(large);
         one_more.end();
-        assert!(one_more.add(LARGE + TOGETHER / 4));
+        assert!(one_more.add(LARGE_ANSWER_BYTES + MAX_TOTAL_ANSWER_BYTES / 4));
         drop(one_more);
         assert_eq!(budget.0.load(Relaxed), 0);
     }

@@ -25,7 +25,7 @@ use tiberius::Row;
 
 /// First major version that shows a configuration commit that is waiting for votes (SQL Server
 /// 2019).
-const SHOWS_COMMIT: u32 = 15;
+const MIN_MAJOR_VERSION_FOR_PENDING_COMMIT: u32 = 15;
 
 /// What a probe asks for.
 #[derive(Clone, Debug)]
@@ -81,7 +81,7 @@ impl ProbeQuery<'_> {
     }
 
     fn pending(&self) -> &'static str {
-        if self.major.is_some_and(|major| major >= SHOWS_COMMIT) {
+        if self.major.is_some_and(|major| major >= MIN_MAJOR_VERSION_FOR_PENDING_COMMIT) {
             "DATEDIFF(second, rs.current_configuration_commit_start_time_utc, GETUTCDATE())"
         } else {
             "CAST(NULL AS int)"

@@ -13,7 +13,7 @@ use crate::{
         GroupName, Lsn, format,
         managed::Hidden,
         name::literal,
-        twin::{Commit, LOGIN, MOST_LOGINS, link_number},
+        twin::{Commit, LOGIN, MAX_LOGINS, link_number},
     },
 };
 use serde_json::Value;
@@ -128,11 +128,11 @@ SELECT l.name, l.sid, l.password_hash, l.disabled, l.default_database_name, l.ch
 FROM master.dbo.quorate_twin_logins AS l ORDER BY l.name;";
 
 /// The highest era that is believed. A person forces each one, so no real pair gets near it.
-const LAST_ERA: i64 = 1_000_000;
+const MAX_ERA: i64 = 1_000_000;
 /// Each replica of the twin becomes a batch for every instance, so their number has a limit.
-const MOST_REPLICAS: usize = 27;
+const MAX_REPLICAS: usize = 27;
 /// Bytes of a row, and of a heartbeat. Parts of them get into a status. A database needs some 300.
-const LONGEST_TEXT: usize = 500_000;
+const MAX_TEXT_BYTES: usize = 500_000;
 
 /// Reads an answer to [`READ`] from the group of this name: what it reports, and its logins. The
 /// ages are those at `asked_at`, in seconds since 1970. The error is a sentence about the twin.
@@ -145,8 +145,8 @@ pub fn read(
     let cells = table.first().map(Cells).ok_or("its operator has not reported yet")?;
     let json = cells.text("told")?.ok_or("its operator has not reported yet")?;
     let row = read_row(twin, &json)?;
-    if logins.len() > MOST_LOGINS {
-        return Err(format!("it has more than {MOST_LOGINS} logins"));
+    if logins.len() > MAX_LOGINS {
+        return Err(format!("it has more than {MAX_LOGINS} logins"));
     }
     let (heartbeat, unreadable) =
         cells.text("news")?.map_or((None, false), |text| read_heartbeat(&text));
@@ -188,8 +188,8 @@ pub fn read(
 
 /// What the group of this name reports. The error is a sentence about it.
 pub fn read_row(twin: &GroupName, json: &str) -> Result<Row, String> {
-    if json.len() > LONGEST_TEXT {
-        return Err(format!("its operator's report exceeds {LONGEST_TEXT} bytes"));
+    if json.len() > MAX_TEXT_BYTES {
+        return Err(format!("its operator's report exceeds {MAX_TEXT_BYTES} bytes"));
     }
     let json: Value = serde_json::from_str(json).unwrap_or_default();
     format::check(&json).map_err(|too_new| format!("its operator's report {too_new}"))?;
@@ -199,11 +199,11 @@ pub fn read_row(twin: &GroupName, json: &str) -> Result<Row, String> {
         return Err(format!("{} responded instead", row.card.name));
     }
     if !row.card.is_usable()
-        || row.record.as_ref().is_some_and(|record| !(1..=LAST_ERA).contains(&record.era))
+        || row.record.as_ref().is_some_and(|record| !(1..=MAX_ERA).contains(&record.era))
     {
         return Err("it reported an invalid card or era".into());
     }
-    if row.certificates.len() > MOST_REPLICAS || !row.certificates.values().all(|it| is_hex(it)) {
+    if row.certificates.len() > MAX_REPLICAS || !row.certificates.values().all(|it| is_hex(it)) {
         return Err("it reported invalid certificates".into());
     }
     Ok(row)
@@ -213,7 +213,7 @@ pub fn read_row(twin: &GroupName, json: &str) -> Result<Row, String> {
 /// and reasons of upgrades. The last commits count all the same, because a disaster needs them.
 pub fn read_heartbeat(text: &str) -> (Option<Heartbeat>, bool) {
     let Some(Ok(Value::Object(mut fields))) =
-        (text.len() <= LONGEST_TEXT).then(|| serde_json::from_str(text))
+        (text.len() <= MAX_TEXT_BYTES).then(|| serde_json::from_str(text))
     else {
         return (None, true);
     };

@@ -7,10 +7,10 @@ use futures::future::join_all;
 use std::{sync::Arc, time::Duration};
 use tokio::time::sleep;
 
-const EVERY: Duration = Duration::from_secs(1);
-const LIMIT: Duration = Duration::from_secs(5);
+const WATCHDOG_POLL_INTERVAL: Duration = Duration::from_secs(1);
+const BATCH_TIMEOUT: Duration = Duration::from_secs(5);
 /// It goes on for so many seconds past the time, for logins that were under way.
-const AFTER: i64 = 10;
+const LATE_LOGIN_MARGIN_SECONDS: i64 = 10;
 
 pub struct Watchdog {
     /// The DNS names of the replicas.
@@ -30,19 +30,19 @@ impl Watchdog {
         let watch = async |host: &String| {
             let target = self.target(host);
             loop {
-                match servers.run(&target, &batch, LIMIT).await {
+                match servers.run(&target, &batch, BATCH_TIMEOUT).await {
                     Ok(answer) => {
                         let past = answer
                             .iter()
                             .flatten()
                             .find_map(|row| Cells(row).number("past").ok()?);
-                        if past.is_some_and(|past| past > AFTER) {
+                        if past.is_some_and(|past| past > LATE_LOGIN_MARGIN_SECONDS) {
                             return say(&format!("{host}: access has expired"));
                         }
                     }
                     Err(error) => say(&format!("{host}: {error}")),
                 }
-                sleep(EVERY).await;
+                sleep(WATCHDOG_POLL_INTERVAL).await;
             }
         };
         let all: Vec<_> = self.hosts.iter().map(watch).collect();

@@ -21,14 +21,14 @@ use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsConnector;
 
 /// Time for a connection, and for a whole request.
-const CONNECTED: Duration = Duration::from_secs(5);
-const ANSWERED: Duration = Duration::from_secs(30);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// The pauses before a request is sent again. Every request of Quorate may be repeated.
-const PAUSES: [Duration; 2] = [Duration::from_millis(200), Duration::from_secs(1)];
+const REQUEST_RETRY_DELAYS: [Duration; 2] = [Duration::from_millis(200), Duration::from_secs(1)];
 /// Further pauses for a page of a listing, whose loss would make all earlier pages useless.
-const MORE_FOR_PAGES: [Duration; 12] = [Duration::from_secs(5); 12];
+const PAGE_RETRY_DELAYS: [Duration; 12] = [Duration::from_secs(5); 12];
 /// A page of a listing has about half a megabyte.
-const LARGEST_ANSWER: usize = 8 << 20;
+const MAX_ANSWER_BYTES: usize = 8 << 20;
 
 #[derive(Clone)]
 pub(super) struct Https {
@@ -64,7 +64,8 @@ impl Https {
             uri.authority().zip(uri.path_and_query()).ok_or_else(|| away("invalid address"))?;
         let host = authority.host().trim_matches(['[', ']']);
         let dialed =
-            timeout(CONNECTED, self.dialer.dial(host, authority.port_u16().unwrap_or(443))).await;
+            timeout(CONNECT_TIMEOUT, self.dialer.dial(host, authority.port_u16().unwrap_or(443)))
+                .await;
         let stream = dialed.map_err(|_| away("timed out"))?.map_err(away)?;
         let name = ServerName::try_from(host.to_string()).map_err(away)?;
         let stream = self.tls.connect(name, stream).await.map_err(|error| {
@@ -94,7 +95,8 @@ impl Https {
             hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.map_err(away)?;
         let mut exchange = std::pin::pin!(async {
             let (head, body) = sender.send_request(request).await.map_err(away)?.into_parts();
-            let body = Limited::new(body, LARGEST_ANSWER).collect().await.map_err(away)?.to_bytes();
+            let body =
+                Limited::new(body, MAX_ANSWER_BYTES).collect().await.map_err(away)?.to_bytes();
             if !head.status.is_success() {
                 return Err(Error::of_answer(
                     head.status.as_u16(),
@@ -119,10 +121,11 @@ impl Https {
     pub(super) async fn persistently(&self, request: HttpRequest) -> Result<HttpResponse, Error> {
         let query = request.uri().query().unwrap_or_default();
         let is_later_page = query.contains("continuation-token=") || query.contains("&marker=");
-        let mut pauses =
-            PAUSES.into_iter().chain(MORE_FOR_PAGES.into_iter().filter(move |_| is_later_page));
+        let mut pauses = REQUEST_RETRY_DELAYS
+            .into_iter()
+            .chain(PAGE_RETRY_DELAYS.into_iter().filter(move |_| is_later_page));
         loop {
-            let answer = timeout(ANSWERED, self.send(request.clone())).await;
+            let answer = timeout(REQUEST_TIMEOUT, self.send(request.clone())).await;
             match (answer.unwrap_or_else(|_| Err(away("timed out"))), pauses.next()) {
                 (Err(Error::Unreachable(_)), Some(pause)) => sleep(pause).await,
                 (answer, _) => return answer,

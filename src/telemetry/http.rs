@@ -30,20 +30,20 @@ use tokio::{
 };
 
 /// At most this many observations are stored. A new one replaces the one that was stored first.
-const KEPT: usize = 64;
+const MAX_STORED_OBSERVATIONS: usize = 64;
 
 /// A connection serves one request, and is closed after this time at the latest.
-const CONNECTION: Duration = Duration::from_secs(10);
+const CONNECTION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long a request waits for a pass. It has to be answered before its connection is closed.
-const NEXT: Duration = Duration::from_secs(8);
+const NEXT_RECONCILE_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// At most this many connections are open at a time. A new one replaces the oldest.
-const OPEN: usize = 64;
+const MAX_OPEN_CONNECTIONS: usize = 64;
 
 /// Pause after a connection could not be accepted, so that the log gets only one line a second
 /// about it.
-const PAUSE: Duration = Duration::from_secs(1);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Namespace and name of an object.
 type ObjectKey = (String, String);
@@ -72,7 +72,7 @@ impl Health {
         let key = (namespace.into(), name.into());
         kept.retain(|(known, _)| *known != key);
         kept.push((key, observation));
-        if kept.len() > KEPT {
+        if kept.len() > MAX_STORED_OBSERVATIONS {
             kept.remove(0);
         }
     }
@@ -86,7 +86,7 @@ impl Health {
             waiting.push(((namespace.into(), name.into()), sender));
         }
         self.asked.notify_one();
-        timeout(NEXT, receiver).await.ok()?.ok()
+        timeout(NEXT_RECONCILE_TIMEOUT, receiver).await.ok()?.ok()
     }
 
     /// Waits for a call of [`Self::next`]. Returns namespace and name of the groups that need a
@@ -142,8 +142,8 @@ async fn listen(listener: TcpListener, router: Router, stop: impl Future<Output 
                 let server = http1::Builder::new()
                     .keep_alive(false)
                     .serve_connection(TokioIo::new(stream), service);
-                open.push_back(tokio::spawn(timeout(CONNECTION, server)).abort_handle());
-                if open.len() > OPEN
+                open.push_back(tokio::spawn(timeout(CONNECTION_TIMEOUT, server)).abort_handle());
+                if open.len() > MAX_OPEN_CONNECTIONS
                     && let Some(oldest) = open.pop_front()
                 {
                     oldest.abort();
@@ -152,7 +152,7 @@ async fn listen(listener: TcpListener, router: Router, stop: impl Future<Output 
             // Usually this process has too many files open, and some of them are closed soon.
             Err(error) => {
                 tracing::warn!(%error, "the health port cannot accept connections");
-                sleep(PAUSE).await;
+                sleep(ACCEPT_RETRY_DELAY).await;
             }
         }
     }
@@ -259,7 +259,7 @@ mod tests {
     #[test]
     fn the_observation_that_was_kept_longest_goes_first() {
         let health = Health::default();
-        (0..KEPT).for_each(|number| {
+        (0..MAX_STORED_OBSERVATIONS).for_each(|number| {
             health.store_observation("shop", &number.to_string(), String::new())
         });
         health.store_observation("a", "newest", "it".into());
@@ -291,7 +291,7 @@ mod tests {
         asks.read_to_string(&mut answer).await.unwrap();
         assert!(answer.starts_with("HTTP/1.1 200 OK") && answer.ends_with("ok\n"), "{answer}");
         tokio::time::pause();
-        let closed = timeout(2 * CONNECTION, silent.read_to_string(&mut answer)).await;
+        let closed = timeout(2 * CONNECTION_TIMEOUT, silent.read_to_string(&mut answer)).await;
         assert!(closed.is_ok(), "still open");
     }
 

@@ -51,9 +51,9 @@ pub fn start(filter: &str, format: LogFormat) -> Result<(), String> {
 }
 
 /// The same line is written again after this time.
-const AGAIN: Duration = Duration::from_secs(600);
+const REPEATED_LINE_INTERVAL: Duration = Duration::from_secs(600);
 /// When more objects than this are known, all of them are forgotten.
-const MOST: usize = 10_000;
+const MAX_KNOWN_OBJECTS: usize = 10_000;
 /// Fields that name the object to which a line belongs.
 const OBJECT: [&str; 4] = ["namespace", "group", "upgrade", "name"];
 
@@ -73,12 +73,15 @@ impl<S: Subscriber> Layer<S> for Once {
             LogLine { object: format!("{:?}", context.current_span().id()), text: String::new() };
         event.record(&mut line);
         let mut known = self.0.lock();
-        if known.len() > MOST {
+        if known.len() > MAX_KNOWN_OBJECTS {
             known.clear();
         }
         let key = (event.metadata().callsite(), line.object);
         let now = Instant::now();
-        if known.get(&key).is_some_and(|(text, at)| *text == line.text && now - *at < AGAIN) {
+        if known
+            .get(&key)
+            .is_some_and(|(text, at)| *text == line.text && now - *at < REPEATED_LINE_INTERVAL)
+        {
             return false;
         }
         known.insert(key, (line.text, now));

@@ -5,7 +5,7 @@ use super::{
     world::{Fate, World},
 };
 use quorate_policy::{
-    decide::{Plan, timing::FAILOVER_SHOWS},
+    decide::{Plan, timing::FAILOVER_START_TIMEOUT},
     model::SequenceNumber,
 };
 use standin::faults::FailoverEngine;
@@ -37,7 +37,7 @@ fn elect_without_failover(world: &mut World) {
 /// A pass of an operator that has watched the election for a while without sending anything.
 fn late_pass(world: &mut World) -> Plan {
     world.look();
-    world.wait(FAILOVER_SHOWS);
+    world.wait(FAILOVER_START_TIMEOUT);
     world.pass()
 }
 

@@ -12,7 +12,7 @@ use quorate_policy::{
         report,
         rollout::{
             template::keeps_former,
-            update::{CALM, progress},
+            update::{NEXT_RESTART_DELAY, progress},
         },
     },
     model::{
@@ -26,7 +26,7 @@ fn observation(outdated: &[u32]) -> Observation {
     let mut world = World::new(group(3, false));
     world.healthy();
     let mut observation = world.observe();
-    observation.update.in_order_for = CALM;
+    observation.update.in_order_for = NEXT_RESTART_DELAY;
     for number in outdated {
         observation.replicas.get_mut(&name(&format!("orders-{number}"))).unwrap().pod.outdated =
             true;
@@ -59,7 +59,9 @@ fn the_next_step_follows_from_the_pods_the_policy_and_what_else_is_under_way() {
         (&[0], |_| {}, "Counting: hand over to orders-1"),
         (
             &[0, 2],
-            |observation| observation.update.in_order_for = CALM - Duration::from_secs(1),
+            |observation| {
+                observation.update.in_order_for = NEXT_RESTART_DELAY - Duration::from_secs(1)
+            },
             "Updating",
         ),
         (
@@ -82,7 +84,7 @@ fn the_next_step_follows_from_the_pods_the_policy_and_what_else_is_under_way() {
             |observation| observation.group.failover.mode = FailoverMode::Manual,
             "AwaitingFailover",
         ),
-        (&[0], |observation| came_back(observation, false, CALM), "PodsOutdated"),
+        (&[0], |observation| came_back(observation, false, NEXT_RESTART_DELAY), "PodsOutdated"),
         (
             &[0],
             |observation| came_back(observation, false, Duration::from_secs(600)),
@@ -487,7 +489,7 @@ fn a_primary_that_nobody_can_replace_waits_for_a_person_and_the_group_stays_read
     let mut world = World::new(group(1, false));
     world.healthy();
     let mut observation = world.observe();
-    observation.update.in_order_for = CALM;
+    observation.update.in_order_for = NEXT_RESTART_DELAY;
     observation.replicas.get_mut(&name("orders-0")).unwrap().pod.outdated = true;
     let plan = decide::decide(&observation);
     assert_eq!(plan.reason.as_str(), "AwaitingRestart", "{}", plan.message);

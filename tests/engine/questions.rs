@@ -129,12 +129,12 @@ questions! { QUESTIONS;
     "Does a copy belong to the login that said GRANT CREATE ANY DATABASE?" yes,
         "`docs/guides/everyday.md`: else nobody has to change the owner after a failover" => owner_of_copies;
     "Does a secondary whose endpoint was stopped say within 15 s that it is not connected?" yes,
-        "`src/policy/decide/timing.rs`, `STILL_CONNECTED`: else it is taken OFFLINE as well" => disconnected_after_stop;
+        "`src/policy/decide/timing.rs`, `DISCONNECT_TIMEOUT`: else it is taken OFFLINE as well" => disconnected_after_stop;
     "Does a secondary that was taken OFFLINE still mark its databases failover-ready?" either,
         "`src/policy/decide/failover/gate.rs`, `ready`: either is provided for" => ready_after_offline;
     "Is a primary with a long transaction OFFLINE within 60 s, and its successor PRIMARY within \
      10 s?" yes,
-        "`src/policy/decide/timing.rs`, `ROLE_CHANGE`; `role_delay`, `failover_takes`" => long_transaction;
+        "`src/policy/decide/timing.rs`, `ROLE_CHANGE_TIMEOUT`; `role_delay`, `failover_takes`" => long_transaction;
     "Does a primary whose instance restarts come back as RESOLVING?" yes,
         "`restarts_as_primary`; `docs/reference/limits.md`: else acknowledged commits can be lost" => restarted_primary;
     "Is a former primary that was back within seconds synchronized again within 60 s after it was \

@@ -19,7 +19,7 @@ use jiff::{Timestamp, tz::TimeZone};
 use std::time::Duration;
 
 /// SQL Server takes URLs of 259 characters. The names of group, database and file need the rest.
-const LONGEST_PLACE: usize = 120;
+const MAX_STORE_PATH_LENGTH: usize = 120;
 
 pub(super) fn backups(
     validator: &mut Validator,
@@ -190,7 +190,7 @@ fn store(validator: &mut Validator, field: &str, spec: &spec::Store, namespace: 
     let folders: Vec<_> = names.collect();
     let path = if folders.is_empty() { namespace.into() } else { folders.join("/") };
     validator.require(
-        endpoint.len() + bucket.len() + path.chars().count() <= LONGEST_PLACE,
+        endpoint.len() + bucket.len() + path.chars().count() <= MAX_STORE_PATH_LENGTH,
         field,
         "has more than 120 characters in endpoint, bucket and path (SQL Server limits URLs to 259)",
         "set a shorter path",

@@ -11,7 +11,7 @@ mod services;
 mod upgrade;
 mod validator;
 
-pub use names::LONGEST_NAME;
+pub use names::MAX_GROUP_NAME_LENGTH;
 pub use upgrade::{parse_geo, parse_upgrade};
 pub use validator::{FieldError, FieldErrors};
 
@@ -30,7 +30,7 @@ use std::{collections::BTreeMap, time::Duration};
 use validator::Validator;
 
 /// Most replicas with data that SQL Server allows.
-const MOST_DATA_REPLICAS: i64 = 9;
+const MAX_DATA_REPLICAS: i64 = 9;
 
 /// Reads a group. `prepare_image` is the image with `quorate prepare`, which is the operator's own.
 ///
@@ -62,7 +62,8 @@ pub(super) fn parse_leniently(
     );
     check_counts(&mut validator, spec);
     for field in size::emptied(&object.metadata) {
-        let message = format!("is too large: the spec is limited to {} KiB", size::LARGEST / 1_024);
+        let message =
+            format!("is too large: the spec is limited to {} KiB", size::MAX_SPEC_BYTES / 1_024);
         validator.reject(format!("spec.{field}"), message, "shorten it");
     }
     let rotation = spec
@@ -173,7 +174,7 @@ fn check_counts(validator: &mut Validator, spec: &AvailabilityGroupSpec) {
         "add a synchronous replica",
     );
     validator.require(
-        data <= MOST_DATA_REPLICAS,
+        data <= MAX_DATA_REPLICAS,
         "spec.synchronous.replicas",
         "and spec.asynchronous.replicas together must be at most 9",
         "remove replicas",
@@ -223,7 +224,7 @@ fn replicas(name: &GroupName, spec: &AvailabilityGroupSpec) -> BTreeMap<ReplicaN
     let sets = [(s, Mode::Synchronous), (a, Mode::Asynchronous), (c, Mode::ConfigurationOnly)];
     sets.into_iter()
         .flat_map(|(count, mode)| {
-            (0..count.clamp(0, MOST_DATA_REPLICAS)).map(move |ordinal| (ordinal, mode))
+            (0..count.clamp(0, MAX_DATA_REPLICAS)).map(move |ordinal| (ordinal, mode))
         })
         .filter_map(|(ordinal, mode)| {
             let text = format!("{}-{ordinal}", name.stateful_set(mode));

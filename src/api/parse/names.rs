@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 
 /// Longest name of a group. The longest text that is built from it, a label of a pod, still fits
 /// into Kubernetes' limits.
-pub const LONGEST_NAME: usize = 40;
-const MOST_SETTINGS: usize = 64;
+pub const MAX_GROUP_NAME_LENGTH: usize = 40;
+const MAX_SETTINGS: usize = 64;
 /// SQL Server's own databases.
 const SYSTEM_DATABASES: &[&str] = &["master", "model", "msdb", "tempdb", "distribution"];
 
@@ -19,12 +19,12 @@ pub(super) fn of_group(validator: &mut Validator, field: &str, text: &str) -> Op
     let legal = text.starts_with(|c: char| c.is_ascii_lowercase())
         && !text.ends_with('-')
         && text.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-')
-        && text.len() <= LONGEST_NAME;
+        && text.len() <= MAX_GROUP_NAME_LENGTH;
     if !legal {
         validator.reject(
             field,
             format!(
-                "must start with a letter, have at most {LONGEST_NAME} characters, and only \
+                "must start with a letter, have at most {MAX_GROUP_NAME_LENGTH} characters, and only \
                  lower-case letters, digits and '-'"
             ),
             "rename it, as Service names derive from it",
@@ -164,13 +164,13 @@ pub(super) fn configuration(
     });
     let flat: Vec<_> = flat.collect();
     validator.require(
-        flat.len() <= MOST_SETTINGS,
+        flat.len() <= MAX_SETTINGS,
         "spec.configuration",
         "has more than 64 settings",
         "remove some",
     );
     let mut settings = BTreeMap::new();
-    for (key, value) in flat.iter().take(MOST_SETTINGS) {
+    for (key, value) in flat.iter().take(MAX_SETTINGS) {
         let field = format!("spec.configuration[{key:?}]");
         let shaped = key.split_once('.').is_some_and(|(section, name)| {
             !section.is_empty()

@@ -18,7 +18,7 @@ use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 
 /// Least memory with which SQL Server starts, in MiB.
-const LEAST_MEMORY_MIB: u64 = 2048;
+const MIN_MEMORY_MIB: u64 = 2048;
 
 /// Reads how pods get the settings of a changed spec.
 pub(super) fn update(validator: &mut Validator, spec: &AvailabilityGroupSpec) -> Update {
@@ -129,7 +129,7 @@ fn memory(validator: &mut Validator, at: &str, resources: &Resources) -> u64 {
     }
     let mib = (limit("memory").unwrap_or(0.0) / 1024.0 / 1024.0) as u64;
     validator.require(
-        mib >= LEAST_MEMORY_MIB,
+        mib >= MIN_MEMORY_MIB,
         &format!("{at}.resources.limits.memory"),
         "must be at least 2Gi, the minimum for SQL Server",
         "set it",

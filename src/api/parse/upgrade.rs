@@ -5,8 +5,8 @@ use crate::{
     api::v1alpha1::{
         RollingUpgradeSpec,
         rolling_upgrade::{
-            self as spec, ApprovalMode, DRAIN_SECONDS, OldPods, OnFailure, READ_ONLY_SECONDS,
-            RollingUpgrade, SCRIPT_SECONDS, UpgradeSlot,
+            self as spec, ApprovalMode, DEFAULT_DRAIN_SECONDS, DEFAULT_READ_ONLY_SECONDS,
+            DEFAULT_SCRIPT_SECONDS, OldPods, OnFailure, RollingUpgrade, UpgradeSlot,
         },
     },
     model::{
@@ -49,12 +49,12 @@ pub fn parse_upgrade(object: &RollingUpgrade) -> Result<DesiredUpgrade, FieldErr
         database,
         restarts_old_pods: spec.traffic.old_pods == Some(OldPods::Restart),
         script,
-        script_time: seconds(spec.script.timeout_seconds, SCRIPT_SECONDS),
+        script_time: seconds(spec.script.timeout_seconds, DEFAULT_SCRIPT_SECONDS),
         pauses: spec.script.on_failure == Some(OnFailure::Pause),
         verify: verifications(&mut validator, "spec.verify", &spec.verify),
         rehearsal: spec.rehearsal,
-        read_only: seconds(read_only.maximum_seconds, READ_ONLY_SECONDS),
-        drain: seconds(read_only.drain_seconds, DRAIN_SECONDS),
+        read_only: seconds(read_only.maximum_seconds, DEFAULT_READ_ONLY_SECONDS),
+        drain: seconds(read_only.drain_seconds, DEFAULT_DRAIN_SECONDS),
         allowed: read_only
             .allowed_logins
             .iter()

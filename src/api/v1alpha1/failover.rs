@@ -120,7 +120,7 @@ pub fn acceptance(group: &str) -> String {
 }
 
 /// Default of `spec.expiresAfterSeconds`.
-pub const EXPIRES_AFTER_SECONDS: i32 = 300;
+pub const DEFAULT_EXPIRY_SECONDS: i32 = 300;
 
 /// Whether a change of the primary may lose data.
 #[derive(Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq, JsonSchema)]
@@ -160,6 +160,6 @@ impl Failover {
 
     /// Seconds after which the request is given up if it could not begin.
     pub fn expires_after_seconds(&self) -> i64 {
-        self.spec.expires_after_seconds.unwrap_or(EXPIRES_AFTER_SECONDS).into()
+        self.spec.expires_after_seconds.unwrap_or(DEFAULT_EXPIRY_SECONDS).into()
     }
 }

@@ -350,8 +350,8 @@ pub enum ApprovalMode {
 }
 
 /// Default of `spec.script.timeoutSeconds`.
-pub const SCRIPT_SECONDS: i32 = 600;
+pub const DEFAULT_SCRIPT_SECONDS: i32 = 600;
 /// Default of `spec.readOnly.maximumSeconds`.
-pub const READ_ONLY_SECONDS: i32 = 900;
+pub const DEFAULT_READ_ONLY_SECONDS: i32 = 900;
 /// Default of `spec.readOnly.drainSeconds`.
-pub const DRAIN_SECONDS: i32 = 10;
+pub const DEFAULT_DRAIN_SECONDS: i32 = 10;

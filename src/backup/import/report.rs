@@ -15,7 +15,7 @@ use crate::{
     },
     model::{
         DatabaseName,
-        backup::{BackupFault, BackupKind, BackupReport, HEARTBEAT, ImportReport, Problem},
+        backup::{BackupFault, BackupKind, BackupReport, ImportReport, Problem, REPORT_INTERVAL},
         backup_set::BackupSet,
         import::{CutoverMode, ImportStatus},
     },
@@ -166,7 +166,7 @@ pub(super) async fn keep_writing(import: &Import<'_>) -> Infallible {
         sleep(REPORT_UPDATE_INTERVAL).await;
         log_observation(import, &mut causes);
         let batch = rows(import);
-        if batch != written || written_at.elapsed() >= HEARTBEAT / 2 {
+        if batch != written || written_at.elapsed() >= REPORT_INTERVAL / 2 {
             join_all(pod.order.instances.iter().map(|at| pod.execute_best_effort(at, &batch)))
                 .await;
             written = batch;

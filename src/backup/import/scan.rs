@@ -13,7 +13,7 @@ use crate::{
         backup::{
             apply::NOT_ALIGNED,
             header, restore,
-            url::{LONGEST_URL, Media},
+            url::{MAX_URL_LENGTH, Media},
         },
     },
 };
@@ -173,8 +173,8 @@ async fn header_of(
     at: &SqlAddress,
     media: &Media,
 ) -> Result<Answer, BackupError> {
-    if media.urls.iter().any(|url| url.chars().count() > LONGEST_URL) {
-        let message = format!("its URL exceeds SQL Server's limit of {LONGEST_URL} characters");
+    if media.urls.iter().any(|url| url.chars().count() > MAX_URL_LENGTH) {
+        let message = format!("its URL exceeds SQL Server's limit of {MAX_URL_LENGTH} characters");
         return Err(BackupError::new(BackupFault::Unsupported, message));
     }
     let pod = import.pod;

@@ -12,7 +12,7 @@ use std::{
 
 const HEAD: &str = "# From kubectl quorate assess. It holds password hashes: do not commit it.\n";
 /// The limit of Kubernetes, in bytes.
-const LARGEST: usize = 1 << 20;
+const MAX_SECRET_BYTES: usize = 1 << 20;
 
 pub fn manifest(
     name: String,
@@ -20,7 +20,7 @@ pub fn manifest(
     objects: ImportedObjects,
 ) -> Result<String, String> {
     let data = imported::encode(objects);
-    if data.values().map(String::len).sum::<usize>() > LARGEST {
+    if data.values().map(String::len).sum::<usize>() > MAX_SECRET_BYTES {
         return Err(
             "the logins and jobs exceed the 1 MiB of a Secret. To fix: move long job steps into \
              procedures, or leave out --server-objects and copy them with another tool"

@@ -14,7 +14,7 @@ use crate::{
 use kube::ResourceExt as _;
 
 /// Bytes that stay free for the databases which are in use.
-const RESERVE: u64 = 256 << 20;
+const MIN_FREE_BYTES: u64 = 256 << 20;
 
 /// The primary of a group that can take a database now.
 pub(super) fn primary(object: &AvailabilityGroup) -> Result<ReplicaName, String> {
@@ -97,7 +97,7 @@ pub(super) fn free_name(
 }
 
 pub(super) fn room(replica: &ReplicaName, free: u64, what: &str, bytes: u64) -> Result<(), String> {
-    if bytes.saturating_add(RESERVE) <= free {
+    if bytes.saturating_add(MIN_FREE_BYTES) <= free {
         return Ok(());
     }
     Err(format!(
@@ -105,7 +105,7 @@ pub(super) fn room(replica: &ReplicaName, free: u64, what: &str, bytes: u64) -> 
          larger volumes in spec.storage",
         size_in_words(free),
         size_in_words(bytes),
-        size_in_words(RESERVE)
+        size_in_words(MIN_FREE_BYTES)
     ))
 }
 

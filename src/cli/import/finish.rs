@@ -2,7 +2,7 @@
 
 use super::{
     checks, progress,
-    replicas::{DataReplicas, PATIENCE, POLL},
+    replicas::{DataReplicas, REPLICA_ANSWER_TIMEOUT, REPLICA_POLL_INTERVAL},
 };
 use crate::{
     api::{AvailabilityGroup, to_yaml},
@@ -39,7 +39,9 @@ pub(super) async fn list(
     loop {
         match try_to_list(session, replicas.group.name.as_str(), name).await {
             Ok(to_do) => return Ok(to_do),
-            Err(_) if began.elapsed() < PATIENCE => sleep(POLL).await,
+            Err(_) if began.elapsed() < REPLICA_ANSWER_TIMEOUT => {
+                sleep(REPLICA_POLL_INTERVAL).await
+            }
             Err(why) => {
                 return Err(format!(
                     "{name} is in the group, but not in spec.databases: {why}. To fix: run the \
@@ -86,7 +88,7 @@ pub(super) async fn wait_for_copies(
     );
     let mut last = String::new();
     loop {
-        sleep(POLL).await;
+        sleep(REPLICA_POLL_INTERVAL).await;
         let (primary, news) = match session.get::<AvailabilityGroup>(group.as_str()).await {
             Ok(None) => return Err(format!("{group} was deleted")),
             Ok(Some(object)) => {

@@ -21,10 +21,10 @@ use tokio::{
 };
 
 /// Bytes that are passed on at a time.
-pub(super) const CHUNK: usize = 256 << 10;
+pub(super) const CHUNK_BYTES: usize = 256 << 10;
 
 /// Time for kubectl to end by itself.
-const ENDS: Duration = Duration::from_secs(2);
+const KUBECTL_EXIT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Connects input and output to a port. Microsoft's images have bash, and small ones have nc.
 const TUNNEL: &str = r#"command -v bash > /dev/null || exec nc 127.0.0.1 "$0"
@@ -71,7 +71,7 @@ impl KubectlExec {
 
     /// Ends every kubectl that still runs.
     pub fn close(&self) {
-        let deadline = Instant::now() + ENDS;
+        let deadline = Instant::now() + KUBECTL_EXIT_TIMEOUT;
         self.children.lock().iter().for_each(|child| end(child, deadline));
     }
 
@@ -89,22 +89,22 @@ impl KubectlExec {
         let (mut input, mut output) = pipes.ok_or(io::ErrorKind::BrokenPipe)?;
         let child = Arc::new(Mutex::new(child));
         self.children.lock().push(child.clone());
-        let (near_input, mut far_input) = tokio::io::duplex(CHUNK);
-        let (near_output, mut far_output) = tokio::io::duplex(CHUNK);
+        let (near_input, mut far_input) = tokio::io::duplex(CHUNK_BYTES);
+        let (near_output, mut far_output) = tokio::io::duplex(CHUNK_BYTES);
         let runtime = Handle::current();
         thread::spawn(move || {
-            let mut buffer = Vec::with_capacity(CHUNK);
+            let mut buffer = Vec::with_capacity(CHUNK_BYTES);
             while let Ok(1..) = runtime.block_on(far_input.read_buf(&mut buffer))
                 && input.write_all(&buffer).is_ok()
             {
                 buffer.clear();
             }
             drop(input);
-            end(&child, Instant::now() + ENDS);
+            end(&child, Instant::now() + KUBECTL_EXIT_TIMEOUT);
         });
         let runtime = Handle::current();
         thread::spawn(move || {
-            let mut buffer = vec![0; CHUNK];
+            let mut buffer = vec![0; CHUNK_BYTES];
             while let Ok(length @ 1..) = output.read(&mut buffer) {
                 // If nobody reads any more, the script still has to come to its end.
                 let _ = runtime.block_on(far_output.write_all(buffer.split_at(length).0));

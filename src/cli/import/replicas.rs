@@ -24,11 +24,11 @@ use k8s_openapi::api::core::v1;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep};
 
-pub(super) const POLL: Duration = Duration::from_secs(1);
+pub(super) const REPLICA_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Time for a short batch, and for a replica that does not answer to come back.
-pub(super) const PATIENCE: Duration = Duration::from_secs(60);
+pub(super) const REPLICA_ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
 /// Longer than any statement takes.
-const ENDLESS: Duration = Duration::from_hours(30 * 24);
+const LONG_STATEMENT_TIMEOUT: Duration = Duration::from_hours(30 * 24);
 
 pub(super) type ImportSites = BTreeMap<ReplicaName, ImportSite>;
 
@@ -92,7 +92,8 @@ impl DataReplicas {
     }
 
     pub async fn send(&self, replica: &ReplicaName, batch: &str) -> Result<Answer, Error> {
-        Box::pin(self.servers.run(&self.target(replica, "short"), batch, PATIENCE)).await
+        Box::pin(self.servers.run(&self.target(replica, "short"), batch, REPLICA_ANSWER_TIMEOUT))
+            .await
     }
 
     /// Runs a batch on the primary for as long as that answers and keeps its role. With `what`, it
@@ -100,14 +101,15 @@ impl DataReplicas {
     pub async fn long(&self, what: Option<&str>, batch: &str) -> Result<Answer, Error> {
         let bar = what.map(|what| progress::bar(what, 100, progress::PERCENT));
         let target = self.target(&self.primary, "long");
-        let session = Box::pin(self.servers.run(&target, probe::SESSION, PATIENCE)).await?;
+        let session =
+            Box::pin(self.servers.run(&target, probe::SESSION, REPLICA_ANSWER_TIMEOUT)).await?;
         let session = probe::read_session(&session).map_err(Error::Lost)?;
         let question =
             format!("{}\n{}", probe::progress(session), probe::primary(&self.group.name));
         let watch = async {
             let mut answered = Instant::now();
-            while answered.elapsed() < PATIENCE {
-                sleep(POLL).await;
+            while answered.elapsed() < REPLICA_ANSWER_TIMEOUT {
+                sleep(REPLICA_POLL_INTERVAL).await;
                 let Ok(answer) = self.run(&self.primary, &question).await else { continue };
                 answered = Instant::now();
                 if answer.last().is_some_and(Vec::is_empty) {
@@ -121,7 +123,7 @@ impl DataReplicas {
         };
         tokio::select! {
             biased;
-            answer = Box::pin(self.servers.run(&target, batch, ENDLESS)) => answer,
+            answer = Box::pin(self.servers.run(&target, batch, LONG_STATEMENT_TIMEOUT)) => answer,
             why = watch => Err(Error::Lost(format!("{} {why}", self.primary))),
         }
     }
@@ -130,14 +132,14 @@ impl DataReplicas {
     pub async fn wait_until_alone(&self) -> Result<(), String> {
         let began = Instant::now();
         while !upload::read_is_alone(&self.run(&self.primary, &upload::other_imports()).await?)? {
-            if began.elapsed() > PATIENCE / 4 {
+            if began.elapsed() > REPLICA_ANSWER_TIMEOUT / 4 {
                 return Err(format!(
                     "another import is connected to {}. To fix: wait until it ends; if its \
                      machine is gone, KILL the sessions of program {IMPORT}",
                     self.primary
                 ));
             }
-            sleep(POLL).await;
+            sleep(REPLICA_POLL_INTERVAL).await;
         }
         Ok(())
     }

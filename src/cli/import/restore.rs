@@ -3,7 +3,9 @@
 use super::{
     arguments::ImportArguments,
     checks,
-    replicas::{DataReplicas, ImportSites, PATIENCE, POLL, explained},
+    replicas::{
+        DataReplicas, ImportSites, REPLICA_ANSWER_TIMEOUT, REPLICA_POLL_INTERVAL, explained,
+    },
     upload::{LocalFiles, Uploaded},
 };
 use crate::{
@@ -61,10 +63,10 @@ impl FileRestore<'_> {
         let outcome = self.attempt(object).await;
         let clean = async {
             while self.replicas.clean(primary).await.is_err() {
-                sleep(POLL * 3).await;
+                sleep(REPLICA_POLL_INTERVAL * 3).await;
             }
         };
-        if outcome.is_err() && timeout(PATIENCE, clean).await.is_err() {
+        if outcome.is_err() && timeout(REPLICA_ANSWER_TIMEOUT, clean).await.is_err() {
             print_progress(&format!(
                 "{primary} cannot be cleaned up now. Quorate drops the unfinished database; \
                  uploaded files go at the latest with the next import, or when the pod is replaced"

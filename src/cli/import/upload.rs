@@ -2,7 +2,7 @@
 
 use super::{
     arguments::ImportArguments,
-    pods::{CHUNK, PodAccess},
+    pods::{CHUNK_BYTES, PodAccess},
     progress,
 };
 use crate::{
@@ -24,7 +24,7 @@ use tokio::{
 };
 
 /// A connection that takes nothing for so long is lost.
-const STALL: Duration = Duration::from_secs(120);
+const UPLOAD_STALL_TIMEOUT: Duration = Duration::from_secs(120);
 
 pub(super) struct LocalFiles {
     sizes: BTreeMap<PathBuf, u64>,
@@ -40,8 +40,8 @@ pub(super) struct Uploaded {
 }
 
 fn next_chunk(file: impl Read) -> io::Result<Vec<u8>> {
-    let mut chunk = Vec::with_capacity(CHUNK);
-    file.take(CHUNK as u64).read_to_end(&mut chunk).map(|_| chunk)
+    let mut chunk = Vec::with_capacity(CHUNK_BYTES);
+    file.take(CHUNK_BYTES as u64).read_to_end(&mut chunk).map(|_| chunk)
 }
 
 impl LocalFiles {
@@ -60,7 +60,8 @@ impl LocalFiles {
             if !metadata.is_file() || metadata.len() == 0 {
                 return Err(unusable(&"it is empty, or no regular file"));
             }
-            // A backup begins with its header, which has its time. Another one makes the file longer.
+            // A backup begins with its header, which has its time. Another one makes the file
+            // longer.
             let beginning =
                 File::open(path).and_then(next_chunk).map_err(|error| unusable(&error))?;
             if beginning.starts_with(b"PK\x03\x04") || beginning.starts_with(b"\x1f\x8b") {
@@ -110,7 +111,7 @@ impl Uploaded {
             if chunk.is_empty() {
                 return Err(io::Error::other("a file became shorter meanwhile"));
             }
-            timeout(STALL, self.stream.write_all(&chunk)).await??;
+            timeout(UPLOAD_STALL_TIMEOUT, self.stream.write_all(&chunk)).await??;
         }
         let is_whole = self.answer().await?.trim() == size.to_string();
         if is_whole { Ok(()) } else { Err(io::Error::other("a file did not arrive whole")) }
@@ -118,7 +119,7 @@ impl Uploaded {
 
     async fn answer(&mut self) -> io::Result<String> {
         let mut line = String::new();
-        timeout(STALL, self.stream.read_line(&mut line)).await?.map(|_| line)
+        timeout(UPLOAD_STALL_TIMEOUT, self.stream.read_line(&mut line)).await?.map(|_| line)
     }
 
     /// Waits until the files are gone.

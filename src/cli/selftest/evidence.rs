@@ -18,9 +18,9 @@ use quorate_writer::endpoint::SqlEndpoint;
 use serde_json::Value;
 
 /// The newest lines of a log that a step keeps. The report has more.
-const LOG_LINES: usize = 40;
+const MAX_LOG_LINES: usize = 40;
 /// A step keeps so many statements, the first ones.
-const MOST_STATEMENTS: usize = 20;
+const MAX_STATEMENTS: usize = 20;
 const AGENT_LOG: &str = "/var/opt/mssql/log/sqlagent.out";
 
 /// The columns of the query below that describe a copy.
@@ -58,7 +58,7 @@ pub async fn add(test: &RunningTest<'_>, record: &mut StepRecord, earlier: &[Eve
         }
         Err(error) => vec![format!("the operator's events were not read: {error}")],
     };
-    record.refused_statements = own.into_iter().chain(of_operator).take(MOST_STATEMENTS).collect();
+    record.refused_statements = own.into_iter().chain(of_operator).take(MAX_STATEMENTS).collect();
     for group in [Some(&test.group), test.troubled.as_ref()].into_iter().flatten() {
         let of_group = ListParams::default().labels(&format!("{GROUP}={group}"));
         let pods = test.session.api::<Pod>().list(&of_group).await;
@@ -111,7 +111,7 @@ async fn error_logs(test: &RunningTest<'_>, pod: &Pod) -> Vec<(String, Vec<Strin
         let params = LogParams {
             container: Some(CONTAINER.into()),
             previous,
-            tail_lines: i64::try_from(LOG_LINES).ok(),
+            tail_lines: i64::try_from(MAX_LOG_LINES).ok(),
             ..LogParams::default()
         };
         if previous && restarts(pod).is_none_or(|restarts| restarts == 0) {
@@ -136,6 +136,6 @@ async fn agent_log(test: &RunningTest<'_>, pod: &str) -> Option<(String, Vec<Str
 
 fn last_lines(text: &str) -> Vec<String> {
     let lines: Vec<_> = text.lines().map(str::trim_end).filter(|line| !line.is_empty()).collect();
-    let dropped = lines.len().saturating_sub(LOG_LINES);
+    let dropped = lines.len().saturating_sub(MAX_LOG_LINES);
     lines.into_iter().skip(dropped).map(String::from).collect()
 }

@@ -12,7 +12,7 @@ use std::{
 use tokio::{io::AsyncWriteExt as _, time::timeout};
 
 /// Longer than any order takes.
-const LONGEST: Duration = Duration::from_secs(150);
+const POD_COMMAND_TIMEOUT: Duration = Duration::from_secs(150);
 
 #[derive(Debug, Serialize, Deserialize)]
 pub enum PodCommand {
@@ -55,8 +55,8 @@ pub async fn run_in(
         // If kubectl has ended already, its output says why.
         let _ = pipe.write_all(input.as_bytes()).await;
     }
-    let ended = timeout(LONGEST, child.wait_with_output()).await;
-    let ended =
-        ended.map_err(|_| format!("pod {pod} did not answer in {} s", LONGEST.as_secs()))?;
+    let ended = timeout(POD_COMMAND_TIMEOUT, child.wait_with_output()).await;
+    let ended = ended
+        .map_err(|_| format!("pod {pod} did not answer in {} s", POD_COMMAND_TIMEOUT.as_secs()))?;
     ended.map_err(|error| format!("kubectl: {error}"))
 }

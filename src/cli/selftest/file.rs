@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use std::{fs, path::Path};
 
 /// The newest lines of a log that are kept, so that the file can be attached to an issue.
-const LINES: usize = 1_000;
+const MAX_LOG_LINES: usize = 1_000;
 
 /// Reads what goes when the groups are removed.
 pub async fn collect(test: &mut RunningTest<'_>) {
@@ -47,7 +47,7 @@ pub async fn collect(test: &mut RunningTest<'_>) {
             let lines = text.lines().filter(|line| !is_shared || line.contains(&run));
             let lines: Vec<_> = lines.collect();
             let dropped =
-                if name.ends_with(".log") { lines.len().saturating_sub(LINES) } else { 0 };
+                if name.ends_with(".log") { lines.len().saturating_sub(MAX_LOG_LINES) } else { 0 };
             let text = lines.split_at(dropped).1.join("\n");
             if !text.is_empty() {
                 test.result.report.insert(format!("{group}/{name}"), text);

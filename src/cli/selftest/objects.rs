@@ -32,12 +32,12 @@ use tokio::time::{Instant, sleep};
 
 /// The end of the name of a run's ConfigMap.
 const MARKER: &str = "-run";
-const HEARTBEAT: Duration = Duration::from_secs(2);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(2);
 /// A run whose ConfigMap does not change for this time has ended.
-const SILENCE: Duration = Duration::from_secs(15);
+const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(15);
 /// An upgrade gets this time to take itself apart, before its groups go.
-const UPGRADE_ENDS: Duration = Duration::from_secs(30);
-const LONGEST_REMOVAL: Duration = Duration::from_secs(240);
+const UPGRADE_DELETION_TIMEOUT: Duration = Duration::from_secs(30);
+const CLEANUP_TIMEOUT: Duration = Duration::from_secs(240);
 
 fn api(session: &KubeSession, kind: &ApiResource) -> Api<DynamicObject> {
     Api::namespaced_with(session.client.clone(), &session.namespace, kind)
@@ -70,7 +70,7 @@ pub async fn mark(session: &KubeSession, scratch: &Scratch) -> Result<(), String
     let session = session.clone();
     tokio::spawn(async move {
         loop {
-            sleep(HEARTBEAT).await;
+            sleep(HEARTBEAT_INTERVAL).await;
             let data = json!({ "data": { "alive": Timestamp::now() } });
             let _ = patch::<ConfigMap>(&session, &name, data).await;
         }
@@ -100,7 +100,7 @@ pub async fn remove_earlier(session: &KubeSession) -> Result<(), String> {
         return Ok(());
     }
     progress("found an earlier self-test; checking whether it still runs");
-    sleep(SILENCE).await;
+    sleep(HEARTBEAT_TIMEOUT).await;
     let mut errors = Vec::new();
     for found in markers().await? {
         match before.contains(&found) {
@@ -138,7 +138,7 @@ async fn empty_folder(session: &KubeSession, cleaner: &str) -> Result<Result<(),
     }
     patch::<Job>(session, cleaner, json!({ "spec": { "suspend": false } })).await?;
     let began = Instant::now();
-    while began.elapsed() < LONGEST_REMOVAL {
+    while began.elapsed() < CLEANUP_TIMEOUT {
         sleep(Duration::from_secs(1)).await;
         let status = session.find::<Job>(cleaner).await?.status.unwrap_or_default();
         if status.succeeded > Some(0) {
@@ -166,13 +166,13 @@ pub async fn remove(
     let mut empty_rounds = 0;
     // A controller may just have made another object, so one empty round is not enough.
     while empty_rounds < 2 {
-        let upgrades_first = began.elapsed() < UPGRADE_ENDS;
+        let upgrades_first = began.elapsed() < UPGRADE_DELETION_TIMEOUT;
         let left = match delete_once(session, run, &wanted, upgrades_first).await {
             Ok(left) => left.join(", "),
             Err(error) => error,
         };
         empty_rounds = if left.is_empty() { empty_rounds + 1 } else { 0 };
-        if !left.is_empty() && began.elapsed() > LONGEST_REMOVAL {
+        if !left.is_empty() && began.elapsed() > CLEANUP_TIMEOUT {
             return Err(format!(
                 "not all of {run} is removed: {left}. To try again: kubectl quorate selftest \
                  --clean -n {}",

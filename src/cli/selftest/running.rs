@@ -32,13 +32,13 @@ use serde_json::{Value, json};
 use std::{ops::ControlFlow, time::Duration};
 use tokio::time::{Instant, sleep};
 
-const POLL: Duration = Duration::from_secs(1);
+const STATUS_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Progress is printed at most this often, and at least as often as the second.
-const PROGRESS: [Duration; 2] = [Duration::from_secs(5), Duration::from_secs(60)];
+const PROGRESS_INTERVALS: [Duration; 2] = [Duration::from_secs(5), Duration::from_secs(60)];
 /// How long the API server or the writer's pod may be out of reach.
-const UNREACHABLE: Duration = Duration::from_secs(60);
+const UNREACHABLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long SQL Server may refuse every candidate of a switchover.
-const REFUSED: Duration = Duration::from_secs(30);
+const REFUSED_SWITCHOVER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Why a step ends without passing.
 #[derive(Debug)]
@@ -119,15 +119,15 @@ impl RunningTest<'_> {
                     }
                     waits_for
                 }
-                Err(StepEnd::Error(error)) if reached.elapsed() < UNREACHABLE => error,
+                Err(StepEnd::Error(error)) if reached.elapsed() < UNREACHABLE_TIMEOUT => error,
                 Err(end) => return Err(end),
             };
-            let [changed, same] = PROGRESS;
+            let [changed, same] = PROGRESS_INTERVALS;
             if shown.1.elapsed() > if waits_for == shown.0 { same } else { changed } {
                 progress(&waits_for);
                 shown = (waits_for, Instant::now());
             }
-            sleep(POLL).await;
+            sleep(STATUS_POLL_INTERVAL).await;
         }
     }
 
@@ -205,7 +205,8 @@ impl RunningTest<'_> {
             let of_group = group.status.unwrap_or_default().conditions;
             let refusal = of_group.iter().find(|it| it.reason == Reason::EngineRefused.as_str());
             if let Some(refusal) = refusal
-                && first_refusal.get_or_insert(Instant::now()).elapsed() > REFUSED
+                && first_refusal.get_or_insert(Instant::now()).elapsed()
+                    > REFUSED_SWITCHOVER_TIMEOUT
             {
                 return Err(refused(&refusal.message));
             }

@@ -6,7 +6,7 @@ use crate::{
     model::ReplicaName,
     sql::{
         self, Answer,
-        backup::history::{AT_ONCE, read_deleted},
+        backup::history::{MAX_BACKUPS_PER_BATCH, read_deleted},
     },
 };
 use std::{collections::BTreeMap, time::Duration};
@@ -77,7 +77,7 @@ impl HistorySchedule {
             Ok(Ok(deleted)) => {
                 last.interrupted = 0;
                 last.error = None;
-                if deleted >= AT_ONCE {
+                if deleted >= MAX_BACKUPS_PER_BATCH {
                     last.delay = NEXT_BATCH_DELAY;
                 }
             }

@@ -9,7 +9,7 @@ pub use status::known;
 use super::{
     connect::instances::Instances,
     readers::{ReadContext, Reader},
-    runtime::background::{Background, SELDOM},
+    runtime::background::{Background, ROUTINE_READ_INTERVAL},
     watch::pod_errors::why_it_waits,
 };
 use crate::{
@@ -38,8 +38,9 @@ use strum::VariantArray as _;
 use tokio::time::Instant;
 
 /// The shortest and the longest pause between two readings while a change is expected. Otherwise it
-/// is [`SELDOM`].
-const SOON: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(15));
+/// is [`ROUTINE_READ_INTERVAL`].
+const REPORT_READ_INTERVALS: (Duration, Duration) =
+    (Duration::from_secs(1), Duration::from_secs(15));
 
 /// What reports are about. When it changes, the older ones do not count any more.
 #[derive(PartialEq)]
@@ -120,7 +121,9 @@ impl BackupReader {
         if self.subject.as_ref().is_none_or(|(known, _)| *known != subject) {
             // The last reports stay until there are others, but they are too old to count.
             let read = self.reading.take().map(|mut read| {
-                read.reports.values_mut().for_each(|row| row.age += read.at.elapsed() + SOON.0);
+                read.reports
+                    .values_mut()
+                    .for_each(|row| row.age += read.at.elapsed() + REPORT_READ_INTERVALS.0);
                 PodReports { at: Instant::now(), ..read }
             });
             (self.subject, self.reading) =
@@ -149,11 +152,11 @@ impl BackupReader {
         let job = self.jobs.get(&JobKind::Restore);
         let runs = matches!(job, Some((Some((_, state)), _)) if state.is_running());
         self.pause = if observation.is_importing() || runs && restore::is_new(observation) {
-            SOON.0
+            REPORT_READ_INTERVALS.0
         } else if is_calm {
-            SELDOM
+            ROUTINE_READ_INTERVAL
         } else {
-            (changed.elapsed() / 10).clamp(SOON.0, SOON.1)
+            (changed.elapsed() / 10).clamp(REPORT_READ_INTERVALS.0, REPORT_READ_INTERVALS.1)
         };
     }
 
@@ -180,7 +183,8 @@ impl BackupReader {
         let Some((Some((id, state)), since)) = self.jobs.get(&restores) else { return };
         let lasting = reading.at - *since;
         let is_new = |row: &Reported| {
-            matches!(row.report, BackupReport::Restoring { .. }) && row.age + SOON.1 < lasting
+            matches!(row.report, BackupReport::Restoring { .. })
+                && row.age + REPORT_READ_INTERVALS.1 < lasting
         };
         match (state, &mut self.restore_failure) {
             (JobState::Ended(JobOutcome::Failed(problem)), failure) if lasting.is_zero() => {
@@ -273,7 +277,7 @@ async fn read(
         }
     }
     if group.backups.backup.is_some()
-        && reading.reports.values().all(|row| row.age > recoverable::SILENT)
+        && reading.reports.values().all(|row| row.age > recoverable::REPORT_TIMEOUT)
     {
         let pods = kube
             .pods_with(&group.namespace, &format!("{BACKUP}={},{COMPONENT}={STREAM}", group.name))

@@ -13,7 +13,7 @@ use crate::{
     controller::shared::{Before, condition_of},
     decide::{
         Observation,
-        backup::{Reason, chain::second, drill, import, lines::MOST_LINES, recoverable, restore},
+        backup::{Reason, chain::second, drill, import, lines::MAX_LINES, recoverable, restore},
         observation::{BackupFacts, BackupRequest, LastDrill, TakenBackup},
         twin,
     },
@@ -29,7 +29,7 @@ use kube::ResourceExt as _;
 use std::{cmp::Reverse, collections::BTreeMap};
 
 /// The status lists the newest holes only.
-const MOST_HOLES: usize = 20;
+const MAX_HOLES: usize = 20;
 
 /// A status has whole seconds. This is the last one up to `at`.
 fn time(at: Timestamp) -> Time {
@@ -229,7 +229,7 @@ fn reported(
     });
     let mut holes: Vec<_> = holes.collect();
     holes.sort_by_key(|hole| Reverse(hole.from.0));
-    holes.truncate(MOST_HOLES);
+    holes.truncate(MAX_HOLES);
     // A restored copy must not shorten the window: the user may need the earliest point in time for
     // a second try.
     let is_restored = |name: &DatabaseName| observation.source_of(name).is_some();
@@ -260,7 +260,7 @@ fn short(name: &str) -> String {
 
 fn lines(all: &BTreeMap<&DatabaseName, &Coverage>) -> Option<Vec<LineStatus>> {
     let (own, inventory) = recoverable::inventory(all)?;
-    let mut lines: Vec<_> = inventory.lines.iter().take(MOST_LINES).collect();
+    let mut lines: Vec<_> = inventory.lines.iter().take(MAX_LINES).collect();
     lines.sort_by_key(|line| line.began());
     let lines = lines.into_iter().map(|line| {
         // These times of the own line would change the status each hour.

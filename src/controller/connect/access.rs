@@ -20,7 +20,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 /// How often the operator reads Secrets. An idle group has a reconcile about every 30 s, and each
 /// of them has to find that due.
-pub const SECRETS: Duration = Duration::from_secs(28);
+pub const SECRET_READ_INTERVAL: Duration = Duration::from_secs(28);
 
 /// Reads a Secret, and a text that identifies its version. If something is wrong with it, the
 /// inner error says so in a sentence.

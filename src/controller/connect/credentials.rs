@@ -1,14 +1,14 @@
 //! The passwords and certificates with which the operator logs in to the instances of a group.
 
 use super::{
-    access::{self, Read, SECRETS},
+    access::{self, Read, SECRET_READ_INTERVAL},
     instances::{Access, Instances},
     passwords,
     trust::Trust,
 };
 use crate::{
     controller::{
-        runtime::{failures::Failures, requeue::AGAIN},
+        runtime::{failures::Failures, requeue::UNDECIDED_RETRY_DELAY},
         shared::Shared,
         watch::{pod::WatchedPod, snapshot::Snapshot},
     },
@@ -25,12 +25,12 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::Instant;
 
 /// How often the operator reads the Secrets while something is wrong with them.
-const WRONG_SECRETS: Duration = Duration::from_secs(5);
+const WRONG_SECRET_READ_INTERVAL: Duration = Duration::from_secs(5);
 /// An election waits for Secrets only if they are older than any that an idle group can have.
-const WHILE_ELECTING: Duration = Duration::from_mins(20);
+const ELECTION_SECRET_MAX_AGE: Duration = Duration::from_mins(20);
 
 /// The status names an earlier version only while a replica is down.
-const KEPT_VERSIONS: usize = 8;
+const MAX_KEPT_VERSIONS: usize = 8;
 
 /// How soon a change of a Secret has to be noticed.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -89,10 +89,10 @@ impl Credentials {
             .and_then(|(at, _)| if is_routine { Some(at) } else { self.read_all })
             .map(|at| at.elapsed());
         let every = match urgency {
-            Urgency::LoginRefused => AGAIN,
-            _ if is_wrong => WRONG_SECRETS,
-            Urgency::Electing => WHILE_ELECTING,
-            _ => SECRETS,
+            Urgency::LoginRefused => UNDECIDED_RETRY_DELAY,
+            _ if is_wrong => WRONG_SECRET_READ_INTERVAL,
+            Urgency::Electing => ELECTION_SECRET_MAX_AGE,
+            _ => SECRET_READ_INTERVAL,
         };
         if self.access.is_some() && age.is_some_and(|age| age <= every) {
             return false;
@@ -141,7 +141,7 @@ impl Credentials {
             {
                 let versions = self.same_password.entry(login.clone()).or_default();
                 versions.insert(0, version.clone());
-                versions.truncate(KEPT_VERSIONS);
+                versions.truncate(MAX_KEPT_VERSIONS);
             }
         }
     }

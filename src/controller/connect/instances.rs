@@ -20,7 +20,7 @@ use std::{
 
 /// Time limit for a probe. A busy instance needs seconds, because a login alone is costly and
 /// query plans are compiled again.
-pub const PROBE_LIMIT: Duration = Duration::from_secs(10);
+pub const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The passwords and certificates with which the operator logs in to the instances of a group.
 #[derive(Clone, Debug, PartialEq)]
@@ -85,7 +85,7 @@ impl Access {
 
 /// A batch that only reads, with the time limit of a probe.
 pub fn query(text: impl Into<String>) -> Batch {
-    Batch { within: PROBE_LIMIT, ..Batch::new(RunAs::Look, text.into()) }
+    Batch { within: PROBE_TIMEOUT, ..Batch::new(RunAs::Look, text.into()) }
 }
 
 /// The instances of one group in one pass. Clones share the same data.
@@ -176,7 +176,7 @@ impl Instances {
             &self.credentials.get(replica).unwrap_or(access).own.look,
         );
         let target = self.target(access, replica, (name::LOOK, &password), Some(database), PROGRAM);
-        self.servers.redirects(&target, PROBE_LIMIT).await
+        self.servers.redirects(&target, PROBE_TIMEOUT).await
     }
 
     /// Whether the pod of a replica accepts a connection.

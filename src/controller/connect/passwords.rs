@@ -9,7 +9,7 @@ use crate::{
 };
 
 /// So many sets are kept. Each costs a refused login wherever the present one is refused.
-const KEPT: usize = 3;
+const MAX_PASSWORD_SETS: usize = 3;
 
 /// The secrets from which the passwords on each instance are derived, see
 /// [`crate::sql::password_on`].
@@ -30,7 +30,7 @@ pub fn before(present: &OwnPasswords, known: Vec<OwnPasswords>) -> Vec<OwnPasswo
     let is_other = |it: &OwnPasswords| {
         OwnPasswords { admin: it.admin.clone().or(present.admin.clone()), ..it.clone() } != *present
     };
-    known.into_iter().filter(is_other).take(KEPT - 1).collect()
+    known.into_iter().filter(is_other).take(MAX_PASSWORD_SETS - 1).collect()
 }
 
 /// The sets that another operator has stored, the newest first.

@@ -4,17 +4,17 @@
 
 use super::{
     credentials::Credentials,
-    instances::{Instances, PROBE_LIMIT, query},
+    instances::{Instances, PROBE_TIMEOUT, query},
 };
 use crate::{
     controller::{
-        runtime::background::{PENDING, Task},
+        runtime::background::{MINIMAL_WAIT_TIMEOUT, Task},
         watch::snapshot::Snapshot,
     },
     decide::{
         Election,
         observation::{Facts, Probe, Unasked},
-        timing::LATE,
+        timing::BUSY_SILENCE_TIMEOUT,
     },
     model::{DatabaseName, Group, Mode, ReplicaName, Role, version},
     sql::{
@@ -33,23 +33,23 @@ use tokio::{
 };
 
 /// How long a pass waits for probes. After that, the last answer of a replica counts until its
-/// probe has run for [`LATE`]. If a role may have to change, it no longer counts.
-pub const WAIT: Duration = Duration::from_secs(1);
+/// probe has run for [`BUSY_SILENCE_TIMEOUT`]. If a role may have to change, it no longer counts.
+pub const PROBE_WAIT_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a pass waits for a replica that was silent at the last probe.
-const AGAIN: Duration = Duration::from_millis(150);
+const SILENT_REPLICA_WAIT_TIMEOUT: Duration = Duration::from_millis(150);
 /// Time limit for a full probe while the instance keeps answering the short one, and for
 /// the first probe of an instance.
-const WHOLE: Duration = Duration::from_secs(30);
+const FULL_PROBE_TIMEOUT: Duration = Duration::from_secs(30);
 /// When a full probe takes longer than this, the operator also sends a short one, which
 /// reads only what an election needs.
-pub const BUSY: Duration = Duration::from_millis(300);
+pub const BUSY_INSTANCE_THRESHOLD: Duration = Duration::from_millis(300);
 /// How often it repeats the short probe while the full one is running.
-const MEANWHILE: Duration = Duration::from_secs(1);
-/// Replaces [`BUSY`] and [`MEANWHILE`] while a role may have to change. It is shorter, because
-/// clients are waiting.
-const HURRIED: Duration = Duration::from_millis(200);
+const SHORT_PROBE_INTERVAL: Duration = Duration::from_secs(1);
+/// Replaces [`BUSY_INSTANCE_THRESHOLD`] and [`SHORT_PROBE_INTERVAL`] while a role may have to
+/// change. It is shorter, because clients are waiting.
+const URGENT_SHORT_PROBE_INTERVAL: Duration = Duration::from_millis(200);
 /// How long a pass then still waits for the full probe, once the short one was answered.
-const REST: Duration = Duration::from_millis(100);
+const FULL_PROBE_GRACE_PERIOD: Duration = Duration::from_millis(100);
 
 /// The result of one probe, and when it arrived.
 #[derive(Clone)]
@@ -86,7 +86,7 @@ impl PendingProbe {
         let first_answered = async {
             while first.changed().await.is_ok() {
                 if first.borrow().is_some() {
-                    return sleep(REST).await;
+                    return sleep(FULL_PROBE_GRACE_PERIOD).await;
                 }
             }
             // The probe has ended, and `task` reports its result.
@@ -140,7 +140,7 @@ impl Probes {
             record.is_none_or(|it| it.bootstrapping || it.is_settled() && self.serves(record));
         self.probe(instances, known.keys(), credentials).await;
         for (name, probed) in &self.last {
-            let has_answered = !probed.is_silent() && probed.at.elapsed() < WAIT;
+            let has_answered = !probed.is_silent() && probed.at.elapsed() < PROBE_WAIT_TIMEOUT;
             let container = snapshot
                 .pods
                 .get(name)
@@ -175,9 +175,9 @@ impl Probes {
         let waits = pending.into_iter().map(|(replica, mut running)| {
             let silent = self.last.get(&replica).is_some_and(Probed::is_silent);
             let timeout = match (silent, older.contains(&replica)) {
-                (true, true) => PENDING,
-                (true, false) => AGAIN,
-                (false, _) => WAIT,
+                (true, true) => MINIMAL_WAIT_TIMEOUT,
+                (true, false) => SILENT_REPLICA_WAIT_TIMEOUT,
+                (false, _) => PROBE_WAIT_TIMEOUT,
             };
             async move { (replica, running.within(timeout, hurry).await, running) }
         });
@@ -201,8 +201,11 @@ impl Probes {
                     let first = running.first.borrow().clone();
                     let known = self.last.get(&replica);
                     let was_silent = known.is_some_and(Probed::is_silent);
-                    let counts_still = self.steady && running.began.elapsed() < LATE;
-                    if let Some(first) = first.filter(|first| first.at.elapsed() < LATE) {
+                    let counts_still =
+                        self.steady && running.began.elapsed() < BUSY_SILENCE_TIMEOUT;
+                    if let Some(first) =
+                        first.filter(|first| first.at.elapsed() < BUSY_SILENCE_TIMEOUT)
+                    {
                         self.store(replica.clone(), first, false);
                     } else if !counts_still && !was_silent {
                         self.unanswered.insert(replica.clone(), known.map(|_| running.began));
@@ -342,7 +345,9 @@ impl Instances {
         let steady = probes.steady;
         let (sender, first) = watch::channel(None);
         let task = Task::spawn(async move {
-            let Some(known) = known else { return all.probed(&whose, major, WHOLE).await };
+            let Some(known) = known else {
+                return all.probed(&whose, major, FULL_PROBE_TIMEOUT).await;
+            };
             let ask = async |database: Option<&DatabaseName>| {
                 let answer = all.first(&whose, major, &known, database).await;
                 let answered = answer.is_ok();
@@ -350,11 +355,15 @@ impl Instances {
                 answered
             };
             if !steady && !ask(None).await {
-                return all.probed(&whose, major, PROBE_LIMIT).await;
+                return all.probed(&whose, major, PROBE_TIMEOUT).await;
             }
             // Naming the database opens a separate connection.
             let master = DatabaseName::new("master").ok();
-            let (busy, again) = if steady { (BUSY, MEANWHILE) } else { (HURRIED, HURRIED) };
+            let (busy, again) = if steady {
+                (BUSY_INSTANCE_THRESHOLD, SHORT_PROBE_INTERVAL)
+            } else {
+                (URGENT_SHORT_PROBE_INTERVAL, URGENT_SHORT_PROBE_INTERVAL)
+            };
             let until_silent = async {
                 sleep(busy).await;
                 while ask(master.as_ref()).await {
@@ -362,7 +371,7 @@ impl Instances {
                 }
             };
             let mut probed = tokio::select! {
-                probed = all.probed(&whose, major, WHOLE) => probed,
+                probed = all.probed(&whose, major, FULL_PROBE_TIMEOUT) => probed,
                 () = until_silent => silent("it stopped responding during a probe".into()),
             };
             if let (Probe::Answered(facts), Some(Probed { probe: Probe::Answered(newer), .. })) =

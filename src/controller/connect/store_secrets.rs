@@ -2,7 +2,7 @@
 //! keys, and takes the CAs.
 
 use super::{
-    access::{SECRETS, named},
+    access::{SECRET_READ_INTERVAL, named},
     tls::BEGIN,
 };
 use crate::{
@@ -20,7 +20,7 @@ use tokio::time::Instant;
 const END: &str = "-----END CERTIFICATE-----";
 /// The longest `ca.crt` in bytes. It becomes a part of each pod, and SQL Server reads 50
 /// certificates at most.
-const LONGEST: usize = 12 * 1_024;
+const MAX_CA_BUNDLE_BYTES: usize = 12 * 1_024;
 
 #[derive(Default)]
 pub struct StoreSecrets {
@@ -35,7 +35,7 @@ impl StoreSecrets {
     /// Reads them, if that is due.
     pub async fn read(&mut self, kube: &Kube, group: &Group) {
         if self.read.is_some_and(|(at, generation)| {
-            at.elapsed() < SECRETS && generation == group.generation
+            at.elapsed() < SECRET_READ_INTERVAL && generation == group.generation
         }) {
             return;
         }
@@ -96,7 +96,7 @@ fn certificates(secret: &str, bundle: &str) -> Result<Vec<String>, String> {
         |block: &&str| block.chars().all(|c| c.is_ascii_alphanumeric() || "+/=\r\n ".contains(c));
     let found: Vec<_> =
         blocks.filter(is_base64).map(|block| format!("{BEGIN}{block}{END}\n")).collect();
-    if bundle.len() > LONGEST || found.is_empty() && !bundle.trim().is_empty() {
+    if bundle.len() > MAX_CA_BUNDLE_BYTES || found.is_empty() && !bundle.trim().is_empty() {
         return Err(format!(
             "{STORE_AUTHORITIES} in Secret {secret} must be a PEM or DER file of at most 12 KiB. \
              To fix: put only the object store's CA there"

@@ -12,13 +12,13 @@ use std::{collections::BTreeMap, sync::Arc};
 
 /// Seconds until a changed Secret has reached the volumes of all running pods (Kubernetes docs,
 /// "Secrets": the period of the kubelet plus the age of its cache).
-const CARRIED: i64 = 120;
+const SECRET_PROPAGATION_SECONDS: i64 = 120;
 /// At most this many certificates are stored, because a Secret may change again and again.
-const MOST: usize = 16;
+const MAX_KNOWN_CERTIFICATES: usize = 16;
 /// A pod that still serves the predecessor of a renewed certificate has to be re-created this many
 /// seconds before the old one expires. The time is two weeks, within which most pods restart for
 /// other reasons.
-const SOON: i64 = 14 * 24 * 3_600;
+const RENEWAL_MARGIN_SECONDS: i64 = 14 * 24 * 3_600;
 
 /// A server certificate that the group's Secret holds or has held.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -77,7 +77,7 @@ impl Trust {
                 .pop_if(|last| last.certificate.is_empty() && last.authorities == now.authorities);
             self.0.push(now);
         }
-        let many = self.0.len().saturating_sub(MOST);
+        let many = self.0.len().saturating_sub(MAX_KNOWN_CERTIFICATES);
         self.0.drain(..many);
     }
 
@@ -97,7 +97,7 @@ impl Trust {
             .filter(|(number, (held, next))| {
                 of_own_secret == Some(*number)
                     || made < next.since
-                        && started < next.since + CARRIED
+                        && started < next.since + SECRET_PROPAGATION_SECONDS
                         && (*number == 0 || started >= held.since)
             })
             .map(|(_, (held, _))| held)
@@ -110,7 +110,7 @@ impl Trust {
     pub fn is_outdated(&self, pod: &WatchedPod, at: i64) -> bool {
         let other = |held: &&KnownCertificate| {
             let renewed = |now: &KnownCertificate| {
-                now.authorities == held.authorities && at < held.ends - SOON
+                now.authorities == held.authorities && at < held.ends - RENEWAL_MARGIN_SECONDS
             };
             self.0.last().is_some_and(|now| now.certificate != held.certificate && !renewed(now))
         };
@@ -281,6 +281,9 @@ mod tests {
     fn the_oldest_of_many_certificates_is_forgotten_first() {
         let mut trust = Trust::default();
         (0..40).for_each(|number| trust.read(held(&format!("{number} of x"), number)));
-        assert_eq!((trust.0.len(), trust.0[0].since), (MOST, 40 - MOST as i64));
+        assert_eq!(
+            (trust.0.len(), trust.0[0].since),
+            (MAX_KNOWN_CERTIFICATES, 40 - MAX_KNOWN_CERTIFICATES as i64)
+        );
     }
 }

@@ -14,7 +14,7 @@ use crate::{
         execute::{self, Ended, Executor, Position, RunningStep, StepResult},
         runtime::{
             failures::{BACKOFF_THRESHOLD, Failures},
-            step::{Executable, PlanResult, TIMEOUT},
+            step::{Executable, PlanResult, STEP_WAIT_TIMEOUT},
             wakeups::Wakeup,
         },
         shared::Shared,
@@ -97,7 +97,7 @@ impl Executable for Step {
             Self::Failover { .. } => FAILOVER_TIMEOUT,
             // A later reconcile takes their answers.
             Self::Managed { .. } | Self::TrimHistory { .. } => Duration::ZERO,
-            _ => TIMEOUT,
+            _ => STEP_WAIT_TIMEOUT,
         }
     }
 }

@@ -15,10 +15,10 @@ use std::{sync::Arc, time::Duration};
 const CLAIM_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// After this time the status says that it is missing.
-const CLAIM_IS_LATE: Duration = Duration::from_secs(15);
+const LATE_CLAIM_THRESHOLD: Duration = Duration::from_secs(15);
 
 /// A part of an election that takes longer may be waiting for an object.
-const ELECTION: Duration = Duration::from_secs(15);
+const SLOW_ELECTION_THRESHOLD: Duration = Duration::from_secs(15);
 
 /// What this process has applied.
 #[derive(Default)]
@@ -60,7 +60,7 @@ impl Applied {
         // A webhook may take seconds to refuse an object once more, and clients wait for each
         // reconcile of an election.
         let is_electing = observation.record.as_ref().is_some_and(|it| it.is_under_way());
-        let may_retry = !is_electing || observation.election_age >= ELECTION;
+        let may_retry = !is_electing || observation.election_age >= SLOW_ELECTION_THRESHOLD;
         self.fingerprint != Some(objects::fingerprint(observation))
             || self.is_retry_due() && may_retry
     }
@@ -68,7 +68,7 @@ impl Applied {
     pub fn pending_volume(&self) -> Option<String> {
         self.missing
             .clone()
-            .filter(|_| self.tries.is_some_and(|tries| tries.lasting() > CLAIM_IS_LATE))
+            .filter(|_| self.tries.is_some_and(|tries| tries.lasting() > LATE_CLAIM_THRESHOLD))
     }
 
     pub fn is_retry_due(&self) -> bool {

@@ -7,9 +7,9 @@
 use crate::{
     api::AvailabilityGroup,
     controller::{
-        connect::{access::SECRETS, instances::Access},
+        connect::{access::SECRET_READ_INTERVAL, instances::Access},
         readers::{ReadContext, Reader},
-        runtime::background::{BRIEF, Background},
+        runtime::background::{Background, QUERY_WAIT_TIMEOUT},
         shared::Shared,
     },
     decide::desired,
@@ -45,7 +45,7 @@ pub struct ConnectionSecrets {
 
 impl Reader for ConnectionSecrets {
     fn is_due(&self) -> bool {
-        self.outdated.is_due(SECRETS)
+        self.outdated.is_due(SECRET_READ_INTERVAL)
     }
 
     async fn read(&mut self, context: ReadContext<'_>) {
@@ -89,9 +89,9 @@ impl Reader for ConnectionSecrets {
         });
         let compare = || Arc::clone(&writer).outdated();
         if context.is_steady {
-            self.outdated.ask_and_wait(SECRETS, BRIEF, compare).await;
+            self.outdated.ask_and_wait(SECRET_READ_INTERVAL, QUERY_WAIT_TIMEOUT, compare).await;
         } else {
-            self.outdated.ask(SECRETS, compare).await;
+            self.outdated.ask(SECRET_READ_INTERVAL, compare).await;
         }
         if let Some(outdated) = self.outdated.get().filter(|names| !names.is_empty()) {
             observation.upkeep.outdated_secrets.clone_from(outdated);

@@ -13,7 +13,7 @@ use std::{sync::Arc, time::Duration};
 use tokio::time::sleep;
 
 /// Time for the garbage collector.
-const COLLECTED: Duration = Duration::from_secs(5);
+const GARBAGE_COLLECTION_DELAY: Duration = Duration::from_secs(5);
 
 /// The object is gone. Its claims stay all the same after `--cascade=orphan`, so they are read.
 pub fn report(shared: &Shared, group: Option<&Arc<Group>>) {
@@ -21,7 +21,7 @@ pub fn report(shared: &Shared, group: Option<&Arc<Group>>) {
     let kube = shared.kube.clone();
     let at = shared.wall();
     tokio::spawn(async move {
-        sleep(COLLECTED).await;
+        sleep(GARBAGE_COLLECTION_DELAY).await;
         let mut gone = Vec::new();
         for (what, object) in owned(&group) {
             if kube.is_deleted(&object).await == Ok(true) {

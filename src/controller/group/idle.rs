@@ -5,7 +5,7 @@ use crate::{
     controller::{
         connect::{
             instances::{Instances, query},
-            probes::BUSY,
+            probes::BUSY_INSTANCE_THRESHOLD,
         },
         runtime::{
             reconcile_limit::{ReconcileLimit, Turn},
@@ -21,10 +21,10 @@ use std::{pin::pin, time::Duration};
 use tokio::time::{Instant, sleep_until, timeout};
 
 /// How often a reconcile runs for an idle group.
-const CALM: Duration = Duration::from_secs(30);
+const IDLE_RECONCILE_INTERVAL: Duration = Duration::from_secs(30);
 /// The same, while a failover would not succeed, some work fails, or the group takes part in an
 /// upgrade. A timeout may change the status then, and the short probe does not show that.
-const WATCHFUL: Duration = Duration::from_secs(10);
+const DEGRADED_RECONCILE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// What is watched while a group is idle.
 pub struct Idle {
@@ -51,14 +51,20 @@ impl Idle {
         let is_calm =
             may_fail_over && observation.failing.is_empty() && observation.upgrade.is_none();
         let expected = probe::watched(observation.facts(&primary)?)?;
-        Some(Self { instances, primary, expected, longest: if is_calm { CALM } else { WATCHFUL } })
+        Some(Self {
+            instances,
+            primary,
+            expected,
+            longest: if is_calm { IDLE_RECONCILE_INTERVAL } else { DEGRADED_RECONCILE_INTERVAL },
+        })
     }
 
     /// Whether the primary still is as the last reconcile found it, as far as one small query shows
     /// that. A busy one may not answer in time.
     async fn is_unchanged(&self) -> bool {
         let batch = query(probe::watch_batch(&self.instances.group.name));
-        let answer = timeout(BUSY, self.instances.run(&self.primary, &batch)).await;
+        let answer =
+            timeout(BUSY_INSTANCE_THRESHOLD, self.instances.run(&self.primary, &batch)).await;
         matches!(answer, Ok(Ok(answer)) if probe::is_unchanged(&answer, self.expected))
     }
 

@@ -6,7 +6,7 @@ use crate::{
     decide::{
         Observation, Plan, Step,
         observation::{Facts, FailoverAnswer, FailoverMemo, LoginRefusal, Probe, QuorumRefused},
-        timing::ROLE_CHANGE,
+        timing::ROLE_CHANGE_TIMEOUT,
     },
     model::{ReplicaName, format::Format},
     sql::{
@@ -22,7 +22,7 @@ use tokio::time::Instant;
 
 /// The views of SQL Server may change PENDING_FAILOVER and the role at different moments.
 /// This is how far they may differ.
-const VIEWS_DIFFER: Duration = Duration::from_secs(2);
+const SYSTEM_VIEW_LAG_MARGIN: Duration = Duration::from_secs(2);
 
 /// How long the operator waits before it repeats a step that succeeded, or that was refused and is
 /// still in the plan. The effect of these steps shows later than their statement returns. Zero
@@ -40,7 +40,7 @@ const fn pause_after(step: &Step) -> Duration {
         Step::RetryPods(_) => Duration::from_secs(15),
         Step::Cutover { .. } => Duration::from_secs(1),
         Step::DropUnfinishedImport { .. } => Duration::from_secs(30),
-        Step::FollowEarly { .. } => ROLE_CHANGE,
+        Step::FollowEarly { .. } => ROLE_CHANGE_TIMEOUT,
         Step::Checkpoint { .. } => Duration::from_secs(30),
         // A member joins again because it still waits for a database, and seeding may take long.
         Step::Join { .. } | Step::SetSeeding { automatic: false, .. } => Duration::from_secs(60),
@@ -163,7 +163,8 @@ impl InFlight {
                 Some(gone) => Some(gone.or(Some(now))),
                 None => None,
             };
-            memo.over = self.pending.flatten().is_some_and(|gone| now - gone >= VIEWS_DIFFER);
+            memo.over =
+                self.pending.flatten().is_some_and(|gone| now - gone >= SYSTEM_VIEW_LAG_MARGIN);
         }
         if let (Some(memo), Some(sent)) = (&mut self.failover, self.failover_sent) {
             memo.sent_after = observation.election_age.saturating_sub(now - sent);

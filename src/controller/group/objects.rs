@@ -193,7 +193,7 @@ async fn backup_pod(
 
 /// A group has at most the pods `-0` to `-8` of each mode. Higher numbers are ignored, because an
 /// instance under the control of an attacker may report any name as a member.
-const MOST: u32 = 9;
+const MAX_PODS_PER_MODE: u32 = 9;
 
 /// Adds the replicas that the spec no longer asks for, but that are still members. They keep their
 /// pods, and the StatefulSet shrinks only after they were removed from the group.
@@ -201,8 +201,9 @@ fn with_members(group: &Group, members: &BTreeSet<ReplicaName>) -> Group {
     let mut all = group.clone();
     let base =
         |name: &ReplicaName| name.as_str().rsplit_once('-').map(|(base, _)| base.to_string());
-    let unwanted =
-        |member: &&ReplicaName| !group.replicas.contains_key(*member) && member.ordinal() < MOST;
+    let unwanted = |member: &&ReplicaName| {
+        !group.replicas.contains_key(*member) && member.ordinal() < MAX_PODS_PER_MODE
+    };
     for member in members.iter().filter(unwanted) {
         if let Some((_, &mode)) = group.replicas.iter().find(|(name, _)| base(name) == base(member))
         {

@@ -10,7 +10,7 @@ use crate::{
         readers::{ReadContext, Reader as _},
         runtime::{
             failures::Failures,
-            requeue::{AGAIN, Undecided},
+            requeue::{UNDECIDED_RETRY_DELAY, Undecided},
             wakeups::Key,
         },
         shared::{Shared, UNREAD, condition_of},
@@ -77,7 +77,7 @@ async fn watched_object(
     if let Some(too_new) = shared.stores.groups.get(&key.0, &key.1).and_then(|group| group.too_new)
     {
         stalled::too_new(shared, &guarded, too_new, &mut state.errors).await;
-        return Err(Undecided::Retry(AGAIN));
+        return Err(Undecided::Retry(UNDECIDED_RETRY_DELAY));
     }
     match &guarded.0 {
         Ok(_) => state.errors.readable(),
@@ -86,7 +86,7 @@ async fn watched_object(
     let may = |object: &AvailabilityGroup| {
         object.metadata.deletion_timestamp.is_none() && shared.permits.permit().is_some()
     };
-    let object = guarded.0.ok().filter(may).ok_or(Undecided::Retry(AGAIN))?;
+    let object = guarded.0.ok().filter(may).ok_or(Undecided::Retry(UNDECIDED_RETRY_DELAY))?;
     if state.uid != object.metadata.uid {
         deleted::report(shared, state.spec.group());
         *state = State { uid: object.uid(), failures: Failures::new(&key.1), ..State::default() };
@@ -108,7 +108,7 @@ fn live_object(
     let stays = |live: &AvailabilityGroup| {
         live.metadata.uid == state.uid && live.metadata.deletion_timestamp.is_none()
     };
-    live.filter(stays).ok_or(Undecided::Retry(AGAIN))
+    live.filter(stays).ok_or(Undecided::Retry(UNDECIDED_RETRY_DELAY))
 }
 
 /// The settings in force. `None`: the spec is invalid, and there are none.
@@ -141,7 +141,7 @@ async fn connect(
     object: &AvailabilityGroup,
     state: &mut State,
 ) -> Result<(Instances, Snapshot), Undecided> {
-    let group = spec(shared, object, state).await.ok_or(Undecided::Retry(AGAIN))?;
+    let group = spec(shared, object, state).await.ok_or(Undecided::Retry(UNDECIDED_RETRY_DELAY))?;
     let snapshot = Snapshot::new(&shared.stores, &group);
     let urgency = match state.requeue.reason() {
         _ if state.probes.is_login_refused() => Urgency::LoginRefused,

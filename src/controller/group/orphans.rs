@@ -17,9 +17,9 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::sleep;
 
 /// How often the operator checks for such requests.
-const EVERY: Duration = Duration::from_secs(5);
+const ORPHAN_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// A group may still be created this many seconds after its request.
-const GRACE_SECONDS: i64 = 10;
+const GROUP_CREATION_GRACE_SECONDS: i64 = 10;
 
 /// Requests whose status could not be written, by their UID.
 type Outages = BTreeMap<Option<String>, ErrorEvents>;
@@ -28,7 +28,7 @@ type Outages = BTreeMap<Option<String>, ErrorEvents>;
 pub async fn answer(shared: Arc<Shared>) {
     let mut outages = Outages::new();
     loop {
-        sleep(EVERY).await;
+        sleep(ORPHAN_CHECK_INTERVAL).await;
         let mut before = std::mem::take(&mut outages);
         for guarded in shared.stores.failovers.all(|_| true) {
             let Some(request) = guarded.0.as_ref().ok().filter(|request| !request.finished())
@@ -71,7 +71,7 @@ async fn refuse<K: Kind, S: Serialize>(
 ) -> Option<(Option<String>, ErrorEvents)> {
     let meta = request.meta();
     let namespace = request.namespace().unwrap_or_default();
-    let is_young = age_seconds(request, shared.wall()) < GRACE_SECONDS;
+    let is_young = age_seconds(request, shared.wall()) < GROUP_CREATION_GRACE_SECONDS;
     if is_young
         || meta.deletion_timestamp.is_some()
         || shared.stores.has_group(&(namespace.clone(), group.into()))

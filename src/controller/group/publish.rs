@@ -20,7 +20,7 @@ use crate::{
     },
     decide::{
         self, Observation, Reason, Step, reason::Effect, reason::Severity, report, saved,
-        timing::POLL,
+        timing::BUSY_POLL_INTERVAL,
     },
     model::{ReplicaName, condition::ConditionType},
 };
@@ -29,16 +29,18 @@ use std::time::Duration;
 
 /// While a role changes, clients wait for each reconcile. A status then waits for up to this time
 /// if it has the same reason, or if the next step of the election is due at once.
-const STATUS_PAUSE: Duration = Duration::from_secs(1);
+const ELECTION_STATUS_DELAY: Duration = Duration::from_secs(1);
 
 /// Reports a reconcile in the status, the events, the metrics and the log.
 pub async fn report(shared: &Shared, executed: &Executed, state: &mut State) {
     let Executed { observation, writes, plan, done, .. } = executed;
     let is_new = state.requeue.reason() != Some(plan.reason);
-    let may_wait = if executed.is_electing && plan.recheck < POLL {
-        state.last_status.postpone(STATUS_PAUSE)
+    let may_wait = if executed.is_electing && plan.recheck < BUSY_POLL_INTERVAL {
+        state.last_status.postpone(ELECTION_STATUS_DELAY)
     } else {
-        !state.probes.is_steady() && state.last_status.is_younger_than(STATUS_PAUSE) && !is_new
+        !state.probes.is_steady()
+            && state.last_status.is_younger_than(ELECTION_STATUS_DELAY)
+            && !is_new
     };
     if !may_wait {
         write_status(shared, executed, state).await;

@@ -12,7 +12,7 @@ use crate::{
         runtime::{
             packed::Packed,
             reconcile_limit::Turn,
-            requeue::{SHORTEST, Undecided},
+            requeue::{MIN_RECONCILE_DELAY, Undecided},
             wakeups::{Key, Wakeup},
         },
         shared::Shared,
@@ -62,10 +62,10 @@ pub async fn after(
 ) -> Duration {
     let pause = state.requeue.after(&executed.plan, &executed.done);
     let pause = match state.in_flight.last_election_step {
-        _ if executed.is_overtaken => SHORTEST,
+        _ if executed.is_overtaken => MIN_RECONCILE_DELAY,
         // Its effect usually shows within moments, so the pauses begin short and double.
         Some(at) if executed.is_electing && !executed.done.failed => {
-            pause.min(at.elapsed()).max(SHORTEST)
+            pause.min(at.elapsed()).max(MIN_RECONCILE_DELAY)
         }
         _ => pause,
     };

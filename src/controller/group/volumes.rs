@@ -15,7 +15,7 @@ use crate::{
 use std::time::Duration;
 use tokio::time::Instant;
 
-const USUAL_EXPANSION: Duration = Duration::from_secs(15);
+const EXPANSION_GRACE_PERIOD: Duration = Duration::from_secs(15);
 
 /// Times the expansion of volumes.
 #[derive(Default)]
@@ -33,7 +33,7 @@ impl Expansion {
 
     /// Whether it is too early to warn that a volume has not grown.
     pub fn is_recent(&self) -> bool {
-        self.requested_at.is_some_and(|at| at.elapsed() < USUAL_EXPANSION)
+        self.requested_at.is_some_and(|at| at.elapsed() < EXPANSION_GRACE_PERIOD)
     }
 
     /// Reports a volume that should have grown to its requested size by now.

@@ -6,12 +6,12 @@ use std::{collections::BTreeMap, time::Duration};
 use tokio::time::Instant;
 
 /// From this attempt on an error is reported. A job may only have come before its owner.
-const LASTING: u32 = 3;
+const MIN_REPORTED_ATTEMPTS: u32 = 3;
 /// The pauses between attempts, before and after that.
-const SOON: Duration = Duration::from_secs(2);
-const LATER: Duration = Duration::from_secs(30);
+const FIRST_RETRY_DELAY: Duration = Duration::from_secs(2);
+const LATER_RETRY_DELAY: Duration = Duration::from_secs(30);
 /// A change that is repeated within this time of its success has had no effect.
-const REPEATED: Duration = Duration::from_secs(10);
+const REPEATED_CHANGE_WINDOW: Duration = Duration::from_secs(10);
 
 struct Attempt {
     change: ObjectChange,
@@ -25,7 +25,12 @@ struct Attempt {
 
 impl Attempt {
     fn is_due(&self) -> bool {
-        self.at.elapsed() >= if self.count < LASTING { SOON } else { LATER }
+        self.at.elapsed()
+            >= if self.count < MIN_REPORTED_ATTEMPTS {
+                FIRST_RETRY_DELAY
+            } else {
+                LATER_RETRY_DELAY
+            }
     }
 }
 
@@ -58,21 +63,27 @@ impl Attempts {
 
     /// Whether a first failure waits for its next attempt.
     pub fn is_due(&self) -> bool {
-        self.0
-            .values()
-            .any(|it| it.error.is_some() && it.count < LASTING && !it.is_repeated && it.is_due())
+        self.0.values().any(|it| {
+            it.error.is_some() && it.count < MIN_REPORTED_ATTEMPTS && !it.is_repeated && it.is_due()
+        })
     }
 
     pub fn failed(&mut self) -> BTreeMap<String, FailedChange> {
         self.0.retain(|_, it| {
             it.is_repeated
-                || it.at.elapsed() < if it.count < LASTING { REPEATED } else { 3 * LATER }
+                || it.at.elapsed()
+                    < if it.count < MIN_REPORTED_ATTEMPTS {
+                        REPEATED_CHANGE_WINDOW
+                    } else {
+                        3 * LATER_RETRY_DELAY
+                    }
         });
-        let failed = self.0.iter().filter(|(_, it)| it.error.is_some() || it.count >= LASTING);
+        let failed =
+            self.0.iter().filter(|(_, it)| it.error.is_some() || it.count >= MIN_REPORTED_ATTEMPTS);
         let facts = |it: &Attempt| {
             let error = it.error.as_deref().unwrap_or("it succeeds, and the difference stays");
             FailedChange {
-                lasting: (it.count >= LASTING).then(|| error.into()),
+                lasting: (it.count >= MIN_REPORTED_ATTEMPTS).then(|| error.into()),
                 number: it.number,
                 is_due: it.is_due(),
             }

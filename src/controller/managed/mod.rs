@@ -8,9 +8,9 @@ mod secrets;
 pub use attempts::redacted;
 
 use super::{
-    connect::{access::SECRETS, instances::Instances},
+    connect::{access::SECRET_READ_INTERVAL, instances::Instances},
     readers::{ReadContext, Reader},
-    runtime::background::{Background, PENDING, Task, ended},
+    runtime::background::{Background, MINIMAL_WAIT_TIMEOUT, Task, ended},
 };
 use crate::{
     decide::{
@@ -30,9 +30,9 @@ use tokio::time::Instant;
 
 /// How long a reconcile waits for the routine reads. That saves the reconcile that would take the
 /// answers.
-const WAIT: Duration = Duration::from_millis(100);
+const ROUTINE_READ_WAIT_TIMEOUT: Duration = Duration::from_millis(100);
 /// A change that follows from an answer is sent within this time.
-const SETTLES: Duration = Duration::from_secs(1);
+const FOLLOW_UP_CHANGE_WINDOW: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 pub struct ManagedReader {
@@ -68,7 +68,7 @@ impl InstanceReader {
 impl Reader for ManagedReader {
     fn is_due(&self) -> bool {
         self.secrets.is_running()
-            || self.read_at.is_some_and(|at| at.elapsed() >= SECRETS)
+            || self.read_at.is_some_and(|at| at.elapsed() >= SECRET_READ_INTERVAL)
             || self
                 .instances
                 .values()
@@ -89,7 +89,7 @@ impl Reader for ManagedReader {
         if self.scope != scope {
             *self = Self { scope, ..Self::default() };
         }
-        let is_routine = self.read_at.is_some_and(|at| at.elapsed() >= SECRETS);
+        let is_routine = self.read_at.is_some_and(|at| at.elapsed() >= SECRET_READ_INTERVAL);
         if is_routine || self.read_at.is_none() {
             self.read_at = Some(Instant::now());
             self.secrets.expire();
@@ -112,7 +112,7 @@ impl Reader for ManagedReader {
                     .get_or_insert_with(|| start(instances, &view, name, &self.scope.2));
             }
         }
-        let timeout = if is_routine { WAIT } else { PENDING };
+        let timeout = if is_routine { ROUTINE_READ_WAIT_TIMEOUT } else { MINIMAL_WAIT_TIMEOUT };
         let answers = join_all(self.instances.values_mut().map(async |it| {
             if let Some(answer) = ended(&mut it.reading, timeout).await {
                 it.last = answer.ok();
@@ -164,8 +164,8 @@ impl ManagedReader {
         observation.managed.secrets = self.secrets.get().cloned().unwrap_or_default();
         let read = self.instances.iter_mut().filter_map(|(name, it)| {
             let last = it.last.clone()?;
-            let is_settled =
-                last.is_fresh && it.answered_at.is_some_and(|at| at.elapsed() >= SETTLES);
+            let is_settled = last.is_fresh
+                && it.answered_at.is_some_and(|at| at.elapsed() >= FOLLOW_UP_CHANGE_WINDOW);
             Some((
                 name.clone(),
                 ManagedInstance { failed: it.attempts.failed(), is_settled, ..last },

@@ -19,7 +19,7 @@ use sha2::{Digest as _, Sha256};
 use std::iter::repeat_n;
 
 /// Bytes of all batches of a script, as they are sent.
-const LONGEST_SCRIPT: usize = 4 << 20;
+const MAX_SCRIPT_BYTES: usize = 4 << 20;
 
 /// `None`: the API server does not answer. That is reported for the other Secrets of the group.
 pub async fn read(
@@ -105,7 +105,8 @@ fn parse_script(file: &str, bytes: &[u8]) -> Result<ServerScript, String> {
                 "{place} cannot be read. To fix: check its quotes, comments and sqlcmd variables"
             )
         })?;
-    if batches.iter().map(|it| it.text.len() * it.times as usize).sum::<usize>() > LONGEST_SCRIPT {
+    if batches.iter().map(|it| it.text.len() * it.times as usize).sum::<usize>() > MAX_SCRIPT_BYTES
+    {
         return Err(format!("{file} repeats too much by GO with a count. To fix: use a loop"));
     }
     let repeated = batches.into_iter().flat_map(|it| repeat_n(it.text, it.times as usize));

@@ -24,11 +24,11 @@ use tokio::{
 };
 
 /// The pause after a run on an instance that answers and has no error.
-const CALM: Duration = Duration::from_secs(25);
+const HEALTHY_CHECK_INTERVAL: Duration = Duration::from_secs(25);
 /// The pause after any other run, and between attempts to connect while an answer is late.
-const SOON: Duration = Duration::from_secs(5);
+const CHECK_RETRY_DELAY: Duration = Duration::from_secs(5);
 /// An answer is late after this time.
-const LATE: Duration = Duration::from_secs(10);
+const LATE_ANSWER_THRESHOLD: Duration = Duration::from_secs(10);
 
 /// `None`: the instance cannot be asked. An error: it has refused the procedure.
 type HealthResult = Option<Result<Diagnosis, String>>;
@@ -131,7 +131,7 @@ impl Diagnostics {
 fn offset(uid: &str) -> Duration {
     let mut hasher = DefaultHasher::new();
     hasher.write(uid.as_bytes());
-    Duration::from_millis(hasher.finish() % CALM.as_millis() as u64)
+    Duration::from_millis(hasher.finish() % HEALTHY_CHECK_INTERVAL.as_millis() as u64)
 }
 
 async fn repeat(
@@ -145,24 +145,27 @@ async fn repeat(
         let outcome = Box::pin(run(&instances, &replica)).await;
         let is_calm = !is_silent && outcome == Some(Ok(Diagnosis::Clean));
         report.send_replace(outcome);
-        sleep(if is_calm { CALM } else { SOON }).await;
+        sleep(if is_calm { HEALTHY_CHECK_INTERVAL } else { CHECK_RETRY_DELAY }).await;
     }
 }
 
 async fn run(instances: &Instances, replica: &ReplicaName) -> HealthResult {
     let limit = instances.group.failover.health_check.timeout;
-    let batch =
-        Batch { program: HEALTH_PROGRAM, within: limit + LATE * 2, ..query(probe::DIAGNOSTICS) };
+    let batch = Batch {
+        program: HEALTH_PROGRAM,
+        within: limit + LATE_ANSWER_THRESHOLD * 2,
+        ..query(probe::DIAGNOSTICS)
+    };
     // A broken network loses answers, too. The instance is to blame only if it accepts connections
     // all the while.
     let unanswered = async {
         let began = Instant::now();
-        sleep(LATE).await;
+        sleep(LATE_ANSWER_THRESHOLD).await;
         while instances.accepts(replica).await {
             if began.elapsed() >= limit {
                 return Some(Ok(Diagnosis::Unanswered));
             }
-            sleep(SOON).await;
+            sleep(CHECK_RETRY_DELAY).await;
         }
         None
     };

@@ -5,7 +5,7 @@ use super::{ReadContext, Reader};
 use crate::{
     controller::{
         connect::instances::{Instances, query},
-        runtime::background::{Background, SELDOM},
+        runtime::background::{Background, ROUTINE_READ_INTERVAL},
     },
     decide::observation::{LargeLog, Replica, Volume},
     model::{ReplicaName, claim},
@@ -14,10 +14,10 @@ use crate::{
 use std::{collections::BTreeMap, time::Duration};
 
 /// How often a replica is asked while it waits for a new image.
-const BEFORE_UPDATE: Duration = Duration::from_secs(10);
+const UPDATE_SPACE_READ_INTERVAL: Duration = Duration::from_secs(10);
 /// How often secondaries are asked while there is much room. They mostly fill like their primary,
 /// and it costs a login.
-const SECONDARIES: Duration = Duration::from_mins(5);
+const SECONDARY_SPACE_READ_INTERVAL: Duration = Duration::from_mins(5);
 
 #[derive(Clone, Default)]
 struct ReplicaSpace {
@@ -62,10 +62,10 @@ impl Reader for FreeSpace {
         for (name, replica) in &observation.replicas {
             let is_primary = primary.as_ref() == Some(name);
             let interval = match primary {
-                _ if awaits_image(replica) => BEFORE_UPDATE,
+                _ if awaits_image(replica) => UPDATE_SPACE_READ_INTERVAL,
                 None => continue,
-                Some(_) if is_primary || is_short => SELDOM,
-                Some(_) => SECONDARIES,
+                Some(_) if is_primary || is_short => ROUTINE_READ_INTERVAL,
+                Some(_) => SECONDARY_SPACE_READ_INTERVAL,
             };
             let reader = self.0.entry(name.clone()).or_default();
             let last = reader.get().cloned().unwrap_or_default();

@@ -2,7 +2,7 @@
 
 use super::{ReadContext, Reader};
 use crate::{
-    controller::runtime::background::{BRIEF, Background, SELDOM},
+    controller::runtime::background::{Background, QUERY_WAIT_TIMEOUT, ROUTINE_READ_INTERVAL},
     decide::observation::LogBackup,
     model::DatabaseName,
     sql::probe,
@@ -18,7 +18,7 @@ pub struct LogBackups {
 
 impl Reader for LogBackups {
     fn is_due(&self) -> bool {
-        self.answer.is_due(SELDOM)
+        self.answer.is_due(ROUTINE_READ_INTERVAL)
     }
 
     async fn read(
@@ -42,7 +42,7 @@ impl Reader for LogBackups {
                     let found = answer.and_then(|answer| probe::read_log_backups(&answer));
                     Some(found.map_err(|error| format!("{primary}: {error}")))
                 };
-                self.answer.ask_and_wait(SELDOM, BRIEF, ask).await;
+                self.answer.ask_and_wait(ROUTINE_READ_INTERVAL, QUERY_WAIT_TIMEOUT, ask).await;
                 if let Some(answer) = self.answer.take() {
                     failures.work(TITLE, answer.as_ref().err().cloned());
                     self.known = answer.ok().or(self.known.take());

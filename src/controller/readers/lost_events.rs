@@ -21,11 +21,11 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 /// The time between two comparisons while a group is not idle.
-const EVERY: Duration = Duration::from_secs(30);
+const CACHE_COMPARISON_INTERVAL: Duration = Duration::from_secs(30);
 /// An event that has not arrived after this time counts as lost.
-const LOST: Duration = Duration::from_secs(5);
+const WATCH_EVENT_TIMEOUT: Duration = Duration::from_secs(5);
 /// A store that differs this often in a row is behind, although events arrive.
-const READS: usize = 3;
+const MAX_DIFFERING_READS: usize = 3;
 
 #[derive(Default)]
 pub struct LostEvents {
@@ -47,7 +47,7 @@ impl LostEvents {
 impl Reader for LostEvents {
     fn is_due(&self) -> bool {
         let is_wanted = self.failed.map_or(self.is_needed, Tries::is_due);
-        self.comparison.is_running() || is_wanted && self.comparison.is_older(LOST)
+        self.comparison.is_running() || is_wanted && self.comparison.is_older(WATCH_EVENT_TIMEOUT)
     }
 
     /// Reads the objects by name, in the background, and asks for a list if a store stays behind.
@@ -57,7 +57,11 @@ impl Reader for LostEvents {
         if !self.is_due() {
             return;
         }
-        let every = if is_working && self.failed.is_none() { EVERY } else { LOST };
+        let every = if is_working && self.failed.is_none() {
+            CACHE_COMPARISON_INTERVAL
+        } else {
+            WATCH_EVENT_TIMEOUT
+        };
         let begin = || {
             self.is_needed = false;
             let comparison = compare(shared, observation, snapshot);
@@ -130,7 +134,7 @@ async fn is_behind<K: Kind, V>(
     access: ReadVerb,
 ) -> Result<bool, Error> {
     for name in names {
-        for read in 1..=READS {
+        for read in 1..=MAX_DIFFERING_READS {
             let known = store.version(namespace, name);
             let is_watched = |object: &K| object.labels().contains_key(resources::GROUP);
             let live = match access {
@@ -140,10 +144,10 @@ async fn is_behind<K: Kind, V>(
             if live.and_then(|object| object.resource_version()) == known {
                 break;
             }
-            if read == READS {
+            if read == MAX_DIFFERING_READS {
                 return Ok(true);
             }
-            sleep(LOST).await;
+            sleep(WATCH_EVENT_TIMEOUT).await;
             // An event that has arrived meanwhile may be older than the one that is missing.
             if store.version(namespace, name) == known {
                 return Ok(true);

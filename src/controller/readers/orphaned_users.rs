@@ -4,7 +4,7 @@ use super::{ReadContext, Reader};
 use crate::{
     controller::{
         connect::instances::{Instances, query},
-        runtime::background::{Background, SELDOM},
+        runtime::background::{Background, ROUTINE_READ_INTERVAL},
     },
     decide::{managed::may_run_jobs, observation::OrphanedUser},
     model::{DatabaseName, ReplicaName, name::is_same},
@@ -13,7 +13,7 @@ use crate::{
 use std::time::Duration;
 
 /// How often they are read while there are none. A move has them read at once.
-const RARELY: Duration = Duration::from_hours(1);
+const ORPHANED_USER_READ_INTERVAL: Duration = Duration::from_hours(1);
 
 #[derive(Default)]
 pub struct OrphanedUsers {
@@ -24,7 +24,11 @@ pub struct OrphanedUsers {
 
 impl OrphanedUsers {
     fn interval(&self) -> Duration {
-        if self.found.get().is_some_and(Vec::is_empty) { RARELY } else { SELDOM }
+        if self.found.get().is_some_and(Vec::is_empty) {
+            ORPHANED_USER_READ_INTERVAL
+        } else {
+            ROUTINE_READ_INTERVAL
+        }
     }
 }
 

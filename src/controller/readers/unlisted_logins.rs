@@ -4,7 +4,7 @@ use super::{ReadContext, Reader};
 use crate::{
     controller::{
         connect::instances::{Instances, query},
-        runtime::background::{Background, SELDOM},
+        runtime::background::{Background, ROUTINE_READ_INTERVAL},
     },
     model::{LoginName, name::is_same},
     sql::probe,
@@ -17,7 +17,7 @@ pub struct UnlistedLogins(Background<BTreeMap<LoginName, bool>>);
 
 impl Reader for UnlistedLogins {
     fn is_due(&self) -> bool {
-        self.0.is_due(SELDOM)
+        self.0.is_due(ROUTINE_READ_INTERVAL)
     }
 
     /// The observation has the logins of the status. One stays until it is seen to be gone.
@@ -32,7 +32,7 @@ impl Reader for UnlistedLogins {
         if self.0.get().is_none_or(|known| known.len() < logins.len()) {
             self.0.expire();
         }
-        self.0.ask(SELDOM, || ask(instances.clone(), logins.clone())).await;
+        self.0.ask(ROUTINE_READ_INTERVAL, || ask(instances.clone(), logins.clone())).await;
         logins.retain(|name| self.0.get().and_then(|known| known.get(name)) != Some(&false));
     }
 }

@@ -14,9 +14,9 @@ use crate::{
 use std::time::Duration;
 use tokio::time::Instant;
 
-const EVERY: Duration = Duration::from_secs(2);
+const UPGRADE_READ_INTERVAL: Duration = Duration::from_secs(2);
 /// Production waits this long for the stage of a deleted upgrade to close.
-const STAGE_CLOSES: Duration = Duration::from_secs(10);
+const STAGE_FENCE_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
 pub struct UpgradeCheck {
@@ -38,7 +38,7 @@ impl Reader for UpgradeCheck {
         // A fence in state `Kept` stays even without its upgrade.
         let stays = upgrade.fence.as_ref().is_some_and(|fence| fence.state == FenceState::Kept);
         if !stays
-            && self.asked.is_none_or(|at| at.elapsed() >= EVERY)
+            && self.asked.is_none_or(|at| at.elapsed() >= UPGRADE_READ_INTERVAL)
             && let Err(error) = self.ask(shared, upgrade).await
         {
             self.errors.failed(shared, object, UNREAD, &error);
@@ -55,8 +55,9 @@ impl UpgradeCheck {
         let exists =
             shared.kube.has_upgrade(&upgrade.namespace, &upgrade.name, &upgrade.uid).await?;
         self.missing = (!exists).then(|| self.missing.unwrap_or_else(Instant::now));
-        let may_open =
-            |since: Instant| since.elapsed() >= STAGE_CLOSES || !has_open_stage(shared, upgrade);
+        let may_open = |since: Instant| {
+            since.elapsed() >= STAGE_FENCE_TIMEOUT || !has_open_stage(shared, upgrade)
+        };
         self.gone = self.missing.is_some_and(may_open).then(|| upgrade.uid.clone());
         Ok(())
     }

@@ -5,7 +5,7 @@ use super::{ReadContext, Reader};
 use crate::{
     controller::{
         connect::instances::{Instances, query},
-        runtime::background::{BRIEF, Task, ended},
+        runtime::background::{QUERY_WAIT_TIMEOUT, Task, ended},
     },
     decide::{
         Observation,
@@ -46,7 +46,7 @@ impl Reader for Users {
             Some(primary) => {
                 let ask = || Task::spawn(ask(instances.clone(), primary.clone(), databases));
                 self.reading.get_or_insert_with(ask);
-                if let Some(answer) = ended(&mut self.reading, BRIEF).await {
+                if let Some(answer) = ended(&mut self.reading, QUERY_WAIT_TIMEOUT).await {
                     self.found = answer.ok();
                     failures.work(TITLE, self.found.as_ref().and_then(|found| found.error.clone()));
                 }

@@ -9,12 +9,12 @@ use tokio::{
 use tracing::Instrument as _;
 
 /// How long a reconcile waits for work that it does not need at once.
-pub const PENDING: Duration = Duration::from_millis(1);
+pub const MINIMAL_WAIT_TIMEOUT: Duration = Duration::from_millis(1);
 /// How long it waits for a query whose answer would otherwise need another reconcile.
-pub const BRIEF: Duration = Duration::from_millis(150);
+pub const QUERY_WAIT_TIMEOUT: Duration = Duration::from_millis(150);
 /// How often the operator reads what changes rarely. It may notice a minute late that a backup is
 /// overdue after a day.
-pub const SELDOM: Duration = Duration::from_secs(60);
+pub const ROUTINE_READ_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A task that is aborted when it is dropped.
 pub struct Task<T>(JoinHandle<T>);
@@ -112,7 +112,7 @@ impl<T: Send + 'static> Background<T> {
     where
         F: Future<Output = Option<T>> + Send + 'static,
     {
-        self.ask_and_wait(every, PENDING, question).await;
+        self.ask_and_wait(every, MINIMAL_WAIT_TIMEOUT, question).await;
     }
 
     /// The same, but the reconcile that starts the query waits up to `timeout`. That saves the
@@ -125,7 +125,7 @@ impl<T: Send + 'static> Background<T> {
     ) where
         F: Future<Output = Option<T>> + Send + 'static,
     {
-        let timeout = if self.task.is_none() { timeout } else { PENDING };
+        let timeout = if self.task.is_none() { timeout } else { MINIMAL_WAIT_TIMEOUT };
         if self.task.is_none() {
             if !self.is_older(every) {
                 return;

@@ -5,11 +5,11 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Pause after the first failure. Each further failure doubles it.
-const FIRST: Duration = Duration::from_millis(100);
+const FIRST_RETRY_DELAY: Duration = Duration::from_millis(100);
 /// The longest pause after the API server has refused a list or a watch.
-const REFUSED: Duration = Duration::from_secs(10);
+const MAX_WATCH_RETRY_DELAY: Duration = Duration::from_secs(10);
 /// No other pause is longer than this.
-const LONGEST: Duration = Duration::from_secs(1);
+const MAX_RECONCILE_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Number of passes that have failed in a row.
 #[derive(Default)]
@@ -18,7 +18,8 @@ pub struct Backoff(u32);
 impl Backoff {
     /// A pass failed. Returns the pause before the next one, which is at least `wanted`.
     pub fn failed(&mut self, wanted: Duration) -> Duration {
-        let pause = FIRST.saturating_mul(1 << self.0.min(5)).min(LONGEST);
+        let pause =
+            FIRST_RETRY_DELAY.saturating_mul(1 << self.0.min(5)).min(MAX_RECONCILE_RETRY_DELAY);
         self.0 = self.0.saturating_add(1);
         pause.max(wanted)
     }
@@ -27,10 +28,10 @@ impl Backoff {
 /// The pause after a list or a watch has failed, with the number of failures before it. An API
 /// server that answers with a refusal gets more time, and at least what it asks for.
 pub fn pause_of_watch(failures: u32, error: Option<&kube::Error>) -> Duration {
-    let pause = FIRST.saturating_mul(1 << failures.min(10));
-    let Some(kube::Error::Api(status)) = error else { return pause.min(LONGEST) };
+    let pause = FIRST_RETRY_DELAY.saturating_mul(1 << failures.min(10));
+    let Some(kube::Error::Api(status)) = error else { return pause.min(MAX_RECONCILE_RETRY_DELAY) };
     let asked = status.details.as_ref().map_or(0, |details| details.retry_after_seconds);
-    pause.min(REFUSED).max(Duration::from_secs(asked.into()))
+    pause.min(MAX_WATCH_RETRY_DELAY).max(Duration::from_secs(asked.into()))
 }
 
 /// Failed attempts in a row. The longer something fails, the less often the operator tries it,
@@ -42,7 +43,7 @@ pub struct Tries {
 }
 
 /// The longest pause between two attempts.
-const LATEST: Duration = Duration::from_secs(30);
+const MAX_WORK_RETRY_DELAY: Duration = Duration::from_secs(30);
 
 impl Tries {
     /// Begins with one attempt that has just ended.
@@ -63,9 +64,9 @@ impl Tries {
     }
 
     /// Whether the next attempt is due. The pause is a third of the time since the first attempt,
-    /// but never longer than `LATEST`.
+    /// but never longer than `MAX_WORK_RETRY_DELAY`.
     pub fn is_due(self) -> bool {
-        self.last.elapsed() >= (self.first.elapsed() / 3).min(LATEST)
+        self.last.elapsed() >= (self.first.elapsed() / 3).min(MAX_WORK_RETRY_DELAY)
     }
 }
 
@@ -78,18 +79,18 @@ pub struct Outage {
 
 impl Outage {
     /// An error that has lasted this long will hardly pass by itself.
-    pub const LASTS: Duration = Duration::from_secs(60);
+    pub const REPORT_THRESHOLD: Duration = Duration::from_secs(60);
 
     /// Adds an error. Returns whether to report it to the user now. A refusal is reported at once,
     /// and any other error when it has lasted. Each outage is reported once.
     pub fn failed(&mut self, refused: bool) -> bool {
-        let tries = self.tries.filter(|tries| tries.last.elapsed() < Self::LASTS);
+        let tries = self.tries.filter(|tries| tries.last.elapsed() < Self::REPORT_THRESHOLD);
         if tries.is_none() {
             self.is_reported = false;
         }
         let tries = tries.map_or_else(Tries::first, Tries::again);
         self.tries = Some(tries);
-        let is_due = !self.is_reported && (refused || tries.lasting() >= Self::LASTS);
+        let is_due = !self.is_reported && (refused || tries.lasting() >= Self::REPORT_THRESHOLD);
         self.is_reported |= is_due;
         is_due
     }
@@ -133,7 +134,7 @@ mod tests {
                 tokio::time::sleep(Duration::from_secs(1)).await;
             }
             assert_eq!(at, [reported_at]);
-            tokio::time::sleep(Outage::LASTS).await;
+            tokio::time::sleep(Outage::REPORT_THRESHOLD).await;
             assert_eq!(outage.failed(refused), refused, "the next outage");
         }
     }

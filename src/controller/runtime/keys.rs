@@ -12,7 +12,7 @@ pub type Random = dyn Fn() -> [u8; 24] + Send + Sync;
 pub type NewKey = dyn Fn() -> Result<KeyPair, rcgen::Error> + Send + Sync;
 
 /// How long a new group waits for its turn to get a key. After that it tries again in a later pass.
-const TURN: Duration = Duration::from_secs(30);
+const KEY_QUEUE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Generates the RSA keys of new groups.
 pub struct Keys {
@@ -29,7 +29,7 @@ impl Keys {
     /// Generates a key in the background. Only one is generated at a time, however many groups are
     /// new.
     pub async fn next(&self) -> Result<KeyPair, Error> {
-        let waited = timeout(TURN, self.turn.acquire()).await;
+        let waited = timeout(KEY_QUEUE_TIMEOUT, self.turn.acquire()).await;
         let _turn =
             waited.map_err(|_| Error::Retry("key generation is busy with other groups".into()))?;
         let new = self.new.clone();

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 /// What is not sent again within this time counts no more. An upgrade that is over has a pass every
 /// 10 s.
-const KEPT: Duration = Duration::from_secs(15);
+const MESSAGE_MAX_AGE: Duration = Duration::from_secs(15);
 
 /// By the key of production, and the name of the upgrade.
 type Letters = BTreeMap<Key, BTreeMap<String, (Instant, Progress)>>;
@@ -24,7 +24,7 @@ impl Mailbox {
         let mut letters = self.0.lock();
         forget_old(&mut letters);
         let own = letters.entry(group).or_default();
-        own.retain(|_, (at, _)| at.elapsed() < KEPT);
+        own.retain(|_, (at, _)| at.elapsed() < MESSAGE_MAX_AGE);
         own.insert(name, (Instant::now(), progress));
     }
 
@@ -44,14 +44,17 @@ impl Mailbox {
 
     pub fn get(&self, group: &Key) -> ProgressByName {
         let letters = self.0.lock();
-        let recent =
-            letters.get(group).into_iter().flatten().filter(|(_, (at, _))| at.elapsed() < KEPT);
+        let recent = letters
+            .get(group)
+            .into_iter()
+            .flatten()
+            .filter(|(_, (at, _))| at.elapsed() < MESSAGE_MAX_AGE);
         recent.map(|(name, (_, progress))| (name.clone(), progress.clone())).collect()
     }
 }
 
 fn forget_old(letters: &mut Letters) {
-    letters.retain(|_, own| own.values().any(|(at, _)| at.elapsed() < KEPT));
+    letters.retain(|_, own| own.values().any(|(at, _)| at.elapsed() < MESSAGE_MAX_AGE));
 }
 
 #[cfg(test)]
@@ -71,7 +74,7 @@ mod tests {
         }
         inbox.replace(&group, ProgressByName::new());
         assert_eq!(inbox.get(&group).into_keys().collect::<Vec<_>>(), ["two"]);
-        tokio::time::advance(KEPT).await;
+        tokio::time::advance(MESSAGE_MAX_AGE).await;
         inbox.replace(&("other".into(), "group".into()), ProgressByName::new());
         assert!(inbox.0.lock().is_empty());
     }

@@ -9,14 +9,14 @@ use tokio::{
 };
 
 /// How many of these reconciles run at a time.
-const AT_ONCE: usize = 16;
+const MAX_CONCURRENT_RECONCILES: usize = 16;
 /// A reconcile that takes longer goes on without its turn, so that slow groups hold up no others.
 /// With 500 ms, hundreds of first reconciles piled up in memory while the API server was slow.
-const LONGEST: Duration = Duration::from_secs(1);
+const RECONCILE_SLOT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The short probes of idle groups begin at multiples of this time. A thread then wakes once for
 /// many of them.
-const TICK: Duration = Duration::from_millis(50);
+const PROBE_ALIGNMENT_INTERVAL: Duration = Duration::from_millis(50);
 
 pub struct ReconcileLimit {
     free: Semaphore,
@@ -29,7 +29,7 @@ pub struct Turn<'a>(Option<SemaphorePermit<'a>>);
 
 impl ReconcileLimit {
     pub fn new() -> Self {
-        Self { free: Semaphore::new(AT_ONCE), began: Instant::now() }
+        Self { free: Semaphore::new(MAX_CONCURRENT_RECONCILES), began: Instant::now() }
     }
 
     pub async fn next(&self) -> Turn<'_> {
@@ -38,8 +38,9 @@ impl ReconcileLimit {
 
     /// The first tick after `pause`.
     pub fn tick(&self, pause: Duration) -> Instant {
-        let ticks = (self.began.elapsed() + pause).as_nanos().div_ceil(TICK.as_nanos());
-        self.began + Duration::from_nanos((ticks * TICK.as_nanos()) as u64)
+        let ticks =
+            (self.began.elapsed() + pause).as_nanos().div_ceil(PROBE_ALIGNMENT_INTERVAL.as_nanos());
+        self.began + Duration::from_nanos((ticks * PROBE_ALIGNMENT_INTERVAL.as_nanos()) as u64)
     }
 }
 
@@ -48,7 +49,7 @@ impl Turn<'_> {
     pub async fn run<T>(self, reconcile: impl Future<Output = T>) -> T {
         let mut reconcile = pin!(reconcile);
         if self.0.is_some()
-            && let Ok(ended) = timeout(LONGEST, &mut reconcile).await
+            && let Ok(ended) = timeout(RECONCILE_SLOT_TIMEOUT, &mut reconcile).await
         {
             return ended;
         }
@@ -75,7 +76,10 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn reconciles_begin_a_few_at_a_time_and_slow_ones_hold_up_nobody_for_long() {
-        for (takes, last) in [(LONGEST / 5, LONGEST / 5), (LONGEST * 100, LONGEST)] {
+        for (takes, last) in [
+            (RECONCILE_SLOT_TIMEOUT / 5, RECONCILE_SLOT_TIMEOUT / 5),
+            (RECONCILE_SLOT_TIMEOUT * 100, RECONCILE_SLOT_TIMEOUT),
+        ] {
             let limit = ReconcileLimit::new();
             let began = Instant::now();
             let reconcile = async || {
@@ -84,8 +88,13 @@ mod tests {
                 turn.run(sleep(takes)).await;
                 waited
             };
-            let waited = futures::future::join_all((0..=AT_ONCE).map(|_| reconcile())).await;
-            assert_eq!(waited, [[Duration::ZERO; AT_ONCE].as_slice(), &[last]].concat());
+            let waited =
+                futures::future::join_all((0..=MAX_CONCURRENT_RECONCILES).map(|_| reconcile()))
+                    .await;
+            assert_eq!(
+                waited,
+                [[Duration::ZERO; MAX_CONCURRENT_RECONCILES].as_slice(), &[last]].concat()
+            );
         }
     }
 }

@@ -7,20 +7,20 @@ use tokio::time::timeout;
 
 /// Pause when the operator cannot decide: there is no object, no permit, or no answer from the API
 /// server.
-pub const AGAIN: Duration = Duration::from_secs(1);
+pub const UNDECIDED_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Shortest pause between two reconciles. It gives the watches a moment to deliver what the
 /// operator wrote itself.
-pub const SHORTEST: Duration = Duration::from_millis(10);
+pub const MIN_RECONCILE_DELAY: Duration = Duration::from_millis(10);
 /// A reconcile that takes this long is stuck because of a bug: everything that it waits for has a
 /// deadline of seconds.
-const LONGEST_RECONCILE: Duration = Duration::from_secs(600);
+const RECONCILE_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Runs a reconcile, and returns the pause until the next one. `None`: the loop ends. Panics if the
 /// reconcile is stuck.
 pub async fn limited(
     reconcile: impl Future<Output = Result<Duration, Undecided>>,
 ) -> Option<Duration> {
-    match timeout(LONGEST_RECONCILE, reconcile).await.expect("reconcile timed out") {
+    match timeout(RECONCILE_TIMEOUT, reconcile).await.expect("reconcile timed out") {
         Ok(pause) | Err(Undecided::Retry(pause)) => Some(pause),
         Err(Undecided::Gone) => None,
     }
@@ -64,6 +64,6 @@ impl<R: Copy> Requeue<R> {
             return self.backoff.failed(plan.recheck);
         }
         self.backoff = Backoff::default();
-        plan.recheck.max(SHORTEST)
+        plan.recheck.max(MIN_RECONCILE_DELAY)
     }
 }

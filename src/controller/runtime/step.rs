@@ -7,7 +7,7 @@ use crate::{
 use std::time::Duration;
 
 /// How long a pass usually waits for the answer of an instance.
-pub const TIMEOUT: Duration = Duration::from_secs(1);
+pub const STEP_WAIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A step of a plan.
 pub trait Executable: PlanStep + Clone + PartialEq + Send + Sync {
@@ -19,7 +19,7 @@ pub trait Executable: PlanStep + Clone + PartialEq + Send + Sync {
     fn instance(&self) -> Option<&ReplicaName>;
     /// How long a pass waits for the answer of the instance.
     fn timeout(&self) -> Duration {
-        TIMEOUT
+        STEP_WAIT_TIMEOUT
     }
     fn work(&self) -> Option<Work> {
         None

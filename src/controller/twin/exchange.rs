@@ -3,7 +3,7 @@
 use crate::{
     controller::{
         connect::instances::Instances,
-        runtime::background::{PENDING, Task, ended},
+        runtime::background::{MINIMAL_WAIT_TIMEOUT, Task, ended},
         shared::Shared,
     },
     decide::{
@@ -34,20 +34,21 @@ use tokio::time::{Instant, sleep};
 
 /// How often the two exchange heartbeats, and how often while the leader changes or an upgrade
 /// waits for them.
-const EVERY: (Duration, Duration) = (Duration::from_secs(5), Duration::from_millis(250));
+const HEARTBEAT_INTERVALS: (Duration, Duration) =
+    (Duration::from_secs(5), Duration::from_millis(250));
 /// How often the progress of an upgrade is passed on between two passes.
-const RELAY: Duration = Duration::from_millis(30);
+const UPGRADE_RELAY_INTERVAL: Duration = Duration::from_millis(30);
 /// When an upgrade has reported nothing new for so long, as during a long script, the twin is read
 /// less often.
-const UNCHANGED: Duration = Duration::from_secs(5);
+const QUIET_UPGRADE_THRESHOLD: Duration = Duration::from_secs(5);
 /// How long a pass waits for an answer, while the primary serves.
-pub const WAIT: Duration = Duration::from_millis(300);
+pub const TWIN_WAIT_TIMEOUT: Duration = Duration::from_millis(300);
 /// Time limit for reading the twin, login included.
-const LIMIT: Duration = Duration::from_secs(4);
+const TWIN_READ_TIMEOUT: Duration = Duration::from_secs(4);
 /// How often a leader looks for logins that have changed.
-const LOGINS: Duration = Duration::from_secs(30);
+const LOGIN_OFFER_INTERVAL: Duration = Duration::from_secs(30);
 /// Characters of an error that get into messages. The twin may return text of any length.
-const LONGEST_ERROR: usize = 200;
+const MAX_ERROR_LENGTH: usize = 200;
 
 /// What the twin reports.
 type TwinAnswer = Result<Reading, String>;
@@ -80,8 +81,10 @@ impl Exchange {
     }
 
     fn is_time(&self) -> bool {
-        self.began
-            .is_none_or(|began| began.elapsed() >= if self.urgent { EVERY.1 } else { EVERY.0 })
+        self.began.is_none_or(|began| {
+            began.elapsed()
+                >= if self.urgent { HEARTBEAT_INTERVALS.1 } else { HEARTBEAT_INTERVALS.0 }
+        })
     }
 
     pub fn fails(&self) -> bool {
@@ -96,11 +99,12 @@ impl Exchange {
         steady: bool,
     ) {
         self.show(observation);
-        let mut timeout = PENDING;
+        let mut timeout = MINIMAL_WAIT_TIMEOUT;
         if self.asking.is_none() && self.is_time() {
             self.is_heartbeat_due = true;
             self.begin_reading(instances, observation);
-            timeout = if steady && !self.fails() { WAIT } else { PENDING };
+            timeout =
+                if steady && !self.fails() { TWIN_WAIT_TIMEOUT } else { MINIMAL_WAIT_TIMEOUT };
         }
         self.receive(observation, timeout).await;
     }
@@ -124,7 +128,7 @@ impl Exchange {
         // The heartbeat is renewed once for each pass, even if nothing has changed.
         let mut has_sent = false;
         while self.urgent && !self.fails() {
-            sleep(RELAY).await;
+            sleep(UPGRADE_RELAY_INTERVAL).await;
             observation.twin.upgrades = shared.outbox.get(&key);
             if self
                 .relayed
@@ -138,12 +142,14 @@ impl Exchange {
                 self.send(shared, instances, observation);
                 has_sent = true;
             }
-            let is_changing =
-                self.relayed.as_ref().is_some_and(|(_, since)| since.elapsed() < UNCHANGED);
+            let is_changing = self
+                .relayed
+                .as_ref()
+                .is_some_and(|(_, since)| since.elapsed() < QUIET_UPGRADE_THRESHOLD);
             if self.asking.is_none() && (is_changing || self.is_time()) {
                 self.begin_reading(instances, observation);
             }
-            self.receive(observation, RELAY).await;
+            self.receive(observation, UPGRADE_RELAY_INTERVAL).await;
             shared.inbox.replace(&key, twin::upgrades(observation).cloned().unwrap_or_default());
         }
         pending().await
@@ -167,11 +173,11 @@ impl Exchange {
                     let since =
                         self.silence.as_ref().map_or(self.asked_at, |silence| silence.since);
                     self.silence =
-                        Some(Silence { since, why: why.chars().take(LONGEST_ERROR).collect() });
+                        Some(Silence { since, why: why.chars().take(MAX_ERROR_LENGTH).collect() });
                 }
             }
         }
-        if let Some(answer) = ended(&mut self.sending, PENDING).await {
+        if let Some(answer) = ended(&mut self.sending, MINIMAL_WAIT_TIMEOUT).await {
             self.send_error = answer.ok().and_then(Result::err).map(|error| error.to_string());
         }
         self.show(observation);
@@ -198,7 +204,7 @@ impl Exchange {
         let Some(beat) = twin::heartbeat(observation) else { return };
         let is_needed = record.state.is_changing() || observation.upgrade.is_some() && !self.urgent;
         let offers = record.state.leads()
-            && self.offered.is_none_or(|at| at.elapsed() >= LOGINS || is_needed);
+            && self.offered.is_none_or(|at| at.elapsed() >= LOGIN_OFFER_INTERVAL || is_needed);
         if offers {
             self.offered = Some(Instant::now());
         }
@@ -232,8 +238,9 @@ fn ask(instances: &Instances, card: Card, observation: &Observation) -> Option<T
     };
     // An old heartbeat may come from a replica that is no longer the primary. A new connection
     // leads to the present one.
-    let kept = twin::reading(observation)
-        .is_some_and(|reading| reading.heartbeat.is_some() && reading.heartbeat_age < EVERY.0 * 3);
+    let kept = twin::reading(observation).is_some_and(|reading| {
+        reading.heartbeat.is_some() && reading.heartbeat_age < HEARTBEAT_INTERVALS.0 * 3
+    });
     let target = |card: Card, kept| Target {
         key: format!("{}/{} twin", instances.group.namespace, instances.group.name),
         host: card.host,
@@ -258,7 +265,7 @@ fn ask(instances: &Instances, card: Card, observation: &Observation) -> Option<T
     Some(Task::spawn(async move {
         let read = async |target: Target| {
             let answer = servers
-                .run(&target, sql::twin::READ, LIMIT)
+                .run(&target, sql::twin::READ, TWIN_READ_TIMEOUT)
                 .await
                 .map_err(|error| error.to_string())?;
             let mut reading = sql::twin::read(&name, &answer, asked_at)?;
@@ -288,7 +295,7 @@ fn ask(instances: &Instances, card: Card, observation: &Observation) -> Option<T
 }
 
 async fn snapshot(servers: &Servers, target: &Target, kind: ObjectKind) -> Result<Entries, String> {
-    let answer = servers.run(target, &tables::snapshot(kind), LIMIT).await;
+    let answer = servers.run(target, &tables::snapshot(kind), TWIN_READ_TIMEOUT).await;
     Ok(tables::read_snapshot(&answer.map_err(|error| error.to_string())?)?.entries)
 }
 

@@ -14,7 +14,7 @@ use super::{
     },
     readers::{ReadContext, Reader},
     runtime::{
-        background::{PENDING, Task},
+        background::{MINIMAL_WAIT_TIMEOUT, Task},
         failures::Failures,
     },
     shared::Shared,
@@ -35,14 +35,14 @@ use crate::{
     resources,
     sql::{self, Error, distributed::LinkQuery},
 };
-use exchange::{Exchange, WAIT, password};
+use exchange::{Exchange, TWIN_WAIT_TIMEOUT, password};
 use futures::future::join_all;
 use jiff::Timestamp;
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::Instant;
 
 /// How often the cards are read and published, and how often while the twin cannot be read.
-const CARDS: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(5));
+const CARD_SYNC_INTERVALS: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(5));
 
 const READING_CARDS: &str = "reading its twin's card";
 const PUBLISHING_CARD: &str = "publishing its own card, or deleting its twin Service";
@@ -142,9 +142,9 @@ impl TwinObserver {
         self.is_ours = clone::owns_twin(observation).or(self.is_ours);
         observation.twin.own = own_card(instances, snapshot, self);
         let every = if twin::record(observation).is_some() && !self.exchange.fails() {
-            CARDS.0
+            CARD_SYNC_INTERVALS.0
         } else {
-            CARDS.1
+            CARD_SYNC_INTERVALS.1
         };
         if self.cards.as_ref().is_none_or(|(at, own)| {
             is_steady && *own != observation.twin.own || at.elapsed() >= every
@@ -264,7 +264,7 @@ impl TwinObserver {
                 })
             });
         }
-        let timeout = if is_steady { WAIT } else { PENDING };
+        let timeout = if is_steady { TWIN_WAIT_TIMEOUT } else { MINIMAL_WAIT_TIMEOUT };
         let waits = self
             .probes
             .iter_mut()

@@ -16,7 +16,7 @@ use crate::{
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
 /// Most clients that a message names.
-const NAMED_CLIENTS: usize = 5;
+const MAX_NAMED_CLIENTS: usize = 5;
 
 /// `status` has everything but its conditions.
 pub fn all(
@@ -149,14 +149,14 @@ fn safe_to_retire(
     let client = |it: &OldClient| {
         format!("{} from {:?} with {:?} ({})", it.login, it.host, it.program, it.sessions)
     };
-    let more = if status.old_clients.len() > NAMED_CLIENTS {
+    let more = if status.old_clients.len() > MAX_NAMED_CLIENTS {
         ", and more in status.oldClients"
     } else {
         ""
     };
     let name = &old.name;
     let silent = list(old.silent());
-    sentences.extend(match list(status.old_clients.iter().take(NAMED_CLIENTS).map(client)) {
+    sentences.extend(match list(status.old_clients.iter().take(MAX_NAMED_CLIENTS).map(client)) {
         Some(clients) => Some(format!("still connected to {name}: {clients}{more}")),
         None => silent.is_none().then(|| format!("no client is connected to {name}")),
     });

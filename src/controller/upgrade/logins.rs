@@ -16,7 +16,7 @@ use std::{collections::BTreeMap, time::Duration};
 use tokio::time::Instant;
 
 /// How often they are read while the upgrade waits.
-const EVERY: Duration = Duration::from_secs(10);
+const LOGIN_READ_INTERVAL: Duration = Duration::from_secs(10);
 
 type ReplicaKey = (Slot, ReplicaName);
 
@@ -44,8 +44,8 @@ impl Logins {
             *self = Self::default();
             return;
         };
-        let is_due =
-            are_logins_decisive(record) || self.read_at.is_none_or(|at| at.elapsed() >= EVERY);
+        let is_due = are_logins_decisive(record)
+            || self.read_at.is_none_or(|at| at.elapsed() >= LOGIN_READ_INTERVAL);
         let compared = compared(observation);
         if is_due || !compared.keys().eq(self.found.keys()) {
             self.read(compared.keys().cloned().collect(), instances).await;

@@ -22,7 +22,7 @@ pub use publish::fault;
 use super::{
     runtime::{
         failures::Failures,
-        requeue::{AGAIN, SHORTEST, Undecided, limited},
+        requeue::{MIN_RECONCILE_DELAY, UNDECIDED_RETRY_DELAY, Undecided, limited},
         wakeups::{Key, Wakeup},
     },
     shared::{Shared, UNREAD},
@@ -49,7 +49,7 @@ async fn reconcile(
         Ok(read) => read,
         Err(errors) => {
             publish::refused(shared, &object, Reason::InvalidSpec, &errors, state).await;
-            return Err(Undecided::Retry(AGAIN));
+            return Err(Undecided::Retry(UNDECIDED_RETRY_DELAY));
         }
     };
     act::collect(shared, &object, state).await;
@@ -61,7 +61,7 @@ async fn reconcile(
         })?;
     if let Some(why) = state.observer.too_new() {
         publish::too_new(shared, &object, &why, state).await;
-        return Err(Undecided::Retry(AGAIN));
+        return Err(Undecided::Retry(UNDECIDED_RETRY_DELAY));
     }
 
     let plan = decide(&observation);
@@ -87,7 +87,7 @@ pub async fn run(shared: &Shared, key: &Key, wakeup: &Wakeup) {
     let mut state = UpgradeState::default();
     while let Some(pause) = limited(Box::pin(reconcile(shared, key, &mut state))).await {
         // The loop does not run more often than this, even if it is woken up.
-        sleep(pause.min(SHORTEST)).await;
+        sleep(pause.min(MIN_RECONCILE_DELAY)).await;
         wakeup.within(pause).await;
     }
     shared.health.metrics.upgrade(&key.0, &key.1, Vec::new());
@@ -100,9 +100,9 @@ async fn object(
     state: &mut UpgradeState,
 ) -> Result<RollingUpgrade, Undecided> {
     let watched = shared.stores.upgrade(key).ok_or(Undecided::Gone)?;
-    shared.permits.permit().ok_or(Undecided::Retry(AGAIN))?;
+    shared.permits.permit().ok_or(Undecided::Retry(UNDECIDED_RETRY_DELAY))?;
     let mut object = match shared.kube.get::<RollingUpgrade>(&key.0, &key.1).await {
-        Ok(object) => object.ok_or(Undecided::Retry(AGAIN))?,
+        Ok(object) => object.ok_or(Undecided::Retry(UNDECIDED_RETRY_DELAY))?,
         Err(error) => {
             if let k8s::Error::Unreadable(why) = &error {
                 state.errors.unreadable(shared, &*watched, why).await;
@@ -114,14 +114,14 @@ async fn object(
     let record = object.status.as_ref().and_then(|status| status.record.as_ref());
     if let Err(too_new) = format::check(&serde_json::json!(record)) {
         state.errors.too_new(shared, &object, too_new).await;
-        return Err(Undecided::Retry(AGAIN));
+        return Err(Undecided::Retry(UNDECIDED_RETRY_DELAY));
     }
     let record = spec::record_of(&object);
     if let Err(error) = finalizer::release(shared, &mut object, record).await {
         state.errors.failed(shared, &object, "removing its finalizer", &error);
     }
     if object.metadata.deletion_timestamp.is_some() && !finalizer::is_set(&object) {
-        return Err(Undecided::Retry(AGAIN));
+        return Err(Undecided::Retry(UNDECIDED_RETRY_DELAY));
     }
     state.errors.readable();
     if state.uid != object.metadata.uid {

@@ -49,11 +49,11 @@ use std::{
 use tokio::time::Instant;
 
 /// While no step depends on the endpoints and the script, they are read again after this time.
-const SURROUNDINGS: Duration = Duration::from_secs(5);
+const ENDPOINT_READ_INTERVAL: Duration = Duration::from_secs(5);
 /// How often certificates that were alike are compared again.
-const GOOD_CERTIFICATES: Duration = Duration::from_secs(30);
+const CERTIFICATE_COMPARISON_INTERVAL: Duration = Duration::from_secs(30);
 /// Time limit for a query in `spec.verify`.
-const VERIFY: Duration = Duration::from_secs(30);
+const VERIFY_QUERY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// What an upgrade needs besides its groups: Services and the script.
 #[derive(Clone)]
@@ -255,7 +255,12 @@ impl Observer {
         let production = instances.get(&Slot::Production).filter(|_| matters)?;
         let stage = instances.get(&Slot::Stage)?;
         let is_due = |(at, problem): &(Instant, Option<_>)| {
-            at.elapsed() >= if problem.is_some() { SURROUNDINGS } else { GOOD_CERTIFICATES }
+            at.elapsed()
+                >= if problem.is_some() {
+                    ENDPOINT_READ_INTERVAL
+                } else {
+                    CERTIFICATE_COMPARISON_INTERVAL
+                }
         };
         if self.certificate.as_ref().is_none_or(is_due) {
             let checked =
@@ -291,8 +296,10 @@ impl Observer {
                 | UpgradeStep::Switching
                 | UpgradeStep::RollingBack
         );
-        if let Some((_, surroundings)) =
-            self.surroundings.as_ref().filter(|(at, _)| !is_needed && at.elapsed() < SURROUNDINGS)
+        if let Some((_, surroundings)) = self
+            .surroundings
+            .as_ref()
+            .filter(|(at, _)| !is_needed && at.elapsed() < ENDPOINT_READ_INTERVAL)
         {
             return Ok(surroundings.clone());
         }
@@ -473,10 +480,9 @@ async fn ask(
         return silent("the script login does not exist yet");
     };
     let login = runner(&distributed::attempt(&desired.name, attempt));
-    let asked = desired
-        .verify
-        .iter()
-        .map(|it| stage.run_as(replica, (&login, &password), &it.database, &it.query, VERIFY));
+    let asked = desired.verify.iter().map(|it| {
+        stage.run_as(replica, (&login, &password), &it.database, &it.query, VERIFY_QUERY_TIMEOUT)
+    });
     join_all(asked).await.into_iter().map(answer).collect()
 }
 

@@ -20,7 +20,7 @@ use tokio::time::Instant;
 
 /// The least time between two writes of the status while production is read-only. Each one delays
 /// the next step.
-const STATUS_WHILE_READ_ONLY: Duration = Duration::from_secs(1);
+const READ_ONLY_STATUS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Writes status, event, metrics and log. `object` has the status from before this reconcile, and
 /// the record from after it.
@@ -51,7 +51,8 @@ pub async fn report(
     let failing = warnings::failing(&state.failures.all());
     let besides: Vec<_> = spec_error.into_iter().chain(failing.as_deref()).collect();
     let writers_wait = record.as_ref().is_some_and(|record| record.step.is_read_only());
-    if !writers_wait || state.written_at.is_none_or(|at| at.elapsed() >= STATUS_WHILE_READ_ONLY) {
+    if !writers_wait || state.written_at.is_none_or(|at| at.elapsed() >= READ_ONLY_STATUS_INTERVAL)
+    {
         let status =
             status::status(object, observation, record.as_ref(), plan, &besides, shared.wall());
         write(shared, object, status, state).await;

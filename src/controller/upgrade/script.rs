@@ -12,7 +12,7 @@ use crate::{
 use serde_json::Value;
 
 /// Most names in a list of the status.
-const MOST_NAMES: usize = 1_000;
+const MAX_NAMES: usize = 1_000;
 
 pub async fn read(
     shared: &Shared,
@@ -31,8 +31,8 @@ pub async fn read(
             Ok(Some(files)) => match ParsedScript::read(files, listed, variables) {
                 Ok(script) => {
                     let files =
-                        script.files.into_iter().map(|file| file.name).take(MOST_NAMES).collect();
-                    let skipped = script.skipped.into_iter().take(MOST_NAMES).collect();
+                        script.files.into_iter().map(|file| file.name).take(MAX_NAMES).collect();
+                    let skipped = script.skipped.into_iter().take(MAX_NAMES).collect();
                     return (
                         ScriptFacts::Ready(script.sha256),
                         Some(ScriptStatus { files, skipped }),

@@ -7,7 +7,7 @@ use crate::{
         connect::{
             credentials::{Credentials, Urgency},
             instances::{Instances, query},
-            probes::WAIT,
+            probes::PROBE_WAIT_TIMEOUT,
         },
         group::{spec, status::stored::upgrade_of},
         runtime::background::Task,
@@ -34,7 +34,7 @@ use std::{
 
 /// How long a reconcile waits for a replica that was silent at the last probe. The probe itself
 /// continues.
-const AGAIN: Duration = Duration::from_millis(150);
+const SILENT_REPLICA_WAIT_TIMEOUT: Duration = Duration::from_millis(150);
 
 /// State about one group that is kept between passes.
 #[derive(Default)]
@@ -139,7 +139,11 @@ impl SlotObserver {
             let mut task = pending.remove(replica).unwrap_or_else(|| {
                 Task::spawn(probed(instances.clone(), replica.clone(), databases.clone()))
             });
-            let timeout = if self.silent.contains_key(replica) { AGAIN } else { WAIT + AGAIN };
+            let timeout = if self.silent.contains_key(replica) {
+                SILENT_REPLICA_WAIT_TIMEOUT
+            } else {
+                PROBE_WAIT_TIMEOUT + SILENT_REPLICA_WAIT_TIMEOUT
+            };
             async move { (replica.clone(), task.within(timeout).await, task) }
         });
         let mut facts = BTreeMap::new();

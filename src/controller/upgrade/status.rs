@@ -91,22 +91,22 @@ pub fn refused(
 }
 
 /// Most clients that are listed, and most characters of each of their names.
-const MOST_CLIENTS: usize = 20;
-const LONGEST_NAME: usize = 64;
+const MAX_CLIENTS: usize = 20;
+const MAX_NAME_LENGTH: usize = 64;
 
 /// The clients with the most sessions on the old group.
 fn old_clients(observation: &UpgradeObservation, record: &Record) -> Vec<OldClient> {
     let group = observation.production.found.as_ref().filter(|_| record.is_switched());
     let mut clients = Vec::from_iter(group.map(left_behind::clients).unwrap_or_default());
     clients.sort_by_key(|(_, sessions)| Reverse(*sessions));
-    let short = |name: &str| format!("{name:.LONGEST_NAME$}");
+    let short = |name: &str| format!("{name:.MAX_NAME_LENGTH$}");
     let line = |((login, host, program), sessions)| OldClient {
         login: short(login),
         host: short(host),
         program: short(program),
         sessions: i32::try_from(sessions).unwrap_or(i32::MAX),
     };
-    clients.into_iter().take(MOST_CLIENTS).map(line).collect()
+    clients.into_iter().take(MAX_CLIENTS).map(line).collect()
 }
 
 /// It begins only if the new group was seen without a backup.

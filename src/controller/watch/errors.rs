@@ -12,7 +12,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep};
 
 /// How often the operator checks at its start whether missing rights were granted.
-const RIGHTS: Duration = Duration::from_secs(2);
+const PERMISSION_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Why the API server does not list the objects of a kind.
 struct WatchError {
@@ -30,9 +30,9 @@ impl Unwatched {
     /// The failures that the user should know.
     pub fn all(&self) -> BTreeMap<String, String> {
         let failures = self.0.lock();
-        let lasting = failures
-            .iter()
-            .filter(|(_, failure)| failure.certain || failure.since.elapsed() >= Outage::LASTS);
+        let lasting = failures.iter().filter(|(_, failure)| {
+            failure.certain || failure.since.elapsed() >= Outage::REPORT_THRESHOLD
+        });
         lasting.map(|(kind, failure)| (kind.clone(), failure.why.clone())).collect()
     }
 
@@ -87,7 +87,7 @@ pub async fn may_list(client: &Client, namespace: Option<&str>) {
             tracing::error!(%error, "the operator cannot run: apply the CRDs and ClusterRole for \
                                      its version");
         }
-        sleep(RIGHTS).await;
+        sleep(PERMISSION_CHECK_INTERVAL).await;
     }
 }
 
@@ -121,13 +121,13 @@ mod tests {
         assert!(unwatched.all().is_empty());
         failed(503, "ServiceUnavailable");
         assert!(unwatched.all().is_empty(), "an API server that is away for a moment");
-        sleep(Outage::LASTS).await;
+        sleep(Outage::REPORT_THRESHOLD).await;
         failed(503, "ServiceUnavailable");
         assert_eq!(unwatched.all(), expected);
         unwatched.listed("Pod");
         unwatched.begins("Pod");
         assert!(unwatched.all().is_empty());
-        sleep(Outage::LASTS).await;
+        sleep(Outage::REPORT_THRESHOLD).await;
         assert_eq!(unwatched.all()["Pod"], "no response");
     }
 }

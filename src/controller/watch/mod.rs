@@ -47,30 +47,30 @@ use tokio::{
 
 /// Every watch begins again after this many seconds. The operator notices a dead one five seconds
 /// later.
-const WATCH_SECONDS: u32 = 25;
+const WATCH_TIMEOUT_SECONDS: u32 = 25;
 
 /// Objects in one page of a list. Each object may have 1.5 MB, and a usual one takes 30 to 100 KB
 /// while it is read.
-const PAGE: u32 = 25;
+const MAX_PAGE_OBJECTS: u32 = 25;
 /// A list begins again if a page takes longer.
-const PAGE_LIMIT: Duration = Duration::from_secs(30);
+const PAGE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How long the operator relies on events alone for its own kinds. After this time the watch begins
 /// with a list again, so that an event which was lost in a proxy or by a bug of a cache causes no
 /// longer delay.
-const LIST_AGAIN: Duration = Duration::from_secs(120);
+const OWN_KIND_RELIST_INTERVAL: Duration = Duration::from_secs(120);
 /// The same for other kinds. For a list, the API server reads all their objects, whoever they
 /// belong to.
-const LIST_SELDOM: Duration = Duration::from_secs(60 * 60);
+const OTHER_KIND_RELIST_INTERVAL: Duration = Duration::from_secs(60 * 60);
 /// Loops that miss events get another list only this long after the last one began. The time
 /// doubles while they keep asking: events are also late when the API server is overloaded, and each
 /// list makes that worse.
-const LIST_SOONEST: Duration = Duration::from_secs(5);
+const MIN_RELIST_DELAY: Duration = Duration::from_secs(5);
 /// It doubles up to this time.
-const LIST_LATEST: Duration = Duration::from_secs(40);
+const MAX_RELIST_DELAY: Duration = Duration::from_secs(40);
 
 /// How long the start waits for the lists without which a failover works.
-const OTHER_LISTS: Duration = Duration::from_secs(2);
+const OPTIONAL_LIST_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The objects that the watches have observed.
 pub struct Stores {
@@ -174,8 +174,11 @@ impl Stores {
             && self.services.is_listed().await
             && self.failovers.is_listed().await;
         let owned = futures::future::join_all(self.owned.iter().map(Cache::is_listed));
-        let _ = timeout(OTHER_LISTS, join3(self.nodes.is_listed(), self.claims.is_listed(), owned))
-            .await;
+        let _ = timeout(
+            OPTIONAL_LIST_TIMEOUT,
+            join3(self.nodes.is_listed(), self.claims.is_listed(), owned),
+        )
+        .await;
         all
     }
 
@@ -262,17 +265,17 @@ impl<'a> Watches<'a> {
     ) -> Cache<V> {
         let mut writer = Writer::new(keep);
         let store = writer.store();
-        let config = config.clone().timeout(WATCH_SECONDS).page_size(PAGE);
+        let config = config.clone().timeout(WATCH_TIMEOUT_SECONDS).page_size(MAX_PAGE_OBJECTS);
         let again = self.again.clone();
         let unwatched = self.unwatched.clone();
         let every = match kind.as_str() {
             // `readers/lost_events.rs` asks for a list when one is needed.
             "Pod" => Duration::MAX,
-            _ if api.resource_url().starts_with("/apis/quorate.dev/") => LIST_AGAIN,
-            _ => LIST_SELDOM,
+            _ if api.resource_url().starts_with("/apis/quorate.dev/") => OWN_KIND_RELIST_INTERVAL,
+            _ => OTHER_KIND_RELIST_INTERVAL,
         };
         let work = async move {
-            let mut soonest = LIST_SOONEST;
+            let mut soonest = MIN_RELIST_DELAY;
             loop {
                 let began = Instant::now();
                 let asked = timeout(every, again.notified());
@@ -285,10 +288,10 @@ impl<'a> Watches<'a> {
                     writer.take(event, &mut on_change)
                 })
                 .await;
-                soonest = if began.elapsed() < LIST_AGAIN {
-                    LIST_LATEST.min(soonest * 2)
+                soonest = if began.elapsed() < OWN_KIND_RELIST_INTERVAL {
+                    MAX_RELIST_DELAY.min(soonest * 2)
                 } else {
-                    LIST_SOONEST
+                    MIN_RELIST_DELAY
                 };
             }
         };
@@ -314,9 +317,9 @@ async fn list_and_watch<K>(
         let event = tokio::select! {
             biased;
             () = &mut until, if !is_listing => return,
-            () = sleep(PAGE_LIMIT), if is_listing => return,
+            () = sleep(PAGE_TIMEOUT), if is_listing => return,
             // A watch that has begun again shows that only by the lack of errors.
-            () = sleep(PAGE_LIMIT), if failures > 0 => {
+            () = sleep(PAGE_TIMEOUT), if failures > 0 => {
                 failures = 0;
                 unwatched.listed(kind);
                 continue;

@@ -14,7 +14,7 @@ use crate::{
 use std::{collections::BTreeMap, sync::Arc};
 
 /// At most so many `Backup` objects of a group get an answer at a time.
-const MOST_REQUESTS: usize = 20;
+const MAX_REQUESTS: usize = 20;
 
 /// Pods, Services and the oldest open `Failover` of a group, as the watches know them.
 pub struct Snapshot {
@@ -187,5 +187,5 @@ fn backups(stores: &Stores, group: &Group) -> Vec<Backup> {
         .into_iter()
         .filter(|it| it.status.as_ref().is_some_and(|status| status.point_in_time.is_some()));
     open.sort_by_key(|request| (&request.metadata.creation_timestamp, &request.metadata.name));
-    open.into_iter().take(MOST_REQUESTS).chain(taken).cloned().collect()
+    open.into_iter().take(MAX_REQUESTS).chain(taken).cloned().collect()
 }

@@ -9,7 +9,7 @@ use super::{
     election::Leadership,
     maintain::{housekeeping, requirements, setup},
     observation::{Probe, Unasked},
-    timing::{FIRST_START, POLL, WATCH},
+    timing::{BUSY_POLL_INTERVAL, FIRST_START_TIMEOUT, STEADY_POLL_INTERVAL},
 };
 use crate::model::{ReplicaName, Role};
 
@@ -23,7 +23,7 @@ pub fn without_record(observation: &Observation) -> Plan {
     if let Some((reason, message)) =
         setup::refused(observation).or_else(|| requirements::unmet(observation))
     {
-        return Plan::new(reason, message).wave(steps).recheck(WATCH);
+        return Plan::new(reason, message).wave(steps).recheck(STEADY_POLL_INTERVAL);
     }
     if let Some(waiting) = silent(observation) {
         let failing = observation
@@ -36,11 +36,11 @@ pub fn without_record(observation: &Observation) -> Plan {
              may already have it{failing}"
         );
         let reason = if steps.is_empty() { Reason::WaitingForPods } else { Reason::SettingUp };
-        return Plan::new(reason, message).wave(steps).recheck(WATCH);
+        return Plan::new(reason, message).wave(steps).recheck(STEADY_POLL_INTERVAL);
     }
     if !steps.is_empty() || !setup::complete(observation) {
         let message = "instances are being set up and certificates exchanged";
-        return Plan::new(Reason::SettingUp, message).wave(steps).recheck(POLL);
+        return Plan::new(Reason::SettingUp, message).wave(steps).recheck(BUSY_POLL_INTERVAL);
     }
     match observation.group.first() {
         Some(first) => {
@@ -48,7 +48,8 @@ pub fn without_record(observation: &Observation) -> Plan {
                 .record(Election::first(first.clone(), observation.at))
                 .recheck_now()
         }
-        None => Plan::new(Reason::InvalidSpec, "spec.synchronous.replicas is 0").recheck(WATCH),
+        None => Plan::new(Reason::InvalidSpec, "spec.synchronous.replicas is 0")
+            .recheck(STEADY_POLL_INTERVAL),
     }
 }
 
@@ -63,7 +64,7 @@ pub fn silent(observation: &Observation) -> Option<String> {
             format!("{name} (runs with a certificate that Quorate rejects)")
         }
         (None, Probe::Silent { why, .. })
-            if replica.pod.running && observation.silence(replica) >= FIRST_START =>
+            if replica.pod.running && observation.silence(replica) >= FIRST_START_TIMEOUT =>
         {
             format!(
                 "{name} (running, but port 1433 is unreachable: {why}; check its log and that \
@@ -98,7 +99,11 @@ fn found(observation: &Observation) -> Option<Plan> {
                 Leadership { primary: (*name).clone(), process: view.process_of(name), followers };
             let record = blank.adopt(view.next_epoch(), leadership);
             let message = format!("adopted an existing group with primary {name}");
-            return Some(Plan::new(Reason::PrimaryAdopted, message).record(record).recheck(POLL));
+            return Some(
+                Plan::new(Reason::PrimaryAdopted, message)
+                    .record(record)
+                    .recheck(BUSY_POLL_INTERVAL),
+            );
         }
     }
     if let Some(first) = unfinished(observation) {
@@ -109,7 +114,7 @@ fn found(observation: &Observation) -> Option<Plan> {
     let message = "the instances have a group, but the status has no election record and no \
                    primary has a majority. To fix: start the missing replicas, or promote one \
                    manually";
-    Some(Plan::new(Reason::TooFewAnswers, message).recheck(WATCH))
+    Some(Plan::new(Reason::TooFewAnswers, message).recheck(STEADY_POLL_INTERVAL))
 }
 
 /// The first primary of a group that has nothing to lose: all of its replicas answer, and none has
@@ -144,12 +149,12 @@ pub fn first_steps(view: &View<'_>) -> Plan {
         let members = first.into_iter().chain(others).collect();
         return Plan::new(Reason::CreatingGroup, format!("creating the group on {primary}"))
             .wave([Step::CreateGroup { replica: primary.clone(), members }])
-            .recheck(POLL);
+            .recheck(BUSY_POLL_INTERVAL);
     }
     let message = format!(
         "the first primary, {primary}, got a new volume before setup finished; {}. To fix: delete \
          the group and its empty volumes, then reapply it",
         view.count_in_words()
     );
-    housekeeping::waiting(view, Reason::TooFewAnswers, message).recheck(WATCH)
+    housekeeping::waiting(view, Reason::TooFewAnswers, message).recheck(STEADY_POLL_INTERVAL)
 }

@@ -15,7 +15,7 @@ use super::{
     maintain::setup,
     observation::{Facts, GroupFacts},
     proof::{Successor, superseded},
-    timing::{POLL, WATCH},
+    timing::{BUSY_POLL_INTERVAL, STEADY_POLL_INTERVAL},
 };
 use crate::model::{
     DatabaseName, GroupRole, ReplicaName, clone::Cloned, group_role::RoleRecord, position::Position,
@@ -138,22 +138,22 @@ fn resume(observation: &Observation, record: &Election, from: &str) -> Plan {
 
 fn working(from: &str, what: &str) -> Plan {
     Plan::new(Reason::Cloning, format!("the volumes are copies from namespace {from}; {what}"))
-        .recheck(POLL)
+        .recheck(BUSY_POLL_INTERVAL)
 }
 
 fn stalled(from: &str, why: &str) -> Plan {
     let remedy = "restore all volumes from one snapshot, or restore the group from backups";
     Plan { reason: Reason::CloneIncomplete, ..working(from, &format!("{why}. To fix: {remedy}")) }
-        .recheck(WATCH)
+        .recheck(STEADY_POLL_INTERVAL)
 }
 
 /// Waits for every instance: a silent one may have the newest data, or the group's own.
 fn wait_for_all(observation: &Observation, from: &str) -> Option<Plan> {
     if let Some((reason, message)) = setup::refused(observation) {
-        return Some(Plan::new(reason, message).recheck(WATCH));
+        return Some(Plan::new(reason, message).recheck(STEADY_POLL_INTERVAL));
     }
     let silent = bootstrap::silent(observation)?;
-    Some(working(from, &format!("waiting for {silent} to respond")).recheck(WATCH))
+    Some(working(from, &format!("waiting for {silent} to respond")).recheck(STEADY_POLL_INTERVAL))
 }
 
 /// Records whose databases the clone begins with, before anything is dropped.

@@ -4,7 +4,7 @@
 use super::{
     Election, Observation, Phase,
     observation::{Facts, GroupFacts, Probe, QuorumRefused, Replica},
-    timing::{LATE, NODE_LOST, YOUNG},
+    timing::{BUSY_SILENCE_TIMEOUT, NEW_PRIMARY_GRACE_PERIOD, NODE_LOSS_TIMEOUT},
 };
 use crate::model::{
     FailoverMode, Mode, ReplicaName, Role, SequenceNumber,
@@ -55,8 +55,8 @@ impl<'a> View<'a> {
         self.observation.member(name)
     }
 
-    /// Whether a primary that was promoted at this moment is younger than [`YOUNG`]. The clock may
-    /// have been set back since.
+    /// Whether a primary that was promoted at this moment is younger than
+    /// [`NEW_PRIMARY_GRACE_PERIOD`]. The clock may have been set back since.
     pub fn is_young(&self, promoted: i64) -> bool {
         let observation = self.observation;
         let watched = if self.record.is_settled() {
@@ -64,7 +64,8 @@ impl<'a> View<'a> {
         } else {
             observation.promoted_for
         };
-        watched < YOUNG && observation.at.saturating_sub(promoted) < YOUNG.as_millis() as i64
+        watched < NEW_PRIMARY_GRACE_PERIOD
+            && observation.at.saturating_sub(promoted) < NEW_PRIMARY_GRACE_PERIOD.as_millis() as i64
     }
 
     pub fn voters(&self) -> u32 {
@@ -272,7 +273,7 @@ impl<'a> View<'a> {
         let node = replica.pod.node.as_ref()?;
         let since = replica.pod.node_silent_since?;
         let lost = format!("node {node} is unreachable since {}", utc(since));
-        if self.observation.since(since) < NODE_LOST {
+        if self.observation.since(since) < NODE_LOSS_TIMEOUT {
             return Some(lost);
         }
         Some(format!(
@@ -284,7 +285,8 @@ impl<'a> View<'a> {
     /// Whether a replica has been silent for a short time only. Then it may just be busy.
     pub fn is_late(&self, name: &ReplicaName) -> bool {
         self.replica(name).is_some_and(|replica| {
-            matches!(replica.probe, Probe::Silent { .. }) && replica.silent_for < LATE
+            matches!(replica.probe, Probe::Silent { .. })
+                && replica.silent_for < BUSY_SILENCE_TIMEOUT
         })
     }
 

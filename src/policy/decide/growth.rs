@@ -18,19 +18,19 @@ use std::time::Duration;
 
 const GIB: u64 = 1 << 30;
 /// A volume grows when more than this percentage is used.
-const FULL: u64 = 80;
+const MAX_USED_PERCENT: u64 = 80;
 /// The percentage that is used afterwards. The rest has to last through the hours that a cloud
 /// demands between two expansions.
-const AFTERWARDS: u64 = 60;
+const USED_PERCENT_AFTER_GROWTH: u64 = 60;
 /// A warning comes when this percentage of the maximum is used.
-const NEAR_MAXIMUM: u64 = 75;
+const NEAR_MAXIMUM_PERCENT: u64 = 75;
 /// A volume that has not grown after this time will hardly grow any more.
 const EXPANSION_TIMEOUT: Duration = Duration::from_mins(10);
 /// How often logs are taken to be backed up without `spec.backup`.
 const USUAL_LOG_INTERVAL: Duration = Duration::from_mins(30);
 
-/// A step for each claim that has to request another size. Kubernetes expands only a claim that has a volume.
-/// It lets a request be lowered, but only to more than the volume has (v1.34,
+/// A step for each claim that has to request another size. Kubernetes expands only a claim that has
+/// a volume. It lets a request be lowered, but only to more than the volume has (v1.34,
 /// `ValidatePersistentVolumeClaimUpdate`).
 pub fn steps(observation: &Observation) -> Vec<Step> {
     let all = resizable(observation);
@@ -56,8 +56,8 @@ pub struct Shortfall {
     pub timeout: Duration,
 }
 
-/// The most urgent one. With a maximum there is none, because a cloud's pause between two expansions
-/// is expected.
+/// The most urgent one. With a maximum there is none, because a cloud's pause between two
+/// expansions is expected.
 pub fn shortfall(observation: &Observation) -> Option<Shortfall> {
     let of_claim = |claim: &Claim<'_>| {
         let facts = facts(observation, claim).filter(|_| claim.max_size.is_none())?;
@@ -81,8 +81,9 @@ fn needed(observation: &Observation, claim: &Claim<'_>, all: &[Claim<'_>], capac
     let others = alike.filter_map(|it| facts(observation, it)).chain(of_production.map(|it| it.1));
     let size = others.filter_map(|it| it.requested).fold(bytes(claim.size), u64::max);
     let used = used(observation, claim, all);
-    let roomy = (used / AFTERWARDS).saturating_mul(100).div_ceil(GIB).saturating_mul(GIB);
-    let is_full = used > size.max(capacity) / 100 * FULL;
+    let roomy =
+        (used / USED_PERCENT_AFTER_GROWTH).saturating_mul(100).div_ceil(GIB).saturating_mul(GIB);
+    let is_full = used > size.max(capacity) / 100 * MAX_USED_PERCENT;
     bytes(max_size).min(if is_full { roomy } else { size })
 }
 
@@ -166,14 +167,14 @@ pub fn warnings(observation: &Observation) -> Vec<(Reason, String)> {
 
 fn near_maximum(observation: &Observation, all: &[Claim<'_>]) -> Option<String> {
     let is_near = |claim: &&Claim<'_>| {
-        claim
-            .max_size
-            .is_some_and(|max| used(observation, claim, all) > bytes(max) / 100 * NEAR_MAXIMUM)
+        claim.max_size.is_some_and(|max| {
+            used(observation, claim, all) > bytes(max) / 100 * NEAR_MAXIMUM_PERCENT
+        })
     };
     let claim = all.iter().find(is_near)?;
     let field = if claim.volume == claim::LOG { "storage.log.maxSize" } else { "storage.maxSize" };
     Some(format!(
-        "PVC {} needs more than {NEAR_MAXIMUM} % of its maximum of {}, and writes stop when that is \
+        "PVC {} needs more than {NEAR_MAXIMUM_PERCENT} % of its maximum of {}, and writes stop when that is \
          full. To fix: raise {field}, or free space",
         claim.name, claim.max_size?
     ))

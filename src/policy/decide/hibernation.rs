@@ -27,13 +27,13 @@ use HibernationMove::{Acts, Nothing, Waits, Wakes};
 use std::time::Duration;
 
 /// A step that takes longer needs a person, so alerts fire again.
-const LONGEST_STEP: Duration = Duration::from_mins(10);
+const HIBERNATION_STEP_TIMEOUT: Duration = Duration::from_mins(10);
 /// How long a waking group waits for its primary before another replica may be elected.
-const PRIMARY_STARTS: Duration = Duration::from_mins(2);
+const PRIMARY_START_TIMEOUT: Duration = Duration::from_mins(2);
 /// How long hibernation waits for the jobs of the primary to be disabled.
-const JOBS_STOP: Duration = Duration::from_secs(30);
+const JOB_DISABLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The time between two reconciles while no pod runs.
-const STOPPED: Duration = Duration::from_secs(30);
+const HIBERNATED_RECONCILE_INTERVAL: Duration = Duration::from_secs(30);
 
 /// What hibernation does in one reconcile.
 pub enum HibernationMove {
@@ -89,7 +89,7 @@ pub fn next(observation: &Observation) -> HibernationMove {
                 true => "all pods are stopped, and their volumes are kept",
                 false => "all pods are stopped; see condition VolumesIntact",
             };
-            Plan::new(Reason::Hibernated, message).recheck(STOPPED)
+            Plan::new(Reason::Hibernated, message).recheck(HIBERNATED_RECONCILE_INTERVAL)
         }),
     })
 }
@@ -115,7 +115,7 @@ fn lasting(observation: &Observation) -> Duration {
 }
 
 fn waiting(observation: &Observation) -> Reason {
-    if lasting(observation) < LONGEST_STEP {
+    if lasting(observation) < HIBERNATION_STEP_TIMEOUT {
         Reason::Hibernating
     } else {
         Reason::HibernationBlocked
@@ -171,7 +171,8 @@ fn block_writes(observation: &Observation) -> HibernationMove {
     });
     // An enabled job would start at the wake-up, before its replica has a role.
     let has_jobs = |view: &View<'_>| {
-        lasting(observation) < JOBS_STOP && managed::lacking(view, view.record.primary()).is_some()
+        lasting(observation) < JOB_DISABLE_TIMEOUT
+            && managed::lacking(view, view.record.primary()).is_some()
     };
     let Some(view) = fenced.filter(|view| !has_jobs(view)) else {
         let message = "hibernation waits for the primary to block writes";
@@ -199,14 +200,14 @@ fn waking(observation: &Observation) -> Option<Plan> {
     let is_up = view.is_some_and(|view| view.primary_serves() && routing::is_routed(&view))
         && observation.wanted().all(|(_, replica)| replica.pod.is_present())
         && outdated::is_in_order(observation);
-    if is_up || lasting(observation) >= LONGEST_STEP {
+    if is_up || lasting(observation) >= HIBERNATION_STEP_TIMEOUT {
         let plan = Plan::new(Reason::Waking, "resuming normal operation");
         return Some(plan.wave([Step::SetHibernation(None)]).recheck_now());
     }
     if let Some(view) = view
         && view.record.is_settled()
         && view.primary_facts().is_none()
-        && lasting(observation) < PRIMARY_STARTS
+        && lasting(observation) < PRIMARY_START_TIMEOUT
     {
         let message = format!("waiting for {} to start", view.record.primary());
         return Some(Plan::new(Reason::Waking, message));

@@ -180,6 +180,7 @@ fn before_promotion(view: &View<'_>) -> Option<Plan> {
     }
     let steps = fence::before_promotion(view);
     let message = "the twin is the leader, so writes are fenced before a replica is promoted";
-    (!steps.is_empty())
-        .then(|| Plan::new(Reason::ChangingLeader, message).wave(steps).recheck(timing::POLL))
+    (!steps.is_empty()).then(|| {
+        Plan::new(Reason::ChangingLeader, message).wave(steps).recheck(timing::BUSY_POLL_INTERVAL)
+    })
 }

@@ -7,8 +7,10 @@ use super::{
     diagnose::{View, list},
     failover::opening,
     maintain::{fence, setup},
-    observation::{FAR, Probe, Replica},
-    timing::{FIRST_START, POLL, STARTS, WATCH},
+    observation::{MAX_EPOCH_JUMP, Probe, Replica},
+    timing::{
+        BUSY_POLL_INTERVAL, CONTAINER_START_TIMEOUT, FIRST_START_TIMEOUT, STEADY_POLL_INTERVAL,
+    },
 };
 use crate::model::{ReplicaName, quorum};
 
@@ -62,7 +64,7 @@ pub fn replace_older(view: &View<'_>) -> Option<Plan> {
     };
     let upgrade = restored.role.and_then(|role| fence::after_switch(view.observation, role.name));
     let plan = Plan::new(Reason::RecordRestored, message).wave(upgrade);
-    Some(plan.record(restored).announce().recheck(POLL))
+    Some(plan.record(restored).announce().recheck(BUSY_POLL_INTERVAL))
 }
 
 /// The next write outranks a newer record for good, with all that only it knows. So the voters that
@@ -74,7 +76,8 @@ fn wait_for_confirmation(view: &View<'_>) -> Option<Plan> {
     }
     let is_starting = |name: &&ReplicaName| {
         let is_silent = |it: &Replica| matches!(it.probe, Probe::Silent { .. });
-        view.replica(name).is_some_and(|it| is_silent(it) && it.silent_for < STARTS)
+        view.replica(name)
+            .is_some_and(|it| is_silent(it) && it.silent_for < CONTAINER_START_TIMEOUT)
     };
     match list(view.record.voters.iter().filter(is_starting)) {
         Some(starting) => Some(waiting_for(&starting)),
@@ -102,12 +105,13 @@ pub fn replace_missing(observation: &Observation) -> Option<Plan> {
     // A clone stores its first record before the others join, so it does not know the voters.
     if let Some(silent) = silent(observation).filter(|_| settled.bootstrapping) {
         return Some(match setup::refused(observation) {
-            Some((reason, message)) => Plan::new(reason, message).recheck(WATCH),
+            Some((reason, message)) => Plan::new(reason, message).recheck(STEADY_POLL_INTERVAL),
             None => waiting_for(&silent),
         });
     }
     let epochs = observation.answers().map(|facts| facts.stored.epoch);
-    let epoch = epochs.filter(|epoch| epoch.abs_diff(settled.epoch) <= FAR).max().unwrap_or(0);
+    let epoch =
+        epochs.filter(|epoch| epoch.abs_diff(settled.epoch) <= MAX_EPOCH_JUMP).max().unwrap_or(0);
     let mut record = if epoch > settled.epoch { settled.raised(epoch) } else { settled.clone() };
     // A primary has every record that was stored while it served. Beside it, a voter that has not
     // joined yet is no unknown.
@@ -147,8 +151,9 @@ fn is_forced(observation: &Observation, epoch: u64) -> bool {
 fn too_few(observation: &Observation, voices: u32, need: u32, epoch: u64) -> Plan {
     // Pods do not start at the same time, and Argo CD would take a blocked failover for a failed
     // sync.
-    let is_starting =
-        |replica: &Replica| replica.facts().is_none() && observation.silence(replica) < FIRST_START;
+    let is_starting = |replica: &Replica| {
+        replica.facts().is_none() && observation.silence(replica) < FIRST_START_TIMEOUT
+    };
     let starting = observation.wanted().filter(|(_, replica)| is_starting(replica));
     if let Some(starting) = list(starting.map(|(name, _)| name)) {
         return waiting_for(&starting);
@@ -158,11 +163,11 @@ fn too_few(observation: &Observation, voices: u32, need: u32, epoch: u64) -> Pla
          reachable. To fix: start the missing replicas. Failing that, accept data loss with a \
          Forced Failover that has spec.expectedEpoch {epoch}"
     );
-    Plan::new(Reason::TooFewAnswers, message).recheck(WATCH)
+    Plan::new(Reason::TooFewAnswers, message).recheck(STEADY_POLL_INTERVAL)
 }
 
 fn waiting_for(silent: &str) -> Plan {
     let message =
         format!("the group already exists on the volumes; waiting for {silent} to respond");
-    Plan::new(Reason::WaitingForPods, message).recheck(WATCH)
+    Plan::new(Reason::WaitingForPods, message).recheck(STEADY_POLL_INTERVAL)
 }

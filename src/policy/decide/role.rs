@@ -14,7 +14,7 @@ use std::time::Duration;
 use strum::VariantArray as _;
 
 /// What the leader has reported of its role counts for this long.
-const RECENT: Duration = Duration::from_secs(15);
+const LEADER_ROLE_MAX_AGE: Duration = Duration::from_secs(15);
 
 /// A recorded fact or an order that changes a role.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]
@@ -157,7 +157,7 @@ fn of_leader(observation: &Observation) -> Option<GroupRole> {
     let reading = observation.twin.reading.as_ref()?;
     let counts = twin_state(observation) == Some(TwinState::Following)
         && observation.twin.silence.is_none()
-        && reading.age.max(reading.heartbeat_age) <= RECENT
+        && reading.age.max(reading.heartbeat_age) <= LEADER_ROLE_MAX_AGE
         && reading.row.record.as_ref().is_some_and(|it| it.state.leads());
     reading.heartbeat.as_ref()?.role.filter(|_| counts)
 }

@@ -6,7 +6,7 @@ use super::{
     maintain::databases,
     observation::{ClaimFacts, Replica},
     reason::Effect,
-    timing::STARTS,
+    timing::CONTAINER_START_TIMEOUT,
 };
 use crate::model::{Mode, ReplicaName, claim};
 
@@ -97,13 +97,14 @@ fn missing(observation: &Observation) -> Option<String> {
     let claims = observation.claims.as_ref()?;
     let record = observation.record.as_ref().filter(|_| observation.has_served())?;
     let has_started = |name: &ReplicaName, replica: &Replica| {
-        let is_down =
-            observation.is_stopped() || replica.pod.exists && replica.silent_for >= STARTS;
+        let is_down = observation.is_stopped()
+            || replica.pod.exists && replica.silent_for >= CONTAINER_START_TIMEOUT;
         record.voters.contains(name) || replica.mode == Mode::Asynchronous && is_down
     };
     // The StatefulSet creates them again within moments, unless it is to have no pods.
-    let is_awaited =
-        |replica: &Replica| observation.hibernation.is_none() && replica.silent_for < STARTS;
+    let is_awaited = |replica: &Replica| {
+        observation.hibernation.is_none() && replica.silent_for < CONTAINER_START_TIMEOUT
+    };
     let replicas =
         observation.wanted().filter(|(name, it)| has_started(name, it) && !is_awaited(it));
     let all = replicas.flat_map(|(name, _)| names(observation, name));

@@ -36,7 +36,7 @@ pub const KEY_FOLDER: &str = "/keys";
 /// The port on which the backup pod serves `/metrics`.
 pub const METRICS_PORT: u16 = 8080;
 /// The longest time between two writes of a [`BackupReport`], also during long statements.
-pub const HEARTBEAT: Duration = Duration::from_secs(15);
+pub const REPORT_INTERVAL: Duration = Duration::from_secs(15);
 
 /// The protocol of an object store.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

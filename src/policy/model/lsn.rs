@@ -24,8 +24,8 @@ use std::fmt;
 #[serde(try_from = "String")]
 pub struct Lsn(u128);
 
-const BLOCK: u128 = 100_000;
-const FILE: u128 = BLOCK * 10_000_000_000;
+const BLOCK_FACTOR: u128 = 100_000;
+const FILE_FACTOR: u128 = BLOCK_FACTOR * 10_000_000_000;
 
 /// The error for a text that is not a decimal number.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -41,7 +41,12 @@ impl Lsn {
     /// As `sys.fn_dblog` writes it: virtual log file, block and slot. The number has ten digits for
     /// the block and five for the slot.
     pub fn hex(self) -> String {
-        format!("{:08x}:{:08x}:{:04x}", self.0 / FILE, self.0 % FILE / BLOCK, self.0 % BLOCK)
+        format!(
+            "{:08x}:{:08x}:{:04x}",
+            self.0 / FILE_FACTOR,
+            self.0 % FILE_FACTOR / BLOCK_FACTOR,
+            self.0 % BLOCK_FACTOR
+        )
     }
 
     pub fn from_hex(text: &str) -> Option<Self> {
@@ -49,7 +54,7 @@ impl Lsn {
             .trim()
             .splitn(3, ':')
             .map(|part| u32::from_str_radix(part, 16).ok().map(u128::from));
-        Some(Self(parts.next()?? * FILE + parts.next()?? * BLOCK + parts.next()??))
+        Some(Self(parts.next()?? * FILE_FACTOR + parts.next()?? * BLOCK_FACTOR + parts.next()??))
     }
 }
 

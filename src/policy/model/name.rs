@@ -56,7 +56,7 @@ pub enum NameError {
 }
 
 /// The maximum length of `sysname`, in characters.
-const SYSNAME: usize = 128;
+const MAX_SYSNAME_LENGTH: usize = 128;
 
 macro_rules! name {
     ($(#[$doc:meta])* $name:ident) => {
@@ -73,8 +73,8 @@ macro_rules! name {
                 if text.is_empty() {
                     return Err(NameError::Empty);
                 }
-                if text.chars().count() > SYSNAME {
-                    return Err(NameError::TooLong(SYSNAME));
+                if text.chars().count() > MAX_SYSNAME_LENGTH {
+                    return Err(NameError::TooLong(MAX_SYSNAME_LENGTH));
                 }
                 if text.chars().any(char::is_control) {
                     return Err(NameError::Control);
@@ -133,12 +133,12 @@ name! {
 
 /// The documented limit of a server's name. Agent cuts its host's name there, and then does not
 /// find the host (microsoft/mssql-docker issue 503).
-pub const LONGEST_HOST: usize = 15;
+pub const MAX_SERVER_NAME_LENGTH: usize = 15;
 
 impl ReplicaName {
     /// Whether it is longer than SQL Server allows a host name to be. Agent does not start then.
     pub fn is_too_long(&self) -> bool {
-        self.0.len() > LONGEST_HOST
+        self.0.len() > MAX_SERVER_NAME_LENGTH
     }
 
     /// The number at the end of the pod's name: 2 for `orders-2`. It decides between replicas that

@@ -32,8 +32,9 @@ impl Schedule {
             }
             Rule::Cron(cron, zone) => {
                 // If the clock has just been set back, it has shown later times already.
-                let offset =
-                    zone.to_offset(now).max(zone.to_offset(now.checked_sub(CLOCK_CHANGE).ok()?));
+                let offset = zone
+                    .to_offset(now)
+                    .max(zone.to_offset(now.checked_sub(SUMMER_TIME_MARGIN).ok()?));
                 let first =
                     cron.find_previous_occurrence(&naive(offset.to_datetime(now))?, true).ok();
                 let earlier = successors(first, |at| cron.find_previous_occurrence(at, false).ok());
@@ -50,8 +51,9 @@ impl Schedule {
             }
             Rule::Cron(cron, zone) => {
                 // A time that the clock has just skipped is still to come.
-                let offset =
-                    zone.to_offset(now).min(zone.to_offset(now.checked_sub(CLOCK_CHANGE).ok()?));
+                let offset = zone
+                    .to_offset(now)
+                    .min(zone.to_offset(now.checked_sub(SUMMER_TIME_MARGIN).ok()?));
                 let later = successors(naive(offset.to_datetime(now)), |at| {
                     cron.find_next_occurrence(at, false).ok()
                 });
@@ -64,7 +66,7 @@ impl Schedule {
     }
 }
 
-const CLOCK_CHANGE: SignedDuration = SignedDuration::from_hours(1);
+const SUMMER_TIME_MARGIN: SignedDuration = SignedDuration::from_hours(1);
 const NAMES: &str = "monday tuesday wednesday thursday friday saturday sunday \
     january february march april june july august september october november december";
 

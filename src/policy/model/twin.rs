@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 /// The login with which the operator of the twin reads what this group reports to it.
 pub const LOGIN: &str = "quorate_twin";
 /// Most logins that a leader offers. Each becomes a batch for every instance of the follower.
-pub const MOST_LOGINS: usize = 1_000;
+pub const MAX_LOGINS: usize = 1_000;
 /// The key of a card in its Secret.
 pub const CARD: &str = "card.json";
 

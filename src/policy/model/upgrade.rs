@@ -84,14 +84,15 @@ pub enum FenceState {
 pub const TRIGGER: &str = "quorate_fence";
 
 /// 9999-01-01: the end of a fence that never expires.
-pub const NEVER: i64 = 253_370_764_800;
+pub const PERMANENT_FENCE_END: i64 = 253_370_764_800;
 
 impl Fence {
-    /// A fence that ends when the operator drops it. Its trigger names the second before [`NEVER`],
-    /// which tells it from that of an upgrade: the operator never drops such a one by itself.
+    /// A fence that ends when the operator drops it. Its trigger names the second before
+    /// [`PERMANENT_FENCE_END`], which tells it from that of an upgrade: the operator never drops
+    /// such a one by itself.
     pub fn until_dropped(allowed: &[&str]) -> Self {
         let allowed = allowed.iter().filter_map(|name| LoginName::new(*name).ok()).collect();
-        Self { state: FenceState::On, until: NEVER - 1, allowed }
+        Self { state: FenceState::On, until: PERMANENT_FENCE_END - 1, allowed }
     }
 
     /// Whether the fence refuses writers at `now`, in seconds since 1970.
@@ -106,7 +107,7 @@ impl Fence {
     /// When the triggers open, in seconds since 1970. Zero if the fence refuses no login.
     pub fn opens(&self) -> i64 {
         match self.state {
-            FenceState::Kept => NEVER,
+            FenceState::Kept => PERMANENT_FENCE_END,
             FenceState::On => self.until,
             FenceState::Prepared | FenceState::Lifted => 0,
         }

@@ -31,7 +31,7 @@ const CREDENTIALS: &str = "/credentials";
 const AUTHORITIES: &str = "/authorities";
 /// Seconds that the Job waits longer than the script. If the script ends by itself, its message
 /// says more than that of the Job.
-const GRACE: u64 = 60;
+const JOB_DEADLINE_MARGIN_SECONDS: u64 = 60;
 
 /// What the Job of a script is built from.
 pub struct ScriptRun<'a> {
@@ -218,7 +218,7 @@ pub fn script_job(
         "backoffLimit": 0,
         "template": { "metadata": { "labels": { UPGRADE: run.desired.name }, "annotations": stays() }, "spec": pod },
     });
-    run.job(spec, seconds + GRACE)
+    run.job(spec, seconds + JOB_DEADLINE_MARGIN_SECONDS)
 }
 
 /// The settings of the stage's synchronous replicas.

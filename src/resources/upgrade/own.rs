@@ -11,7 +11,7 @@ use crate::{
     },
     resources::{
         PASSWORD, merged, namespace_variable, verbatim,
-        workload::{USER, mount},
+        workload::{USER_ID, mount},
     },
 };
 use serde_json::{Map, Value, json};
@@ -149,7 +149,7 @@ fn add_pod_settings(pod: &mut Map<String, Value>, stage: &Group, of_account: Opt
 
 /// A container that meets the Pod Security Standard `restricted`, whatever the pod around it sets.
 fn container(run: &ScriptRun<'_>, name: &str, arguments: &[String], mounts: &[Value]) -> Value {
-    let user = (!run.stage.pods.cluster_chooses_user).then_some(USER);
+    let user = (!run.stage.pods.cluster_chooses_user).then_some(USER_ID);
     let context = json!({ "runAsNonRoot": true, "runAsUser": user, "seccompProfile": { "type": "RuntimeDefault" } });
     merged(own_container(run.stage, name, arguments, mounts), json!({ "securityContext": context }))
 }

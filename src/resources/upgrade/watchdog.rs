@@ -12,7 +12,7 @@ use crate::{
 use serde_json::{Value, json};
 
 /// Seconds beyond the read-only limit for which it tries to reach an instance.
-const GRACE_SECONDS: i64 = 3_600;
+const WATCHDOG_RETRY_SECONDS: i64 = 3_600;
 
 /// With just enough fields to delete it. The stage owns it, because it is also needed when the
 /// upgrade was deleted.
@@ -49,7 +49,7 @@ pub fn job(desired: &DesiredUpgrade, attempt: u32, stage: &Group, until: i64) ->
         "volumes": [credentials, authorities(stage)],
     });
     let spec = json!({
-        "activeDeadlineSeconds": desired.read_only_limit() + GRACE_SECONDS,
+        "activeDeadlineSeconds": desired.read_only_limit() + WATCHDOG_RETRY_SECONDS,
         "ttlSecondsAfterFinished": 60,
         "template": { "metadata": { "labels": { UPGRADE: desired.name } }, "spec": helper_pod(stage, pod) },
     });

@@ -20,9 +20,9 @@ use std::{collections::BTreeMap, time::Duration};
 use strum::VariantArray as _;
 use tokio::time::Instant;
 
-const LOGIN: Duration = Duration::from_secs(15);
+const LOGIN_TIMEOUT: Duration = Duration::from_secs(15);
 /// A text search reads every module of a database.
-const QUERY: Duration = Duration::from_secs(120);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(120);
 /// The server is somebody's production.
 const POLITE: &str = "SET LOCK_TIMEOUT 5000; SET DEADLOCK_PRIORITY LOW;";
 
@@ -125,9 +125,9 @@ impl<'a> SourceReader<'a> {
             }
         };
         let batch = format!("{POLITE}\n{query}");
-        let late = || format!("no answer within {} s", QUERY.as_secs());
+        let late = || format!("no answer within {} s", QUERY_TIMEOUT.as_secs());
         let answer =
-            connect::contained(Instant::now() + QUERY, late, Box::pin(session.run(&batch)));
+            connect::contained(Instant::now() + QUERY_TIMEOUT, late, Box::pin(session.run(&batch)));
         let answer = answer.await.map_err(Error::Lost)?;
         if !answer.as_ref().is_err_and(Error::is_doubtful) {
             self.session = Some(session);
@@ -144,8 +144,10 @@ impl<'a> SourceReader<'a> {
         }
         let budget = Budget::default();
         let session = Session::open_with(config, self.dialer, &self.target, &budget);
-        let late = || format!("no answer within {} s", LOGIN.as_secs());
-        connect::contained(Instant::now() + LOGIN, late, session).await.map_err(Error::Retry)?
+        let late = || format!("no answer within {} s", LOGIN_TIMEOUT.as_secs());
+        connect::contained(Instant::now() + LOGIN_TIMEOUT, late, session)
+            .await
+            .map_err(Error::Retry)?
     }
 }
 

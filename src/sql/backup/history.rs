@@ -6,13 +6,13 @@ use crate::{
 };
 
 /// The most backups that one batch deletes.
-pub const AT_ONCE: u64 = 200;
+pub const MAX_BACKUPS_PER_BATCH: u64 = 200;
 /// The full backup that a restore needs may be so many days older than the retention.
-const FULL_IS_OLDER: u32 = 8;
+const FULL_BACKUP_MARGIN_DAYS: u32 = 8;
 
-/// `sp_delete_backuphistory` would also delete the entries of people and other tools, and all in one
-/// transaction. This deletes from the same tables, one backup at a time, and gives way to a backup
-/// that writes its entry.
+/// `sp_delete_backuphistory` would also delete the entries of people and other tools, and all in
+/// one transaction. This deletes from the same tables, one backup at a time, and gives way to a
+/// backup that writes its entry.
 pub fn trim(retention_days: u32) -> Batch {
     let of_restores = "restore_history_id IN (SELECT r.restore_history_id FROM \
                        msdb.dbo.restorehistory AS r WHERE r.backup_set_id = @set)";
@@ -22,7 +22,7 @@ SET XACT_ABORT ON;
 SET LOCK_TIMEOUT 2000;
 SET DEADLOCK_PRIORITY LOW;
 DECLARE @deleted int = 0, @set int, @media int;
-WHILE @deleted < {AT_ONCE}
+WHILE @deleted < {MAX_BACKUPS_PER_BATCH}
 BEGIN
     SET @set = NULL;
     SELECT TOP (1) @set = s.backup_set_id, @media = s.media_set_id
@@ -49,7 +49,7 @@ BEGIN
 END;
 SELECT @deleted AS deleted;",
         login = literal(LOGIN),
-        of_fulls = retention_days + FULL_IS_OLDER,
+        of_fulls = retention_days + FULL_BACKUP_MARGIN_DAYS,
     );
     Batch::new(RunAs::Admin, text).within(60)
 }

@@ -3,7 +3,7 @@
 use crate::{
     decide::backup::{
         due::{BackupHistory, Pressure, Primary},
-        receipt::{EPOCHS, LIFE, short},
+        receipt::{EPOCHS_PER_ERA, LIFE_ID_DIGITS, short},
     },
     model::{DatabaseName, GroupName, Lsn, version},
     sql::{
@@ -42,12 +42,17 @@ pub fn read_primary(answer: &Answer) -> Result<Option<Primary>, String> {
     let Some(row) = rows(answer, 0).next() else { return Ok(None) };
     let settled = serde_json::from_str::<Settled>(&row.word("settled")?).ok();
     let led = settled.as_ref().and_then(|settled| settled.twin.as_ref()).map_or(0, |twin| twin.led);
-    let first = u64::from(led.saturating_sub(1)) * EPOCHS;
+    let first = u64::from(led.saturating_sub(1)) * EPOCHS_PER_ERA;
     let forced = settled
         .and_then(|settled| settled.forced.map(|_| settled.epoch))
         .or((first > 0).then_some(0));
     Ok(Some(Primary {
-        life: row.word("group_id")?.chars().filter(char::is_ascii_hexdigit).take(LIFE).collect(),
+        life: row
+            .word("group_id")?
+            .chars()
+            .filter(char::is_ascii_hexdigit)
+            .take(LIFE_ID_DIGITS)
+            .collect(),
         epoch: first.saturating_add(row.amount("epoch")?),
         forced: forced.map(|epoch| first.saturating_add(epoch)),
         now: row.timestamp("utc_now")?,

@@ -3,7 +3,7 @@
 //! Blob Storage").
 
 use crate::{
-    decide::backup::receipt::LIFE,
+    decide::backup::receipt::LIFE_ID_DIGITS,
     model::{
         GroupName,
         backup::{Provider, Store},
@@ -14,10 +14,10 @@ use crate::{
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 /// The most characters of a URL, and of the name of a credential.
-pub const LONGEST_URL: usize = 259;
-const LONGEST_CREDENTIAL: usize = 128;
+pub const MAX_URL_LENGTH: usize = 259;
+const MAX_CREDENTIAL_LENGTH: usize = 128;
 /// From this size on, parts in S3 have 20 MB instead of 10: a file has at most 10,000 of them.
-const LARGE: u64 = 75_000_000_000;
+const LARGE_BACKUP_BYTES: u64 = 75_000_000_000;
 
 /// The files of one backup.
 #[derive(Clone, Debug)]
@@ -69,7 +69,7 @@ impl Media {
             }
             // Eight buffers take 160 MB, less than a tenth of the least memory with which SQL
             // Server starts.
-            Some(Provider::S3) if bytes >= LARGE => format!(
+            Some(Provider::S3) if bytes >= LARGE_BACKUP_BYTES => format!(
                 "MAXTRANSFERSIZE = 20971520, BUFFERCOUNT = {}, BACKUP_OPTIONS = {}",
                 self.urls.len().max(8),
                 self.s3_options()
@@ -100,7 +100,7 @@ pub fn credential(store: &Store, folder: &str) -> String {
         return store.bucket_url();
     }
     let mut name = url(store, folder);
-    while name.chars().count() > LONGEST_CREDENTIAL {
+    while name.chars().count() > MAX_CREDENTIAL_LENGTH {
         name = parent(&name).into();
     }
     name
@@ -137,7 +137,8 @@ pub fn reading_credential(store: &Store, own: &GroupName, read: &GroupName) -> S
     if store.provider == Provider::AzureBlob {
         return store.bucket_url();
     }
-    let [own, read] = [own, read].map(|group| writing_credential(store, group, &"0".repeat(LIFE)));
+    let [own, read] =
+        [own, read].map(|group| writing_credential(store, group, &"0".repeat(LIFE_ID_DIGITS)));
     let name = parent(&read);
     if name == own { parent(name) } else { name }.into()
 }

@@ -16,7 +16,7 @@ const OWN: [&str; 6] =
     ["QDS %", "Backup:%", "GhostCleanupTask", "AutoCreateQPStats", "UpdateQPStats", "SetFileSize"];
 
 /// Characters of a transaction's name that are reported.
-const LONGEST_NAME: usize = 33;
+const MAX_NAME_LENGTH: usize = 33;
 
 /// Reads the commit at `since`, and the last one of a client up to `until`. It runs as the
 /// administrator.
@@ -59,7 +59,8 @@ pub fn read(answer: &[Vec<Row>], since: Lsn, until: Lsn) -> Result<LogFacts, Str
         let Some(lsn) = row.text("lsn")? else { continue };
         let lsn = Lsn::from_hex(&lsn).ok_or("a commit without an LSN")?;
         if lsn != since {
-            let name = row.text("name")?.unwrap_or_default().chars().take(LONGEST_NAME).collect();
+            let name =
+                row.text("name")?.unwrap_or_default().chars().take(MAX_NAME_LENGTH).collect();
             let written_at = row.text("ended")?.as_deref().and_then(millisecond);
             return Ok(LogFacts { writes: Writes::Last { lsn, name }, written_at, ..log });
         }

@@ -174,7 +174,7 @@ WHERE d.database_id > 4;")
 
 /// Most sessions in one answer. With the longest possible names, they take three of the four MiB
 /// that an answer may have.
-const MOST_SESSIONS: u32 = 3_000;
+const MAX_SESSIONS: u32 = 3_000;
 
 /// Reads the foreign sessions. The age of a transaction is computed on the instance's own clock
 /// alone.
@@ -186,7 +186,7 @@ const MOST_SESSIONS: u32 = 3_000;
 fn sessions_batch() -> String {
     format!(
         "\
-SELECT TOP ({MOST_SESSIONS}) s.session_id, {SINCE} AS since, s.original_login_name, s.program_name, s.host_name, s.open_transaction_count,
+SELECT TOP ({MAX_SESSIONS}) s.session_id, {SINCE} AS since, s.original_login_name, s.program_name, s.host_name, s.open_transaction_count,
        d.name AS database_name, DATEDIFF(second, s.login_time, GETDATE()) AS age,
        (SELECT DATEDIFF(second, MIN(a.transaction_begin_time), GETDATE())
         FROM sys.dm_tran_session_transactions AS t

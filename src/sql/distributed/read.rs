@@ -18,12 +18,12 @@ use std::collections::BTreeMap;
 use tiberius::Row;
 
 /// Number of result sets before those with the marks of databases.
-const FIXED: usize = 12;
+const FIXED_RESULT_SETS: usize = 12;
 
 /// The facts in an answer to the probe of an instance of `group`.
 pub fn read(group: &GroupName, answer: &[Vec<Row>]) -> Result<LinkProbe, String> {
-    let few = || format!("{} result sets, expected at least {FIXED}", answer.len());
-    let (fixed, insides) = answer.split_first_chunk::<FIXED>().ok_or_else(few)?;
+    let few = || format!("{} result sets, expected at least {FIXED_RESULT_SETS}", answer.len());
+    let (fixed, insides) = answer.split_first_chunk::<FIXED_RESULT_SETS>().ok_or_else(few)?;
     let [
         server,
         certificates,

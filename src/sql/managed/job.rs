@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 /// Bytes in a snapshot. The rest of its room is for names, versions and dropped jobs.
-const ALL_DEFINITIONS: usize = 1_500_000;
+const MAX_TOTAL_DEFINITION_BYTES: usize = 1_500_000;
 
 pub fn query() -> String {
     let steps = STEP.join(", s.");
@@ -97,7 +97,7 @@ fn leave_out_largest(jobs: &mut AgentJobs) {
     let mut total = 0;
     for (length, job) in all {
         total += length;
-        if total > ALL_DEFINITIONS {
+        if total > MAX_TOTAL_DEFINITION_BYTES {
             job.definition = Err("it is too large; all jobs together may have 1.5 MB".into());
         }
     }

@@ -14,7 +14,7 @@ use x509_parser::{parse_x509_certificate, public_key::PublicKey};
 
 /// A file says how many rounds its password takes, and the operator serves other groups meanwhile.
 /// OpenSSL and Windows take about 2,000.
-const MOST_ROUNDS: u32 = 300_000;
+const MAX_ROUNDS: u32 = 300_000;
 const FORMS: &str = "give it certificate.cer, private.pvk and password, as from BACKUP \
                      CERTIFICATE; or certificate.pfx and password; or tls.crt and tls.key";
 
@@ -103,7 +103,7 @@ fn is_pfx(file: &[u8]) -> bool {
 }
 
 fn open_pfx(file: &[u8], password: &str) -> Result<Pkcs12Archive, String> {
-    let limits = Pkcs12Limits::default().max_kdf_cost(MOST_ROUNDS.into()).allow_scrypt(false);
+    let limits = Pkcs12Limits::default().max_kdf_cost(MAX_ROUNDS.into()).allow_scrypt(false);
     Pkcs12Archive::from_pkcs12_with_limits(file, password, &limits).map_err(|_| {
         "the PFX file cannot be opened. To fix: put its password into key password; if that is \
          right, convert the file with openssl pkcs12 -nodes"
@@ -123,7 +123,7 @@ fn pem_key(file: &[u8], password: &str) -> Result<Option<Vec<u8>>, String> {
     let decrypted = || {
         let encrypted = EncryptedPrivateKeyInfoRef::try_from(block.contents()).ok()?;
         let rounds = encrypted.encryption_algorithm.pbes2()?.kdf.pbkdf2()?.iteration_count;
-        let key = (rounds <= MOST_ROUNDS).then(|| encrypted.decrypt(password).ok())??;
+        let key = (rounds <= MAX_ROUNDS).then(|| encrypted.decrypt(password).ok())??;
         Some(key.as_bytes().to_vec())
     };
     decrypted().map(Some).ok_or_else(|| {

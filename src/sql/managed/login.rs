@@ -77,7 +77,7 @@ pub fn read(answer: &[Vec<Row>]) -> Result<Principals, String> {
     }
     principals.permissions =
         permissions.iter().map(|row| permission(&Cells(row))).collect::<Result<_, _>>()?;
-    let mut sets = access.chunks(system_access::SETS);
+    let mut sets = access.chunks(system_access::RESULT_SETS_PER_DATABASE);
     for database in SystemDatabase::VARIANTS {
         system_access::read(*database, sets.next().unwrap_or_default(), &mut principals)?;
     }

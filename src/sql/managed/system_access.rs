@@ -9,7 +9,7 @@ use crate::{
 use tiberius::Row;
 
 /// Result sets for each database.
-pub(super) const SETS: usize = 3;
+pub(super) const RESULT_SETS_PER_DATABASE: usize = 3;
 
 /// The roles that SQL Server itself makes in `msdb`. Nothing in the catalog marks them, and their
 /// permissions differ between versions.

@@ -15,9 +15,9 @@ use tokio::{
 
 /// How long the runner tries to reach an instance. The DNS name of a new pod takes a moment to be
 /// known.
-const CALLING: Duration = Duration::from_secs(15);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
 /// Pause between two tries.
-const PAUSE: Duration = Duration::from_secs(1);
+const CONNECT_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Why a batch has no answer.
 pub(super) enum BatchError {
@@ -68,20 +68,20 @@ impl Client {
         target: &Target,
         until: Interrupt,
     ) -> Result<Self, String> {
-        let patience = until.deadline.min(Instant::now() + CALLING);
+        let patience = until.deadline.min(Instant::now() + CONNECT_TIMEOUT);
         loop {
             let error =
                 match until.wait(None, Session::open(dialer, target, &Budget::default())).await? {
                     Ok(session) => return Ok(Self { session, until }),
                     Err(error) => error,
                 };
-            if !error.is_transient() || Instant::now() + PAUSE > patience {
+            if !error.is_transient() || Instant::now() + CONNECT_RETRY_DELAY > patience {
                 return Err(match error {
                     Error::Retry(why) => why,
                     other => other.to_string(),
                 });
             }
-            until.wait(None, sleep(PAUSE)).await?;
+            until.wait(None, sleep(CONNECT_RETRY_DELAY)).await?;
         }
     }
 

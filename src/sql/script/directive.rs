@@ -2,7 +2,7 @@
 //! "Commands in the sqlcmd utility").
 
 /// Most times that `GO n` may run a batch.
-const MOST_TIMES: u32 = 10_000;
+const MAX_BATCH_REPETITIONS: u32 = 10_000;
 
 pub enum Directive<'a> {
     /// The batch ends, and runs so many times.
@@ -63,10 +63,10 @@ pub fn separator(line: &str) -> Option<Result<u32, String>> {
     if count.is_empty() {
         return Some(Ok(1));
     }
-    let times = count.parse().ok().filter(|times| (1..=MOST_TIMES).contains(times));
+    let times = count.parse().ok().filter(|times| (1..=MAX_BATCH_REPETITIONS).contains(times));
     Some(times.ok_or_else(|| {
         format!(
-            "only a count from 1 to {MOST_TIMES} and a comment may follow GO, not \
+            "only a count from 1 to {MAX_BATCH_REPETITIONS} and a comment may follow GO, not \
              \"{count:.40}\": put GO on its own line, or write [GO] for an identifier"
         )
     }))

@@ -6,7 +6,7 @@ use crate::sql::error::message_of;
 use tiberius::error::TokenError;
 
 /// Most names in a list. Further ones are only counted.
-const NAMED: usize = 5;
+const MAX_LISTED_NAMES: usize = 5;
 
 /// How far a run came.
 #[derive(Clone, Copy, Debug, Default)]
@@ -63,7 +63,7 @@ fn names(files: &[File]) -> Vec<String> {
 }
 
 fn list(items: Vec<String>) -> String {
-    match items.split_at_checked(NAMED) {
+    match items.split_at_checked(MAX_LISTED_NAMES) {
         Some((shown, more)) if !more.is_empty() => {
             format!("{} and {} more", shown.join(", "), more.len())
         }

@@ -2,7 +2,7 @@
 
 use super::{
     ScriptBatch, names,
-    split::{self, MOST_FAULTS},
+    split::{self, MAX_FAULTS},
     variables::Variables,
 };
 use crate::sql::hex;
@@ -10,7 +10,7 @@ use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Longest name of a file, as for any key of a ConfigMap.
-const LONGEST_NAME: usize = 253;
+const MAX_NAME_LENGTH: usize = 253;
 
 /// One file, checked and cut into batches.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -124,8 +124,8 @@ fn by_list<'a, B>(
 }
 
 fn first_faults(mut faults: Vec<String>) -> Vec<String> {
-    if faults.len() > MOST_FAULTS {
-        faults.truncate(MOST_FAULTS);
+    if faults.len() > MAX_FAULTS {
+        faults.truncate(MAX_FAULTS);
         faults.push("there is more".into());
     }
     faults
@@ -165,9 +165,9 @@ fn in_order<N: AsRef<str>, B>(files: impl IntoIterator<Item = (N, B)>) -> BTreeM
 /// journal cannot tell them apart in most collations.
 fn check_name(name: &str, new: bool) -> Result<(), String> {
     let word = |c: char| c.is_ascii_alphanumeric() || "-._".contains(c);
-    if !name.chars().all(word) || name.len() > LONGEST_NAME {
+    if !name.chars().all(word) || name.len() > MAX_NAME_LENGTH {
         return Err(format!(
-            "{name}: a file name may have up to {LONGEST_NAME} letters, digits, '-', '_' and '.'"
+            "{name}: a file name may have up to {MAX_NAME_LENGTH} letters, digits, '-', '_' and '.'"
         ));
     }
     if !new {

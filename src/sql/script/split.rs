@@ -11,7 +11,7 @@ use super::{
 use crate::text::{BOM, unicode};
 
 /// Reading ends after so many faults.
-pub const MOST_FAULTS: usize = 10;
+pub const MAX_FAULTS: usize = 10;
 /// Ctrl-Z, with which `copy` of Windows ends a file.
 const END_OF_FILE: char = '\u{1a}';
 
@@ -117,7 +117,7 @@ impl Cut {
     }
 
     fn gives_up(&self, variables: &Variables) -> bool {
-        self.faults.len() >= MOST_FAULTS || variables.is_exhausted()
+        self.faults.len() >= MAX_FAULTS || variables.is_exhausted()
     }
 
     fn line(&mut self, line: &str, end: &str, variables: &mut Variables) {

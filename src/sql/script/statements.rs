@@ -11,10 +11,10 @@ use crate::{
 };
 
 /// Error number of all the guard's errors, which differ only in their text.
-const GUARD: i32 = 50_020;
+const GUARD_ERROR: i32 = 50_020;
 /// Milliseconds to wait for the lock. The session of a runner whose pod was deleted ends at once,
 /// so a lock that is held for longer belongs to a run that is still alive.
-const LOCK_WAIT: u32 = 10_000;
+const LOCK_TIMEOUT_MS: u32 = 10_000;
 
 /// Options that are set before every file, whatever the file before it changed. They are those of
 /// sqlcmd, and those that indexed views need (QUOTED_IDENTIFIER, which the sqlcmd of ODBC turns
@@ -43,7 +43,7 @@ pub(super) fn open(order: &Order) -> String {
     );
     format!(
         "{OPTIONS}{}\nDECLARE @got int;\nEXEC @got = sp_getapplock @Resource = N'quorate_script', \
-         @LockMode = N'Exclusive', @LockOwner = N'Session', @LockTimeout = {LOCK_WAIT};\nIF @got \
+         @LockMode = N'Exclusive', @LockOwner = N'Session', @LockTimeout = {LOCK_TIMEOUT_MS};\nIF @got \
          < 0\n{busy}\nSELECT N'open' AS answer;",
         guard(order)
     )
@@ -161,7 +161,7 @@ fn guard(order: &Order) -> String {
 }
 
 fn throw(message: &str) -> String {
-    format!("BEGIN\n    THROW {GUARD}, {}, 1;\nEND;", literal(message))
+    format!("BEGIN\n    THROW {GUARD_ERROR}, {}, 1;\nEND;", literal(message))
 }
 
 #[cfg(test)]

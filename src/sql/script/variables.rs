@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 /// Most bytes of a variable's name that are read. No name in SQL Server is longer.
-const LONGEST_NAME: usize = 128;
+const MAX_NAME_LENGTH: usize = 128;
 /// Most bytes that values may add to one script.
-const MOST_INSERTED: usize = 8 << 20;
+const MAX_INSERTED_BYTES: usize = 8 << 20;
 
 /// Values by their names in lower case.
 #[derive(Default)]
@@ -102,14 +102,14 @@ impl Variables {
         let too_much = || {
             format!(
                 "variables add more than {} MiB to the script: use shorter values",
-                MOST_INSERTED >> 20
+                MAX_INSERTED_BYTES >> 20
             )
         };
         Some((written.len(), if self.is_exhausted() { Err(too_much()) } else { Ok(value) }))
     }
 
     pub fn is_exhausted(&self) -> bool {
-        self.inserted > MOST_INSERTED
+        self.inserted > MAX_INSERTED_BYTES
     }
 }
 
@@ -124,7 +124,7 @@ fn placeholder(text: &str) -> Option<(&str, &str)> {
     let rest = text.get(start..)?;
     let (end, found) = rest
         .char_indices()
-        .take(LONGEST_NAME + 1)
+        .take(MAX_NAME_LENGTH + 1)
         .find(|(_, c)| !is_in_name(*c) && !more.contains(*c))?;
     if end == 0 || found != close {
         return None;

@@ -8,9 +8,9 @@ use crate::{
 use std::{sync::Arc, time::Duration};
 use tokio::{sync::watch, time::sleep};
 
-const POLL: Duration = Duration::from_millis(50);
-const AFTER_ERROR: Duration = Duration::from_millis(500);
-const LIMIT: Duration = Duration::from_secs(3);
+const ADMISSION_POLL_INTERVAL: Duration = Duration::from_millis(50);
+const ERROR_RETRY_DELAY: Duration = Duration::from_millis(500);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The operator grants this last, when the databases are promoted and have the login's user. A
 /// login sees its own permissions.
@@ -33,10 +33,10 @@ pub async fn wait(
     let waiting = async {
         let mut said = String::new();
         loop {
-            let (line, pause) = match servers.run(&target, MAY_BEGIN, LIMIT).await {
+            let (line, pause) = match servers.run(&target, MAY_BEGIN, QUERY_TIMEOUT).await {
                 Ok(answer) if answer.iter().any(|rows| !rows.is_empty()) => return,
-                Ok(_) => ("waiting for the stage to be promoted".into(), POLL),
-                Err(error) => (error.to_string(), AFTER_ERROR),
+                Ok(_) => ("waiting for the stage to be promoted".into(), ADMISSION_POLL_INTERVAL),
+                Err(error) => (error.to_string(), ERROR_RETRY_DELAY),
             };
             if line != said {
                 say(&format!("{}: {line}", target.host));

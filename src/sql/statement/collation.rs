@@ -10,10 +10,10 @@ use crate::{
 
 /// A rebuild takes about half as long. Until then not even the error log is read, because that
 /// needs `tempdb`.
-const UNDISTURBED_MS: u32 = 20_000;
+const REBUILD_GRACE_MS: u32 = 20_000;
 
 /// A rebuild that has not ended by now never will.
-const GIVEN_UP_MS: u32 = 600_000;
+const REBUILD_TIMEOUT_MS: u32 = 600_000;
 
 pub(super) fn before_provision(context: &Context<'_>) -> Option<Batch> {
     let pods = &context.group.pods;
@@ -54,7 +54,7 @@ pub fn after_rebuild(wanted: Option<&str>, then: &str) -> String {
     let is_running =
         format!("{} AND NOT {}", has("Attempting to change"), has("successfully changed"));
     let has_failed = refuse_if(
-        &format!("{is_running} AND {uptime} > {GIVEN_UP_MS}"),
+        &format!("{is_running} AND {uptime} > {REBUILD_TIMEOUT_MS}"),
         guard::BUSY,
         "the change of its collation has failed; see its error log. To fix: delete its PVC and pod",
     );
@@ -67,7 +67,7 @@ pub fn after_rebuild(wanted: Option<&str>, then: &str) -> String {
     // A table variable is created when its batch begins, so it gets a batch of its own.
     format!(
         "IF {collation} <> N'{DEFAULT_COLLATION}'\nBEGIN\n{}\nEXEC ({});\nEND;",
-        refuse(&format!("{uptime} < {UNDISTURBED_MS}")),
+        refuse(&format!("{uptime} < {REBUILD_GRACE_MS}")),
         literal(&read),
     )
 }

@@ -18,7 +18,7 @@ use crate::{
 };
 
 /// Recovery also upgrades a database of an older version, and undoes its open transactions.
-const RECOVERY_SECONDS: u64 = 12 * 3_600;
+const RECOVERY_TIMEOUT_SECONDS: u64 = 12 * 3_600;
 
 pub(super) fn batches(
     step: &CutoverStep,
@@ -43,7 +43,7 @@ pub(super) fn batches(
                 session::kill_all(&session::foreign()),
                 database::recover(database, *keep_cdc, *enable_broker),
             ];
-            vec![Batch::new(RunAs::Admin, lines.join("\n")).within(RECOVERY_SECONDS)]
+            vec![Batch::new(RunAs::Admin, lines.join("\n")).within(RECOVERY_TIMEOUT_SECONDS)]
         }
         CutoverStep::AddRestored { backs_up_first } => {
             let add = format!("ALTER AVAILABILITY GROUP {group} ADD DATABASE {quoted};");
@@ -88,7 +88,7 @@ fn back_up_again(database: &DatabaseName) -> Batch {
         "IF {has_chain}\nBEGIN\n    BACKUP DATABASE {quoted} TO DISK = N'NUL';\n    BACKUP LOG \
          {quoted} TO DISK = N'NUL';\nEND;"
     );
-    Batch::new(RunAs::Admin, text).within(RECOVERY_SECONDS)
+    Batch::new(RunAs::Admin, text).within(RECOVERY_TIMEOUT_SECONDS)
 }
 
 fn only_restored(database: &DatabaseName, state: &str) -> String {

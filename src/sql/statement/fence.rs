@@ -22,7 +22,7 @@ use crate::{
         managed::ObjectKind,
         name::{bracket, literal},
         stage_fence::{StageFence, StageState},
-        upgrade::NEVER,
+        upgrade::PERMANENT_FENCE_END,
     },
     sql::error::guard,
 };
@@ -158,7 +158,7 @@ pub fn end_late_sessions(until: i64) -> String {
     AND EXISTS (SELECT 1 FROM sys.server_triggers AS t JOIN sys.server_sql_modules AS m ON m.object_id = t.object_id
                 WHERE t.name = {} AND (m.definition LIKE N'%{until}%' OR m.definition LIKE N'%{}%'))",
         literal(FENCE),
-        moment(NEVER)
+        moment(PERMANENT_FENCE_END)
     );
     let kill = session::kill_all(&session::foreign());
     format!(
@@ -183,7 +183,7 @@ pub(in crate::sql) fn mark_of(text: &str) -> String {
 
 /// Whether a trigger with this text never opens by itself.
 pub(in crate::sql) fn lasts(text: &str) -> bool {
-    text.contains(&moment(NEVER))
+    text.contains(&moment(PERMANENT_FENCE_END))
 }
 
 /// ISO 8601, which SQL Server reads in the same way under every language setting.

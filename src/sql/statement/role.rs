@@ -19,11 +19,11 @@ use std::collections::BTreeSet;
 
 /// Seconds that a statement may take to change a role, as many as Microsoft's agent for Pacemaker
 /// allows. If the client disconnects earlier, SQL Server cancels the statement (41149).
-const ROLE_CHANGE: u64 = 60;
+const ROLE_CHANGE_TIMEOUT_SECONDS: u64 = 60;
 
 /// Seconds that a change of the endpoint may take. It may wait until the endpoint's connections
 /// have ended, which takes the session timeout (10 s).
-const ENDPOINT_CHANGE: u64 = 15;
+const ENDPOINT_CHANGE_TIMEOUT_SECONDS: u64 = 15;
 
 /// The start time of the SQL Server process, which tells it from the process before it.
 const PROCESS: &str = "DECLARE @process bigint = (SELECT i.sqlserver_start_time_ms_ticks FROM \
@@ -49,7 +49,7 @@ pub(super) fn stop_endpoint(epoch: u64, although_connected: bool, context: &Cont
     );
     let mut lines: Vec<_> = (!although_connected).then_some(guard).into_iter().collect();
     lines.extend([store_epoch(group, epoch), endpoint_state("STOPPED")]);
-    locked(RunAs::Act, &lines).within(ENDPOINT_CHANGE)
+    locked(RunAs::Act, &lines).within(ENDPOINT_CHANGE_TIMEOUT_SECONDS)
 }
 
 /// Stores the epoch, unless a newer one is stored, and sends OFFLINE. The statement returns before
@@ -57,7 +57,7 @@ pub(super) fn stop_endpoint(epoch: u64, although_connected: bool, context: &Cont
 pub(super) fn offline(epoch: u64, context: &Context<'_>) -> Batch {
     let group = &context.group.name;
     let lines = [store_epoch(group, epoch), take_offline(group)];
-    locked(RunAs::Act, &lines).within(ROLE_CHANGE)
+    locked(RunAs::Act, &lines).within(ROLE_CHANGE_TIMEOUT_SECONDS)
 }
 
 /// Sends OFFLINE, and notes the process if the replica is a secondary. No case is known in which a
@@ -83,7 +83,7 @@ pub(super) fn start_endpoint(
     let mut lines = vec![store_epoch(&context.group.name, epoch)];
     lines.extend(admission(replica, deny, context));
     lines.push(endpoint_state("STARTED"));
-    locked(RunAs::Act, &lines).within(ENDPOINT_CHANGE)
+    locked(RunAs::Act, &lines).within(ENDPOINT_CHANGE_TIMEOUT_SECONDS)
 }
 
 /// Stores the epoch, unless a newer one is stored, and sends SET (ROLE = SECONDARY). The statement
@@ -95,7 +95,7 @@ pub(super) fn follow(epoch: u64, context: &Context<'_>) -> Batch {
         format!("ALTER AVAILABILITY GROUP {} SET (ROLE = SECONDARY);", group.quoted()),
         note(group, &format!("follows = {epoch}, promoted = NULL")),
     ];
-    locked(RunAs::Act, &lines).within(ROLE_CHANGE)
+    locked(RunAs::Act, &lines).within(ROLE_CHANGE_TIMEOUT_SECONDS)
 }
 
 /// The same statement before there is a primary, as the first version of Microsoft's agent for
@@ -111,7 +111,7 @@ pub(super) fn follow_early(epoch: u64, context: &Context<'_>) -> Batch {
         "IF {waits}\n    ALTER AVAILABILITY GROUP {} SET (ROLE = SECONDARY);",
         group.quoted()
     );
-    locked(RunAs::Act, &[store_epoch(group, epoch), set_role]).within(ROLE_CHANGE)
+    locked(RunAs::Act, &[store_epoch(group, epoch), set_role]).within(ROLE_CHANGE_TIMEOUT_SECONDS)
 }
 
 /// Checks epoch, role and connection, then sends OFFLINE and DROP AVAILABILITY GROUP. The replica
@@ -133,7 +133,7 @@ pub(super) fn leave(epoch: u64, primary: &ReplicaName, context: &Context<'_>) ->
         format!("ALTER AVAILABILITY GROUP {} OFFLINE;", group.quoted()),
         format!("DROP AVAILABILITY GROUP {};", group.quoted()),
     ];
-    locked(RunAs::Act, &lines).within(ROLE_CHANGE)
+    locked(RunAs::Act, &lines).within(ROLE_CHANGE_TIMEOUT_SECONDS)
 }
 
 /// Checks epoch, role and sequence number, then sends FAILOVER. With `force`, it sends the form
@@ -175,7 +175,10 @@ pub(super) fn failover(
         format!("ALTER AVAILABILITY GROUP {} {verb};", group.quoted()),
         note(group, "promoted = @process"),
     ]);
-    Batch { program: FAILOVER_PROGRAM, ..locked(RunAs::Act, &lines).within(ROLE_CHANGE) }
+    Batch {
+        program: FAILOVER_PROGRAM,
+        ..locked(RunAs::Act, &lines).within(ROLE_CHANGE_TIMEOUT_SECONDS)
+    }
 }
 
 /// Stores the epoch and the settled election, unless a newer epoch is stored. A batch that arrives
@@ -196,7 +199,7 @@ pub(super) fn store_settled(record: &Election, context: &Context<'_>) -> Batch {
         stored("epoch"),
         stored("serial"),
         record.serial.saturating_add(1),
-        Election::HIGHEST_SERIAL
+        Election::MAX_SERIAL
     );
     locked(RunAs::Act, &[store_epoch(group, epoch), store])
 }
@@ -212,7 +215,7 @@ pub(super) fn restart_endpoint(epoch: u64, offline: bool, context: &Context<'_>)
         "WAITFOR DELAY '00:00:03';".to_string(),
         endpoint_state("STARTED"),
     ]);
-    locked(RunAs::Act, &lines).within(ROLE_CHANGE)
+    locked(RunAs::Act, &lines).within(ROLE_CHANGE_TIMEOUT_SECONDS)
 }
 
 /// Stores this epoch, or refuses if a newer one is stored. A single statement does both, so that

@@ -22,7 +22,7 @@ use crate::{
     model::{
         format,
         name::{bracket, literal},
-        twin::{LOGIN, MOST_LOGINS},
+        twin::{LOGIN, MAX_LOGINS},
     },
     sql::{error::guard, is_hex},
 };
@@ -141,7 +141,7 @@ pub fn heartbeat(serial: i64, heartbeat: &Heartbeat) -> Batch {
 /// new primary begins with an empty table.
 pub fn offer_logins() -> Batch {
     /// Marks the old rows inside the transaction.
-    const OUTDATED: i32 = 2;
+    const OUTDATED_ROW_MARK: i32 = 2;
     let connect = "SELECT 1 FROM sys.server_permissions AS g WHERE g.permission_name = N'CONNECT \
                    SQL' AND g.grantee_principal_id IN (l.principal_id, 2)";
     let disabled = format!(
@@ -166,17 +166,17 @@ IF EXISTS (SELECT 1 FROM sys.sql_logins AS l WHERE {logins} AND NOT EXISTS (SELE
                AND NOT EXISTS (SELECT 1 FROM sys.sql_logins AS l WHERE l.sid = o.sid AND {logins}))
 BEGIN
     BEGIN TRANSACTION;
-    IF (SELECT COUNT(*) FROM {table}) >= {MOST_LOGINS} * 9 / 10
+    IF (SELECT COUNT(*) FROM {table}) >= {MAX_LOGINS} * 9 / 10
         DELETE FROM {table} WHERE check_policy IS NULL;
-    UPDATE {table} SET disabled = {OUTDATED};
+    UPDATE {table} SET disabled = {OUTDATED_ROW_MARK};
     INSERT INTO {table} (name, sid, password_hash, disabled)
     SELECT o.name, o.sid, o.password_hash, 1 FROM {table} AS o WHERE NOT EXISTS (SELECT 1 FROM sys.sql_logins AS l WHERE l.sid = o.sid);
-    DELETE FROM {table} WHERE disabled = {OUTDATED};
+    DELETE FROM {table} WHERE disabled = {OUTDATED_ROW_MARK};
     INSERT INTO {table} (name, sid, password_hash, disabled, default_database_name, check_policy, check_expiration)
     SELECT l.name, l.sid, l.password_hash, {disabled}, l.default_database_name,
            CAST(l.is_policy_checked AS int), CAST(l.is_expiration_checked AS int)
     FROM sys.sql_logins AS l WHERE {logins};
-    IF (SELECT COUNT(*) FROM {table}) > {MOST_LOGINS}
+    IF (SELECT COUNT(*) FROM {table}) > {MAX_LOGINS}
         DELETE FROM {table} WHERE check_policy IS NULL;
     COMMIT;
 END;"

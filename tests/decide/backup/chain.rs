@@ -5,7 +5,7 @@ use quorate_policy::{
     decide::backup::{
         archive::{Archive, drill_moment},
         chain::{Chain, Gap, RestoreStep},
-        receipt::{EPOCHS, Receipt, StoredObject, folder},
+        receipt::{EPOCHS_PER_ERA, Receipt, StoredObject, folder},
     },
     model::{DatabaseName, GroupName},
 };
@@ -225,7 +225,7 @@ fn moments_before_a_forced_failover_come_from_the_primary_of_that_time() {
 fn a_later_era_replaces_a_discarded_log_that_reaches_further_and_its_moments_can_still_be_restored()
 {
     let discarded = [full(100, 5), log(200, 1, 10), log(300, 10, 90)];
-    let later =
-        [log(400, 30, 31), full(420, 32), log(500, 31, 40)].map(|it| in_epoch(2 * EPOCHS + 1, it));
+    let later = [log(400, 30, 31), full(420, 32), log(500, 31, 40)]
+        .map(|it| in_epoch(2 * EPOCHS_PER_ERA + 1, it));
     plans(&[discarded, later].concat(), &[(250, "100 200 300!"), (LATEST, "420 500")]);
 }

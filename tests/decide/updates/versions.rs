@@ -7,7 +7,7 @@ use quorate_policy::{
         self, Observation, Step,
         observation::{ImageCheck, Probe, Volume},
         report,
-        rollout::update::{CALM, afterwards},
+        rollout::update::{NEXT_RESTART_DELAY, afterwards},
     },
     model::update::UpdateMode,
 };
@@ -97,7 +97,7 @@ fn the_successor_has_the_oldest_version_and_a_person_decides_if_writes_would_wai
     let mut world = World::new(group(2, true));
     world.healthy();
     let mut observation = world.observe();
-    observation.update.in_order_for = CALM;
+    observation.update.in_order_for = NEXT_RESTART_DELAY;
     observation.replicas.get_mut(&name("orders-0")).unwrap().pod.outdated = true;
     (observation.group.commit_quorum, observation.record.as_mut().unwrap().commit_quorum) =
         (Some(1), 1);

@@ -11,7 +11,9 @@ use quorate_policy::{
         upgrade::{
             Reason, decide,
             observation::{QueryResult, ScriptFacts, ScriptJobState},
-            rehearsal::{COUNTS, Measured, RehearsalNeed, RehearsalOutcome, RehearsalPhase},
+            rehearsal::{
+                MAX_REHEARSAL_AGE_MS, Measured, RehearsalNeed, RehearsalOutcome, RehearsalPhase,
+            },
         },
     },
     model::upgrade::{
@@ -142,10 +144,10 @@ fn every_result_has_its_verdict() {
                 RehearsalNeed::Rehearse => again,
                 RehearsalNeed::Wait(reason, _) => Some(reason),
             };
-            assert_eq!(reason(began + COUNTS - 1), wanted, "{outcome:?} {mode:?}");
+            assert_eq!(reason(began + MAX_REHEARSAL_AGE_MS - 1), wanted, "{outcome:?} {mode:?}");
             let stays = wanted.filter(|reason| *reason == Reason::WindowTooLong);
             assert_eq!(
-                reason(began + COUNTS),
+                reason(began + MAX_REHEARSAL_AGE_MS),
                 mode.map_or(stays, |_| again),
                 "a week later: {outcome:?} {mode:?}"
             );
@@ -195,7 +197,7 @@ fn what_changes_while_the_upgrade_waits_for_its_start_is_rehearsed_again() {
     let changes: [fn(&mut World); 3] = [
         |world| world.script = ScriptFacts::Ready("another hash".into()),
         |world| world.desired.verify[0].query = "SELECT 2 - 1".into(),
-        |world| world.at += COUNTS,
+        |world| world.at += MAX_REHEARSAL_AGE_MS,
     ];
     for change in changes {
         let mut world = asking_for(First);

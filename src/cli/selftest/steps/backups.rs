@@ -25,7 +25,7 @@ use std::{ops::ControlFlow, time::Duration};
 use tokio::time::sleep;
 
 /// Milliseconds by which the clocks of two nodes may differ.
-const CLOCK_SKEW: u32 = 2_000;
+const MAX_CLOCK_SKEW_MS: u32 = 2_000;
 const RESTORED: &str = "restored";
 /// A database outside the group, which stands for that of another server.
 const SOURCE: &str = "legacy";
@@ -71,7 +71,7 @@ pub async fn restore(test: &mut RunningTest<'_>) -> Stepped {
     let then = RowWriter {
         server: test.server(RESTORED),
         as_of: Some(moment),
-        clock_skew: CLOCK_SKEW,
+        clock_skew: MAX_CLOCK_SKEW_MS,
         ..test.writer(DATABASE)
     };
     let report = test.compare(then, |_| true).await?;

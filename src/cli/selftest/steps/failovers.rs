@@ -19,7 +19,7 @@ use std::{collections::BTreeMap, time::Duration};
 use tokio::time::Instant;
 
 /// Time for a person to stop a node, and to start it.
-const PERSON: Duration = Duration::from_mins(30);
+const MANUAL_NODE_STOP_TIMEOUT: Duration = Duration::from_mins(30);
 
 /// The kind of an election in which the same replica becomes the primary again.
 const RESTART: &str = "Restart";
@@ -149,7 +149,7 @@ pub async fn stopped_node(test: &mut RunningTest<'_>) -> Stepped {
         test.record.writes_stopped_seconds = None;
     }
     say(&format!("Stop node {node} now, without a drain. Whatever else runs there stops, too."));
-    test.deadline = Instant::now() + PERSON;
+    test.deadline = Instant::now() + MANUAL_NODE_STOP_TIMEOUT;
     match failed_over(test, &before).await {
         Err(StepEnd::Failed(_, why)) if test.healthy().await.is_err() => return Err(refused(why)),
         Err(StepEnd::Failed(..)) => return Err(StepEnd::Skipped("no node was stopped".into())),
@@ -157,7 +157,7 @@ pub async fn stopped_node(test: &mut RunningTest<'_>) -> Stepped {
     }
     test.check_ledger().await?;
     say(&format!("Writes go on. Start node {node} again."));
-    test.deadline = Instant::now() + PERSON;
+    test.deadline = Instant::now() + MANUAL_NODE_STOP_TIMEOUT;
     test.healthy().await?;
     test.check_ledger().await
 }

@@ -28,7 +28,7 @@ EXEC msdb.dbo.sp_add_jobserver @job_name = N'tick';";
 const RAN_HERE: &str = "SELECT CASE WHEN EXISTS (SELECT 1 FROM dbo.runs WHERE server = \
                         @@SERVERNAME) THEN 1 ELSE 0 END";
 /// A seeding that has failed gets this time to be tried again.
-const SEEDS_AGAIN: Duration = Duration::from_secs(45);
+const SEEDING_RETRY_TIMEOUT: Duration = Duration::from_secs(45);
 
 pub async fn login_and_job(test: &mut RunningTest<'_>) -> Stepped {
     let password = format!("Qq-1{}", random_text(20));
@@ -149,7 +149,7 @@ pub async fn encrypted_seeding(test: &mut RunningTest<'_>) -> Stepped {
             }
             let failure = test.sql("master", &failures).await?;
             let is_final = !failure.is_empty()
-                && first_failure.get_or_insert(Instant::now()).elapsed() > SEEDS_AGAIN;
+                && first_failure.get_or_insert(Instant::now()).elapsed() > SEEDING_RETRY_TIMEOUT;
             Ok(done_if(is_final, "the database is not seeded yet").map_break(|()| Some(failure)))
         })
         .await?;

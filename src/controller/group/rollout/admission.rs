@@ -3,7 +3,7 @@
 use crate::{
     controller::{
         readers::{ReadContext, Reader},
-        runtime::background::{BRIEF, Background, SELDOM},
+        runtime::background::{Background, QUERY_WAIT_TIMEOUT, ROUTINE_READ_INTERVAL},
     },
     decide::Observation,
     k8s::{Error, Kube},
@@ -15,7 +15,7 @@ use serde_json::json;
 use std::{collections::BTreeMap, time::Duration};
 
 /// How often a pod that was refused is tried again.
-const AGAIN: Duration = Duration::from_secs(10);
+const REFUSED_POD_RETRY_DELAY: Duration = Duration::from_secs(10);
 
 /// Tries the settings of the spec while pods wait for them. So a StatefulSet keeps the former ones,
 /// which it needs if a pod is lost meanwhile.
@@ -63,9 +63,12 @@ impl Reader for Admission {
                     Some(None)
                 }
             };
-            let every =
-                if self.refusal.get().is_some_and(Option::is_some) { AGAIN } else { SELDOM };
-            self.refusal.ask_and_wait(every, BRIEF, ask).await;
+            let every = if self.refusal.get().is_some_and(Option::is_some) {
+                REFUSED_POD_RETRY_DELAY
+            } else {
+                ROUTINE_READ_INTERVAL
+            };
+            self.refusal.ask_and_wait(every, QUERY_WAIT_TIMEOUT, ask).await;
         }
         observation.update.refusal = self.refusal.get().cloned().flatten();
     }

@@ -13,7 +13,7 @@ use crate::{
 use std::{collections::BTreeMap, time::Duration};
 
 /// How often the operator asks how far the checks are.
-const AGAIN: Duration = Duration::from_secs(2);
+const CHECK_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// What one Job tries.
 pub trait Subject: Clone + Ord + Send + Sync + 'static {
@@ -134,7 +134,7 @@ impl<S: Subject> Checks<S> {
                 Some(answers)
             }
         };
-        self.asked.ask(AGAIN, ask).await;
+        self.asked.ask(CHECK_POLL_INTERVAL, ask).await;
         let Some(answers) = self.asked.take() else { return };
         for (subject, answer) in answers {
             match (self.known.get_mut(&subject), answer) {

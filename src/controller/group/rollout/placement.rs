@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 const TAKEN: [&str; 3] = ["Insufficient ", "Too many pods", "anti-affinity"];
 /// SQL Server needs more bytes of memory than this. A check that asks for less does not have the
 /// size of a replica.
-const SMALL: f64 = 1e9;
+const MIN_REPLICA_MEMORY_BYTES: f64 = 1e9;
 
 /// A mode stands for the check of the placement of its pods.
 impl Subject for Mode {
@@ -60,7 +60,7 @@ fn of_pod(pod: &Pod) -> ImageCheck {
         ImageCheck::Works(String::new())
     } else if !why.starts_with("Unschedulable") {
         ImageCheck::Runs(why)
-    } else if memory(pod).is_some_and(|bytes| bytes < SMALL)
+    } else if memory(pod).is_some_and(|bytes| bytes < MIN_REPLICA_MEMORY_BYTES)
         && TAKEN.iter().any(|words| why.contains(words))
     {
         ImageCheck::Untried(why)

@@ -3,7 +3,7 @@
 use super::{
     chain::{Chain, RestorePlan, Span, second},
     lines::History,
-    receipt::{Catalogue, EPOCHS, Receipt, StoredObject, catalogues, is_folder_of},
+    receipt::{Catalogue, EPOCHS_PER_ERA, Receipt, StoredObject, catalogues, is_folder_of},
 };
 use crate::model::{DatabaseName, GroupName, Lsn, name::hash};
 use jiff::{SignedDuration, Timestamp};
@@ -40,7 +40,7 @@ impl Archive {
     ) -> Self {
         let mut all = catalogues(objects);
         let counts = |receipt: &Receipt| {
-            era.is_none_or(|era| receipt.files.epoch / EPOCHS + 1 == u64::from(era))
+            era.is_none_or(|era| receipt.files.epoch / EPOCHS_PER_ERA + 1 == u64::from(era))
         };
         all.iter_mut().for_each(|(_, catalogue)| catalogue.receipts.retain(counts));
         all.retain(|(_, catalogue)| *catalogue != Catalogue::default());
@@ -168,12 +168,13 @@ impl Archive {
 /// The moment of a drill: one of the last day that follows from the date. If a database does not
 /// reach it, the last one that all reach. `None`: they have no moment of the last day in common.
 pub fn drill_moment(spans: &[Vec<Span>], now: Timestamp) -> Option<Timestamp> {
-    const DAY: i64 = 86_400;
+    const SECONDS_PER_DAY: i64 = 86_400;
     let drawn = u64::from_str_radix(&hash(&now.strftime("%F").to_string()), 16).unwrap_or_default();
     let drawn =
-        Timestamp::from_second(now.as_second() - drawn.cast_signed().rem_euclid(DAY)).ok()?;
+        Timestamp::from_second(now.as_second() - drawn.cast_signed().rem_euclid(SECONDS_PER_DAY))
+            .ok()?;
     let fits = |moment: &Timestamp| {
-        now.duration_since(*moment) <= SignedDuration::from_secs(DAY)
+        now.duration_since(*moment) <= SignedDuration::from_secs(SECONDS_PER_DAY)
             && spans
                 .iter()
                 .all(|spans| spans.iter().any(|span| (span.from..=span.to).contains(moment)))

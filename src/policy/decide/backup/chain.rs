@@ -1,12 +1,12 @@
 //! Which backups lead to a moment.
 
-use super::receipt::{EPOCHS, Receipt};
+use super::receipt::{EPOCHS_PER_ERA, Receipt};
 use crate::model::{Lsn, backup::BackupKind};
 use jiff::{SignedDuration, Timestamp};
 use std::collections::BTreeSet;
 
 /// The times of a receipt that was made from a header are off by less than this.
-const ROUNDING: SignedDuration = SignedDuration::from_secs(2);
+const HEADER_TIME_MARGIN: SignedDuration = SignedDuration::from_secs(2);
 
 /// The backups of one database that belong to its history as the newest primary knows it.
 #[derive(Clone, Debug, Default)]
@@ -98,8 +98,10 @@ fn whole(receipt: &Receipt) -> RestoreStep {
 
 impl Chain {
     pub fn new(receipts: &[Receipt]) -> Self {
-        let eras =
-            receipts.iter().map(|it| it.files.epoch / EPOCHS * EPOCHS).filter(|first| *first > 0);
+        let eras = receipts
+            .iter()
+            .map(|it| it.files.epoch / EPOCHS_PER_ERA * EPOCHS_PER_ERA)
+            .filter(|first| *first > 0);
         let forced: BTreeSet<_> =
             receipts.iter().filter(|it| it.forced).map(|it| it.files.epoch).chain(eras).collect();
         let abandoned = forced.into_iter().filter_map(|epoch| {
@@ -266,7 +268,8 @@ impl Chain {
         // A log further back that claims to end long after the moment is from a clock that was
         // ahead.
         let stops = |at: usize, log: &Receipt| {
-            log.ended >= moment && (at + 1 >= end || log.ended.duration_since(moment) < ROUNDING)
+            log.ended >= moment
+                && (at + 1 >= end || log.ended.duration_since(moment) < HEADER_TIME_MARGIN)
         };
         let logs = run
             .logs

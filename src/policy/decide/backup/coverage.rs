@@ -14,11 +14,11 @@ use jiff::{SignedDuration, Timestamp, tz::TimeZone};
 use std::collections::BTreeMap;
 
 /// So many holes are reported.
-pub const MOST_HOLES: usize = 10;
+pub const MAX_HOLES: usize = 10;
 /// So many data backups are remembered, to miss them.
-const REMEMBERED: usize = 100;
+const MAX_REMEMBERED_BACKUPS: usize = 100;
 /// Clocks that are further apart are worth a warning.
-const CLOCKS_APART: SignedDuration = SignedDuration::from_mins(1);
+const CLOCK_SKEW_THRESHOLD: SignedDuration = SignedDuration::from_mins(1);
 
 /// What keeps failing.
 #[derive(Clone, Debug, Default)]
@@ -61,7 +61,8 @@ impl Situation<'_> {
             (report.from, report.to) =
                 (spans.first().map(|span| span.from), spans.last().map(|span| second(span.to)));
             report.last_data_backup = chain.data().last().map(summary);
-            report.data_backups = chain.stored.iter().rev().take(REMEMBERED).copied().collect();
+            report.data_backups =
+                chain.stored.iter().rev().take(MAX_REMEMBERED_BACKUPS).copied().collect();
             let earlier = report.vanished.take().filter(|(noticed, _)| self.is_retained(*noticed));
             report.vanished =
                 self.vanished(chain, report.from).map(|message| (self.now, message)).or(earlier);
@@ -76,7 +77,7 @@ impl Situation<'_> {
                     None => broken_by = Some(by),
                 }
             }
-            report.holes.drain(..report.holes.len().saturating_sub(MOST_HOLES));
+            report.holes.drain(..report.holes.len().saturating_sub(MAX_HOLES));
         }
         report.problem = self.problem(report.to, broken_by);
         let data = self.failures.data.clone().filter(|_| report.problem.is_none());
@@ -220,7 +221,7 @@ impl Situation<'_> {
     fn clocks(&self) -> Option<Problem> {
         let message = "the clocks of the primary and the backup pod differ by over a minute, and \
                        restores use the primary's. To fix: synchronize the node clocks";
-        let differ = self.now.duration_since(self.own_now).abs() > CLOCKS_APART;
+        let differ = self.now.duration_since(self.own_now).abs() > CLOCK_SKEW_THRESHOLD;
         differ.then(|| Problem::new(BackupFault::ClocksDiffer, message.into()))
     }
 

@@ -31,10 +31,10 @@ const NEEDS_BACKUP: i32 = 1475;
 /// The secondary is not connected, or has not heard of the database.
 const NOT_YET: [i32; 2] = [35_250, 41_132];
 /// Any other error of SQL Server counts as a refusal after this time.
-const REFUSED: Duration = Duration::from_mins(2);
+const CUTOVER_REFUSAL_THRESHOLD: Duration = Duration::from_mins(2);
 /// An instance may hide a database while that recovers. A copy counts as dropped only this long
 /// after the start of the cutover and of the instance.
-const HIDDEN: Duration = Duration::from_mins(2);
+const HIDDEN_DATABASE_GRACE_PERIOD: Duration = Duration::from_mins(2);
 
 fn copy<'a>(
     view: &View<'a>,
@@ -175,7 +175,7 @@ fn note_progress(view: &View<'_>, cutover: &mut CutoverRecord) -> Vec<Step> {
             }
             let refused = refusal(replica).filter(|(number, failure)| {
                 CANNOT_JOIN.contains(number)
-                    || failure.lasting >= REFUSED && !NOT_YET.contains(number)
+                    || failure.lasting >= CUTOVER_REFUSAL_THRESHOLD && !NOT_YET.contains(number)
             });
             if let Some((_, failure)) = refused.filter(|_| is_added(view, name)) {
                 let message = format!(
@@ -187,7 +187,7 @@ fn note_progress(view: &View<'_>, cutover: &mut CutoverRecord) -> Vec<Step> {
                 return false;
             }
             let started = view.facts(replica).map_or(0, |it| it.server.started).max(cutover.began);
-            let may_hide = observation.since(started / 1_000) < HIDDEN;
+            let may_hide = observation.since(started / 1_000) < HIDDEN_DATABASE_GRACE_PERIOD;
             let is_lost = view.facts(replica).is_some_and(|it| {
                 !it.databases.contains_key(name) && (it.group.is_none() || !may_hide)
             });

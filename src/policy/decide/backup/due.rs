@@ -1,32 +1,32 @@
 //! Which backup of a database is taken now. All times are the primary's: the clock of the pod
 //! decides nothing.
 
-use super::{chain::Chain, receipt::MOST_STRIPES};
+use super::{chain::Chain, receipt::MAX_STRIPES};
 use crate::model::{Lsn, backup::BackupKind, schedule::Schedule};
 use jiff::{SignedDuration, Timestamp, tz::TimeZone};
 use std::time::Duration;
 
 /// So many bytes of log are backed up without waiting for the interval.
-const MUCH_LOG: u64 = 1 << 30;
+const MAX_UNSAVED_LOG_BYTES: u64 = 1 << 30;
 /// For so long a database without commits gets no log backup.
-const IDLE: SignedDuration = SignedDuration::from_hours(1);
+const IDLE_LOG_BACKUP_INTERVAL: SignedDuration = SignedDuration::from_hours(1);
 /// A week, less an hour: a nightly backup that begins a little earlier than a week ago is still the
 /// seventh.
-const FULL_AFTER: SignedDuration = SignedDuration::from_hours(7 * 24 - 1);
+const FULL_BACKUP_INTERVAL: SignedDuration = SignedDuration::from_hours(7 * 24 - 1);
 /// Log backups wait for a seeding until the volume is so full, in percent, and at most for so long.
-const PATIENT_UNTIL: u64 = 70;
-const PATIENT_FOR: SignedDuration = SignedDuration::from_hours(6);
+const MAX_VOLUME_PERCENT_WHILE_SEEDING: u64 = 70;
+const SEEDING_WAIT_TIMEOUT: SignedDuration = SignedDuration::from_hours(6);
 /// Bytes for one file. It has at most 10,000 parts, and a part may have as little as 5 MB.
-const STRIPE: u64 = 50_000_000_000;
+const MAX_STRIPE_BYTES: u64 = 50_000_000_000;
 
 /// What the primary says about itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Primary {
     /// The beginning of the group's id.
     pub life: String,
-    /// The epoch of the last election, plus [`super::receipt::EPOCHS`] for each era before the one
-    /// in which the group led its twin last. Backups of a later era thereby replace those of an
-    /// earlier one, whose last commits may have been discarded.
+    /// The epoch of the last election, plus [`super::receipt::EPOCHS_PER_ERA`] for each era before
+    /// the one in which the group led its twin last. Backups of a later era thereby replace those
+    /// of an earlier one, whose last commits may have been discarded.
     pub epoch: u64,
     /// The same number, if the last election was forced. Otherwise the first one of its era, unless
     /// that is the first era.
@@ -85,7 +85,7 @@ impl Pressure {
 
     /// Whether log backups wait, because one of them may have made the last seeding fail.
     pub fn waits_for_seeding(&self) -> bool {
-        self.seeding_again && self.percent() < PATIENT_UNTIL
+        self.seeding_again && self.percent() < MAX_VOLUME_PERCENT_WHILE_SEEDING
     }
 }
 
@@ -112,16 +112,17 @@ pub fn log(chain: &Chain, primary: &Primary, database: &BackupHistory, round: bo
     }
     let Some(last) = chain.last_log() else { return Some(Log::Take) };
     let waits = database.pressure.waits_for_seeding()
-        && primary.now.duration_since(last.began) < PATIENT_FOR;
+        && primary.now.duration_since(last.began) < SEEDING_WAIT_TIMEOUT;
     let data = chain.data().last();
     let at_once = last.files.epoch < primary.epoch
         || database.backed_up.is_some_and(|next| next > last.last)
-        || database.pressure.unsaved >= MUCH_LOG
+        || database.pressure.unsaved >= MAX_UNSAVED_LOG_BYTES
         // Only a log backup of the same primary proves that a data backup belongs to the chain.
         || data.is_some_and(|data| last.began < data.ended && data.ended <= primary.now);
     let idle = database.committed.is_some_and(|commit| commit < last.last)
         && data.is_none_or(|data| data.last <= last.last)
-        && (SignedDuration::ZERO..IDLE).contains(&primary.now.duration_since(last.began));
+        && (SignedDuration::ZERO..IDLE_LOG_BACKUP_INTERVAL)
+            .contains(&primary.now.duration_since(last.began));
     match (at_once, round, idle) {
         (false, false, _) => None,
         (false, true, true) => Some(Log::PassOver(last.last)),
@@ -152,14 +153,14 @@ pub fn data(
         return None;
     }
     let rests = database.base == full.base
-        && primary.now.duration_since(full.began).abs() < FULL_AFTER
+        && primary.now.duration_since(full.began).abs() < FULL_BACKUP_INTERVAL
         && (last.files.kind == BackupKind::Full || last.bytes <= full.bytes / 2);
     Some(if rests { BackupKind::Differential } else { BackupKind::Full })
 }
 
 /// The number of files for a backup of so many bytes.
 pub fn stripes(bytes: u64) -> u32 {
-    u32::try_from(bytes.div_ceil(STRIPE)).unwrap_or(MOST_STRIPES).clamp(1, MOST_STRIPES)
+    u32::try_from(bytes.div_ceil(MAX_STRIPE_BYTES)).unwrap_or(MAX_STRIPES).clamp(1, MAX_STRIPES)
 }
 
 /// The pause after so many failures in a row: up to a minute, or up to four hours if each try may

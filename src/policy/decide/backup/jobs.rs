@@ -13,7 +13,7 @@ use crate::{
 use std::time::Duration;
 
 /// A Job whose pod has not started for this long is re-created, from the spec as it is then.
-const STUCK: Duration = Duration::from_secs(600);
+const JOB_START_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The Job of this kind, whichever it is.
 pub fn present(observation: &Observation, kind: JobKind) -> Option<&JobFacts> {
@@ -45,7 +45,7 @@ pub fn in_words(observation: &Observation, job: &Job) -> String {
 
 /// The next step towards the wanted Job. There is none as long as the present one was not read.
 pub fn step(observation: &Observation, kind: JobKind, wanted: Option<Job>) -> Option<Step> {
-    let is_stuck = |job: &JobFacts| job.lasting >= STUCK && job.state.is_waiting();
+    let is_stuck = |job: &JobFacts| job.lasting >= JOB_START_TIMEOUT && job.state.is_waiting();
     match (observation.backups.jobs.get(&kind)?, wanted) {
         (Some(there), Some(wanted)) if there.id == wanted.id && !is_stuck(there) => None,
         (Some(_), _) => Some(Step::DeleteJob(kind)),

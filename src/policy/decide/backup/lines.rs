@@ -15,9 +15,9 @@ use std::{cmp::Reverse, collections::BTreeMap};
 /// The folder of the records, in that of the group.
 pub const RECORDS: &str = "lines";
 /// So many lines are named in a message, and in the status.
-pub const MOST_LINES: usize = 10;
+pub const MAX_LINES: usize = 10;
 /// A line without a backup for so long is no longer written: the longest interval is an hour.
-const ENDED: SignedDuration = SignedDuration::from_hours(2);
+const INACTIVE_LINE_THRESHOLD: SignedDuration = SignedDuration::from_hours(2);
 
 /// The lines that a restore may read, the newest first, each with the last moment that it may take
 /// from there.
@@ -190,7 +190,7 @@ fn last_of<'a>(lines: &[&'a Line], follows: impl Fn(&Line, &Line) -> bool) -> Ve
 }
 
 fn listed(lines: &[&Line]) -> String {
-    list(lines.iter().take(MOST_LINES))
+    list(lines.iter().take(MAX_LINES))
         .unwrap_or_else(|| "(none: this group has no backup line)".into())
 }
 
@@ -200,7 +200,8 @@ pub fn written_beside<'a>(
     all: &'a [Line],
     now: Timestamp,
 ) -> impl Iterator<Item = &'a Line> {
-    let is_written = move |last| Some(last) > own.began() && now.duration_since(last) < ENDED;
+    let is_written =
+        move |last| Some(last) > own.began() && now.duration_since(last) < INACTIVE_LINE_THRESHOLD;
     all.iter().filter(move |it| {
         it.name != own.name && !follows(own, it) && it.last_written().is_some_and(is_written)
     })

@@ -14,11 +14,11 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// So many digits of the group's id name one life of it, and the first line of that life.
-pub const LIFE: usize = 8;
+pub const LIFE_ID_DIGITS: usize = 8;
 /// More elections than any group has. The epoch in a name grows by this with each era of twins.
-pub const EPOCHS: u64 = 1_000_000;
+pub const EPOCHS_PER_ERA: u64 = 1_000_000;
 /// The most files of one backup.
-pub const MOST_STRIPES: u32 = 64;
+pub const MAX_STRIPES: u32 = 64;
 const KINDS: [(BackupKind, &str); 3] =
     [(BackupKind::Full, "full"), (BackupKind::Differential, "diff"), (BackupKind::Log, "log")];
 
@@ -140,7 +140,7 @@ impl Files {
         let epoch = epoch.strip_prefix('e')?.parse().ok()?;
         let stripes = stripes.parse().ok()?;
         let is_plain = stem.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
-        let fits = is_plain && at.len() == 16 && random.len() == 4 && stripes <= MOST_STRIPES;
+        let fits = is_plain && at.len() == 16 && random.len() == 4 && stripes <= MAX_STRIPES;
         fits.then(|| Self { stem: stem.into(), kind, epoch, stripes })
     }
 

@@ -5,7 +5,7 @@ use crate::{
     decide::{Observation, diagnose::list, observation::Reported, role, twin},
     model::{
         DatabaseName, GroupRole,
-        backup::{BackupReport, Coverage, HEARTBEAT, LOGIN},
+        backup::{BackupReport, Coverage, LOGIN, REPORT_INTERVAL},
         line::Inventory,
         version::major,
     },
@@ -16,9 +16,9 @@ use std::{
 };
 
 /// A pod that has not reported for this long is silent. A new one has this time to start.
-pub const SILENT: Duration = HEARTBEAT.saturating_mul(6);
+pub const REPORT_TIMEOUT: Duration = REPORT_INTERVAL.saturating_mul(6);
 /// SQL Server 2022 is the first that backs up to S3.
-const WITH_S3: u32 = 16;
+const MIN_MAJOR_VERSION_FOR_S3: u32 = 16;
 
 /// The databases that are backed up: all of the group. While the primary is silent, those that were
 /// reported on last.
@@ -84,8 +84,9 @@ pub fn paused(observation: &Observation) -> Option<BackupPause<'_>> {
 /// silent.
 fn fresh<'a>(observation: &Observation, row: &'a Reported) -> Option<&'a Coverage> {
     let BackupReport::Protection(report) = &row.report else { return None };
-    (row.age <= observation.backups.expected_for.min(SILENT) && !is_elsewhere(observation, row))
-        .then_some(report)
+    (row.age <= observation.backups.expected_for.min(REPORT_TIMEOUT)
+        && !is_elsewhere(observation, row))
+    .then_some(report)
 }
 
 /// A fresh report, unless it lacks what was committed before a pause. That has to be in the store
@@ -127,7 +128,8 @@ pub fn condition(observation: &Observation) -> Option<(Reason, String)> {
     let facts = &observation.backups;
     let version = observation.primary().map(|own| &own.server.version);
     let version = version.filter(|_| backup.store.provider.is_s3());
-    if let Some(old) = version.filter(|version| major(version).is_some_and(|major| major < WITH_S3))
+    if let Some(old) = version
+        .filter(|version| major(version).is_some_and(|major| major < MIN_MAJOR_VERSION_FOR_S3))
     {
         let message = format!(
             "SQL Server {old} cannot back up to S3. To fix: set spec.image to 2022 or later, or use \
@@ -155,7 +157,7 @@ fn without_reports(observation: &Observation) -> Option<(Reason, String)> {
     if observation.known_databases.is_empty() && databases(observation).next().is_none() {
         return Some((Reason::FirstBackup, "the group has no database yet".into()));
     }
-    if facts.expected_for < SILENT {
+    if facts.expected_for < REPORT_TIMEOUT {
         let new = databases(observation)
             .find(|name| has_moved(observation) || !observation.known_databases.contains(*name))?;
         return Some((Reason::FirstBackup, format!("{new} has no backup in this bucket yet")));

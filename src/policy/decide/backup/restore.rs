@@ -27,9 +27,9 @@ use std::time::Duration;
 /// A Job that has ended is started again after this time, if its databases are still not there.
 /// After a long attempt the pause is as long, because the next one may read everything again and
 /// fail in the same place.
-const AGAIN: Duration = Duration::from_secs(60);
+const RESTORE_RETRY_DELAY: Duration = Duration::from_secs(60);
 /// The same for an import, which goes on where it was.
-const IMPORT_AGAIN: Duration = Duration::from_secs(10);
+const IMPORT_RETRY_DELAY: Duration = Duration::from_secs(10);
 
 /// Whether the group still has to get its databases by `spec.restoreFrom` or `spec.importFrom`.
 pub fn is_new(observation: &Observation) -> bool {
@@ -195,7 +195,7 @@ pub fn start_early(observation: &Observation) -> Option<Step> {
 fn import_step(observation: &Observation) -> Option<Step> {
     let is_over = |job: &Job| {
         jobs::outcome(observation, job).is_some()
-            && jobs::facts(observation, job).is_some_and(|it| it.lasting >= IMPORT_AGAIN)
+            && jobs::facts(observation, job).is_some_and(|it| it.lasting >= IMPORT_RETRY_DELAY)
     };
     let job = job(observation).filter(|job| job.kind == JobKind::Import && !is_over(job));
     jobs::step(observation, JobKind::Import, job)
@@ -214,7 +214,7 @@ fn restore_step(observation: &Observation) -> Option<Step> {
         .backups
         .restore_failure
         .as_ref()
-        .map_or(AGAIN, |failure| failure.took.max(AGAIN));
+        .map_or(RESTORE_RETRY_DELAY, |failure| failure.took.max(RESTORE_RETRY_DELAY));
     let is_over = |job: &Job| {
         let is_old = jobs::facts(observation, job).is_some_and(|there| there.lasting >= pause);
         is_old

@@ -13,7 +13,7 @@ use jiff::SignedDuration;
 use std::collections::BTreeSet;
 
 /// Files that could not be given a receipt stay for at least so many days.
-const ORPHANS: u32 = 2;
+const MIN_ORPHAN_FILE_DAYS: u32 = 2;
 
 fn days(days: u32) -> SignedDuration {
     SignedDuration::from_hours(24 * i64::from(days))
@@ -67,7 +67,7 @@ pub fn retire(catalogue: &Catalogue, retention_days: u32) -> Vec<String> {
     let orphans = catalogue
         .orphans
         .iter()
-        .filter(|orphan| newest.stored.duration_since(orphan.stored) > days(ORPHANS));
+        .filter(|orphan| newest.stored.duration_since(orphan.stored) > days(MIN_ORPHAN_FILE_DAYS));
     // A whole one may be the only copy of a piece of log, and may be readable tomorrow.
     let orphans = orphans.filter(|orphan| {
         !orphan.whole || anchor.is_some_and(|anchor| orphan.stored < anchor.stored)

@@ -5,7 +5,7 @@ use crate::model::election::SeenVolume;
 
 impl Election {
     /// A stored record is not believed if its serial is higher. JSON keeps no larger numbers exact.
-    pub const HIGHEST_SERIAL: u64 = 1 << 52;
+    pub const MAX_SERIAL: u64 = 1 << 52;
 
     /// Whether both records say the same. What they know of the records on the volumes does not
     /// count: it changes each time that one is stored.

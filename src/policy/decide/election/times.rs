@@ -1,6 +1,6 @@
 //! How long each part of a change of the primary took.
 
-use crate::{decide::timing::RECONNECT, model::election::Times};
+use crate::{decide::timing::RECONNECT_TIMEOUT, model::election::Times};
 use std::time::Duration;
 
 /// A part of a change of the primary. Each part begins when the previous one ends.
@@ -33,7 +33,7 @@ impl Times {
     /// Whether the candidate was elected so late in an outage that slow connections may be why
     /// earlier ones failed. Every election interrupts them again.
     pub fn is_long_outage(&self) -> bool {
-        self.outage_at(self.elected) >= RECONNECT
+        self.outage_at(self.elected) >= RECONNECT_TIMEOUT
     }
 
     /// How long there had been no primary at one of these times.

@@ -15,7 +15,9 @@ use crate::{
         election::OldPrimary,
         health,
         timing::{
-            ASKED_FOR, COUNTING, POLL, RECONNECT, REFUSED, ROLE_CHANGE, STEPS_DOWN, VOTER_TIMEOUT,
+            BUSY_POLL_INTERVAL, RECONNECT_TIMEOUT, REFUSED_CANDIDATE_RETRY_DELAY,
+            ROLE_CHANGE_TIMEOUT, STEP_DOWN_TIMEOUT, SWITCHOVER_TARGET_TIMEOUT, VOTE_POLL_INTERVAL,
+            VOTER_TIMEOUT,
         },
     },
     model::{ReplicaName, Role},
@@ -27,7 +29,7 @@ pub fn open(view: &View<'_>, old_primary: OldPrimary) -> Plan {
     if old_primary != OldPrimary::CutOff && view.is_late(&last.primary) && !view.is_at_rest(last) {
         let message =
             format!("election {}: waiting for {} to respond", view.record.epoch, last.primary);
-        return Plan::new(Reason::Counting, message).recheck(POLL);
+        return Plan::new(Reason::Counting, message).recheck(BUSY_POLL_INTERVAL);
     }
     if let Some(plan) = close(view, old_primary) {
         return plan;
@@ -43,7 +45,7 @@ pub fn open(view: &View<'_>, old_primary: OldPrimary) -> Plan {
         );
     }
     let is_overdue =
-        view.record.cause.unhealthy.is_some() && view.observation.election_age >= STEPS_DOWN;
+        view.record.cause.unhealthy.is_some() && view.observation.election_age >= STEP_DOWN_TIMEOUT;
     if hands_over && is_overdue && view.has_quorum_without(&last.primary) {
         return elect_again(view, &format!("{} did not go OFFLINE", last.primary));
     }
@@ -65,7 +67,7 @@ pub fn open(view: &View<'_>, old_primary: OldPrimary) -> Plan {
             "election {}: {name} is connected to {whom}, which Quorate cannot reach",
             view.record.epoch
         );
-        return Plan::new(Reason::PrimaryUnreachable, message).recheck(POLL);
+        return Plan::new(Reason::PrimaryUnreachable, message).recheck(BUSY_POLL_INTERVAL);
     }
     let evidence = evidence(view, counted.clone());
     let message = format!(
@@ -74,7 +76,7 @@ pub fn open(view: &View<'_>, old_primary: OldPrimary) -> Plan {
         evidence.answers.len(),
         view.need()
     );
-    let ask = |asked| Plan::new(Reason::Counting, message).wave(asked).recheck(COUNTING);
+    let ask = |asked| Plan::new(Reason::Counting, message).wave(asked).recheck(VOTE_POLL_INTERVAL);
     if hands_over {
         // While the old primary is PRIMARY, or is PRIMARY again, it may commit more than the voters
         // have reported. It has to go OFFLINE first.
@@ -129,7 +131,9 @@ fn target_is_awaited(view: &View<'_>, counted: &Counted) -> bool {
     let answers =
         view.answering().any(|(name, _, group)| name == target && !group.pending_failover);
     view.is_late(target)
-        || cause.request.is_some() && view.observation.election_age < ASKED_FOR && answers
+        || cause.request.is_some()
+            && view.observation.election_age < SWITCHOVER_TARGET_TIMEOUT
+            && answers
 }
 
 /// Closes an election that is not needed: the last settled primary answers as PRIMARY again, or a
@@ -141,14 +145,14 @@ fn close(view: &View<'_>, old_primary: OldPrimary) -> Option<Plan> {
     // That an unhealthy primary runs was known when the election was opened.
     let is_unhealthy =
         record.cause.unhealthy.is_some() && !health::is_healthy(view.observation, &last.primary);
-    if is_unhealthy && view.observation.election_age < ROLE_CHANGE {
+    if is_unhealthy && view.observation.election_age < ROLE_CHANGE_TIMEOUT {
         return None;
     }
     let witness = view.witness();
     let why = match (view.primary_serves(), witness) {
         (true, _)
             if old_primary == OldPrimary::HandsOver
-                && view.observation.election_age < ROLE_CHANGE =>
+                && view.observation.election_age < ROLE_CHANGE_TIMEOUT =>
         {
             return None;
         }
@@ -172,7 +176,7 @@ fn close(view: &View<'_>, old_primary: OldPrimary) -> Option<Plan> {
 fn judge(view: &View<'_>, evidence: &Evidence) -> (Election, Verdict) {
     let mut record = view.record.clone();
     let verdict = gate::judge(&record, evidence, preferences(view));
-    if view.observation.election_age < REFUSED
+    if view.observation.election_age < REFUSED_CANDIDATE_RETRY_DELAY
         || !matches!(verdict, Verdict::Refuse { reason: Reason::EngineRefused, .. })
     {
         return (record, verdict);
@@ -182,7 +186,7 @@ fn judge(view: &View<'_>, evidence: &Evidence) -> (Election, Verdict) {
     let goes_back = record.cause.planned
         && is_ready(old)
         && record.refused.contains_key(old)
-        && record.times.outage_at(record.times.opened) < RECONNECT;
+        && record.times.outage_at(record.times.opened) < RECONNECT_TIMEOUT;
     record.refused.retain(|name, _| !is_ready(name) || goes_back && name != old);
     let verdict = gate::judge(&record, evidence, preferences(view));
     (record, verdict)

@@ -11,7 +11,9 @@ use crate::{
         diagnose::{View, utc},
         election::{Cause, Leadership, OldPrimary},
         maintain::{connection, housekeeping, session_timeout},
-        timing::{LISTENING, POLL, RECONNECT, WATCH},
+        timing::{
+            BUSY_POLL_INTERVAL, RECONNECT_TIMEOUT, STEADY_POLL_INTERVAL, SUSPICION_POLL_INTERVAL,
+        },
     },
     model::{FailoverMode, Role},
 };
@@ -29,7 +31,7 @@ pub fn settled(view: &View<'_>, leadership: &Leadership, maintain: fn(&View<'_>)
         },
         Some(own) if own.pending_failover => {
             let message = format!("{} is becoming primary without an election", leadership.primary);
-            Plan::new(Reason::Promoting, message).recheck(POLL)
+            Plan::new(Reason::Promoting, message).recheck(BUSY_POLL_INTERVAL)
         }
         _ if view.primary_facts().is_some() => without_role(view, leadership),
         _ => silent(view, leadership),
@@ -84,7 +86,12 @@ fn adopt(view: &View<'_>) -> Option<Plan> {
     let message = format!(
         "adopted {name} as primary in place of {before}: it was not elected, but has a majority"
     );
-    Some(Plan::new(Reason::PrimaryAdopted, message).record(record).announce().recheck(POLL))
+    Some(
+        Plan::new(Reason::PrimaryAdopted, message)
+            .record(record)
+            .announce()
+            .recheck(BUSY_POLL_INTERVAL),
+    )
 }
 
 /// Why a primary that answers cannot accept writes any more. `None`: it can, or too few voters
@@ -94,7 +101,7 @@ fn adopt(view: &View<'_>) -> Option<Plan> {
 /// change of the configuration has been waiting on the primary for too long.
 pub fn unfollowed(view: &View<'_>) -> Option<String> {
     /// Microsoft's agent for Pacemaker waits as long before it takes such a primary OFFLINE.
-    const PENDING: Duration = Duration::from_secs(60);
+    const CONFIGURATION_COMMIT_TIMEOUT: Duration = Duration::from_secs(60);
     let own = view.primary()?;
     let primary = view.record.primary();
     let followers: BTreeSet<_> = view.connected_to_primary().into_iter().cloned().collect();
@@ -113,7 +120,11 @@ pub fn unfollowed(view: &View<'_>) -> Option<String> {
         ));
     }
     let awaits_connections = promoted && view.record.times.is_long_outage();
-    let limit = if awaits_connections { PENDING + RECONNECT } else { PENDING };
+    let limit = if awaits_connections {
+        CONFIGURATION_COMMIT_TIMEOUT + RECONNECT_TIMEOUT
+    } else {
+        CONFIGURATION_COMMIT_TIMEOUT
+    };
     (own.commit_pending_for >= limit).then(|| {
         format!(
             "{primary} reports PRIMARY without a majority, and its configuration change has been \
@@ -138,9 +149,9 @@ fn silent(view: &View<'_>, leadership: &Leadership) -> Plan {
         }
         let listens = session_timeout::in_force(view.observation) * 2;
         let again = if replica.is_some_and(|replica| replica.silent_for < listens) {
-            LISTENING
+            SUSPICION_POLL_INTERVAL
         } else {
-            WATCH
+            STEADY_POLL_INTERVAL
         };
         let message = format!(
             "{primary} is unreachable from Quorate{since}, but {witness} is connected to it, so \
@@ -169,7 +180,7 @@ fn silent(view: &View<'_>, leadership: &Leadership) -> Plan {
         let left = timeout
             .saturating_sub(view.observation.suspected_for)
             .max(Duration::from_millis(50))
-            .min(WATCH);
+            .min(STEADY_POLL_INTERVAL);
         return housekeeping::waiting(view, Reason::PrimarySuspected, message).recheck(left);
     }
     let why = format!("{primary} is unreachable{since} and no voter is connected to it");
@@ -222,5 +233,5 @@ fn policy(view: &View<'_>) -> Option<Plan> {
         since.as_secs(),
         failover.minimum_interval.as_secs()
     );
-    Some(blocked(view, Reason::AntiFlap, message).recheck(left.min(WATCH)))
+    Some(blocked(view, Reason::AntiFlap, message).recheck(left.min(STEADY_POLL_INTERVAL)))
 }

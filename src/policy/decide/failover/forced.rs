@@ -12,7 +12,9 @@ use crate::{
         election::{Cause, OldPrimary},
         observation::{EXPIRED, GroupFacts, Request},
         reason::{Effect, Severity},
-        timing::{CANDIDATE_SILENT, POLL, VOTER_TIMEOUT, WATCH},
+        timing::{
+            BUSY_POLL_INTERVAL, SILENT_CANDIDATE_TIMEOUT, STEADY_POLL_INTERVAL, VOTER_TIMEOUT,
+        },
     },
     model::{DatabaseName, Mode, ReplicaName, SequenceNumber, election::Forced},
 };
@@ -21,7 +23,7 @@ use std::time::Duration;
 
 /// How long an election waits for the replica that the user named. After that, the operator closes
 /// the election.
-const LIMIT: Duration = Duration::from_secs(15);
+const FORCED_TARGET_TIMEOUT: Duration = Duration::from_secs(15);
 /// States of an incomplete copy, which could not start as primary. It was being seeded or reverted.
 const HALF: [&str; 2] = ["REVERTING", "INITIALIZING"];
 
@@ -58,8 +60,9 @@ pub fn plan_if_due(view: &View<'_>, usual: &Plan) -> ControlFlow<Plan, Option<St
     }
     // A refusal is final, and a busy target misses a probe now and then.
     let target = request.target.as_ref().and_then(|name| view.replica(name));
-    if target.is_some_and(|target| target.facts().is_none() && target.silent_for < CANDIDATE_SILENT)
-    {
+    if target.is_some_and(|target| {
+        target.facts().is_none() && target.silent_for < SILENT_CANDIDATE_TIMEOUT
+    }) {
         return Continue(None);
     }
     match illegal(view, request) {
@@ -176,10 +179,10 @@ pub fn open(view: &View<'_>, old_primary: OldPrimary, forced: &Forced) -> Plan {
             record.cause.forced = Some(Forced { evidence: evidence(view), ..forced.clone() });
             elect(view, &record, target.clone(), own.number)
         }
-        None if view.observation.election_age >= LIMIT => {
+        None if view.observation.election_age >= FORCED_TARGET_TIMEOUT => {
             close(view, "the target did not respond in time")
         }
-        _ => Plan::new(Reason::Counting, message).wave(asked).recheck(POLL),
+        _ => Plan::new(Reason::Counting, message).wave(asked).recheck(BUSY_POLL_INTERVAL),
     }
 }
 
@@ -187,7 +190,7 @@ fn close(view: &View<'_>, why: &str) -> Plan {
     let message = format!("election {} closed: {why}", view.record.epoch);
     Plan::new(Reason::ElectionClosed, message)
         .record(view.record.close(view.next_epoch()))
-        .recheck(WATCH)
+        .recheck(STEADY_POLL_INTERVAL)
 }
 
 /// What is known about the replicas when one is forced: their sequence numbers, where their logs

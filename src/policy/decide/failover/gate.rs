@@ -78,7 +78,7 @@ pub struct Evidence {
 
 /// With a redo queue of this many KiB, a new primary needs more time for its databases than another
 /// switchover would take.
-pub const MUCH_REDO: i64 = 65_536;
+pub const LARGE_REDO_QUEUE_KIB: i64 = 65_536;
 
 /// What to prefer if several replicas may be promoted.
 #[derive(Clone, Copy, Debug, Default)]
@@ -153,7 +153,7 @@ pub fn judge(record: &Election, evidence: &Evidence, preferences: Preferences<'_
             preferences.avoid == Some(name),
             answer.version,
             behind(answer),
-            answer.redo_queue / MUCH_REDO,
+            answer.redo_queue / LARGE_REDO_QUEUE_KIB,
             answer.cordoned,
             answer.redo_queue,
             name.ordinal(),

@@ -6,7 +6,7 @@ use crate::decide::{
     election::{Cause, OldPrimary},
     maintain::{connection, housekeeping, setup},
     observation::Replica,
-    timing::{STARTS, WATCH},
+    timing::{CONTAINER_START_TIMEOUT, STEADY_POLL_INTERVAL},
 };
 use crate::model::quorum::Quorum;
 
@@ -35,7 +35,8 @@ pub fn blocked(view: &View<'_>, reason: Reason, numbers: String) -> Plan {
         false => common_remedy(view).filter(|_| has_too_few),
     };
     let remedy = better.map_or_else(usual, String::from);
-    housekeeping::waiting(view, reason, format!("{numbers}. To fix: {remedy}")).recheck(WATCH)
+    housekeeping::waiting(view, reason, format!("{numbers}. To fix: {remedy}"))
+        .recheck(STEADY_POLL_INTERVAL)
 }
 
 /// A better remedy than to start the missing voters, if there is one.
@@ -68,7 +69,9 @@ fn common_remedy(view: &View<'_>) -> Option<&'static str> {
         });
     }
     let cannot_start = |it: &Replica| {
-        it.pod.error.is_some() && it.pod.node_silent_since.is_none() && it.silent_for >= STARTS
+        it.pod.error.is_some()
+            && it.pod.node_silent_since.is_none()
+            && it.silent_for >= CONTAINER_START_TIMEOUT
     };
     all(cannot_start).then_some(
         "none of these pods starts; correct what Kubernetes reports of them. A Forced Failover \

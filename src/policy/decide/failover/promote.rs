@@ -12,7 +12,10 @@ use crate::{
         diagnose::View,
         maintain::{rejoin, setup},
         observation::{Facts, FailoverAnswer, GroupFacts},
-        timing::{CANDIDATE_SILENT, FAILOVER_SHOWS, POLL, RECONNECT, REFUSED, ROLE_CHANGE},
+        timing::{
+            BUSY_POLL_INTERVAL, FAILOVER_START_TIMEOUT, RECONNECT_TIMEOUT,
+            REFUSED_CANDIDATE_RETRY_DELAY, ROLE_CHANGE_TIMEOUT, SILENT_CANDIDATE_TIMEOUT,
+        },
     },
     model::{ReplicaName, Role, SequenceNumber},
 };
@@ -21,7 +24,7 @@ use crate::{
 /// replica's own copy (41142), or because the replica may not bring the group online (41134).
 const NOT_READY: [i32; 2] = [41_142, 41_134];
 /// Error numbers from here on come from the conditions that the operator adds to its batches.
-const GUARDS: i32 = 50_000;
+const FIRST_GUARD_ERROR: i32 = 50_000;
 
 /// Decides while a replica is elected and the election is not settled.
 pub fn elected(view: &View<'_>, candidate: &ReplicaName, number: Option<SequenceNumber>) -> Plan {
@@ -41,7 +44,7 @@ pub fn elected(view: &View<'_>, candidate: &ReplicaName, number: Option<Sequence
     }
     let message =
         format!("election {}: waiting for {candidate} to become primary", view.record.epoch);
-    let wait = Plan::new(Reason::Promoting, message).recheck(POLL);
+    let wait = Plan::new(Reason::Promoting, message).recheck(BUSY_POLL_INTERVAL);
     let memo = view.observation.failover.filter(|memo| memo.epoch == view.record.epoch);
     let sent_after = memo.map(|memo| memo.sent_after).unwrap_or_default();
     let age = view.observation.election_age.saturating_sub(sent_after);
@@ -51,7 +54,7 @@ pub fn elected(view: &View<'_>, candidate: &ReplicaName, number: Option<Sequence
     let accepted = memo.is_some_and(|memo| memo.answer == FailoverAnswer::Accepted && !memo.over);
     let is_changing_role = group.pending_failover
         || accepted && group.role == Role::Resolving && !facts.stored.promoted_before;
-    if is_changing_role && age < ROLE_CHANGE {
+    if is_changing_role && age < ROLE_CHANGE_TIMEOUT {
         // The candidate has accepted FAILOVER. Meanwhile the other replicas leave their old
         // primary. The candidate may need a majority before it becomes PRIMARY. Replicas that
         // dropped its certificate therefore import it again now.
@@ -64,14 +67,15 @@ pub fn elected(view: &View<'_>, candidate: &ReplicaName, number: Option<Sequence
         // The sequence number has risen, which means that the candidate has accepted FAILOVER. Its
         // new role may become visible a moment later.
         let sent = memo.is_some_and(|memo| !matches!(memo.answer, FailoverAnswer::Refused(_)));
-        if number.is_some() && sent && !facts.stored.promoted_before && age < FAILOVER_SHOWS {
+        if number.is_some() && sent && !facts.stored.promoted_before && age < FAILOVER_START_TIMEOUT
+        {
             return wait;
         }
         return given_up(view, &format!("{candidate} was elected but is no longer primary"));
     };
     // A voter that was not counted has answered with a higher number, and the promotion has not
     // ended in time. Another FAILOVER would only wait as long again.
-    let is_overtaken = view.observation.election_age >= FAILOVER_SHOWS
+    let is_overtaken = view.observation.election_age >= FAILOVER_START_TIMEOUT
         && view.record.cause.forced.is_none()
         && gate::highest(view.record, &all_answers(view)).is_some_and(|highest| highest > number);
     match memo.map(|memo| memo.answer) {
@@ -86,12 +90,14 @@ pub fn elected(view: &View<'_>, candidate: &ReplicaName, number: Option<Sequence
         None if !group.pending_failover => {
             wait.wave([failover(view, view.record, candidate, number)])
         }
-        _ if age < FAILOVER_SHOWS => wait,
+        _ if age < FAILOVER_START_TIMEOUT => wait,
         _ if may_start_endpoint(view, facts) => {
             start_endpoint_first(view, candidate, number, "accepted FAILOVER but kept its role")
         }
         Some(FailoverAnswer::Accepted)
-            if sent_after < RECONNECT && !is_overtaken && may_repeat(view, facts, group) =>
+            if sent_after < RECONNECT_TIMEOUT
+                && !is_overtaken
+                && may_repeat(view, facts, group) =>
         {
             let message = format!(
                 "election {}: {candidate} did not become primary; repeating FAILOVER, because the \
@@ -99,7 +105,7 @@ pub fn elected(view: &View<'_>, candidate: &ReplicaName, number: Option<Sequence
                 view.record.epoch
             );
             let again = failover(view, view.record, candidate, number);
-            Plan::new(Reason::Promoting, message).wave([again]).recheck(POLL)
+            Plan::new(Reason::Promoting, message).wave([again]).recheck(BUSY_POLL_INTERVAL)
         }
         _ => {
             let record = view.record.clone().refused();
@@ -148,7 +154,7 @@ fn refused(
     error: i32,
 ) -> Plan {
     let why = format!("SQL Server refused to promote {candidate} (error {error})");
-    if error >= GUARDS {
+    if error >= FIRST_GUARD_ERROR {
         return given_up(view, &why);
     }
     if !NOT_READY.contains(&error) && may_start_endpoint(view, facts) {
@@ -166,8 +172,10 @@ fn refused(
         // restart it can be promoted like any other.
         let message = format!("{why}: an earlier election took it OFFLINE; restarting its pod");
         // Until the pod has stopped, each election would end like this one.
-        if view.is_leaving(candidate) && view.observation.election_age < REFUSED {
-            return Plan::new(Reason::Promoting, message).recheck(POLL);
+        if view.is_leaving(candidate)
+            && view.observation.election_age < REFUSED_CANDIDATE_RETRY_DELAY
+        {
+            return Plan::new(Reason::Promoting, message).recheck(BUSY_POLL_INTERVAL);
         }
         return given_up(view, &why).wave(Step::restart(candidate, message));
     }
@@ -186,8 +194,8 @@ fn is_going_back(view: &View<'_>, candidate: &ReplicaName) -> bool {
         && record.cause.forced.is_none()
         && *candidate == record.last().primary
         && !record.refused.is_empty()
-        && record.times.outage_at(record.times.elected) >= REFUSED
-        && view.observation.election_age < RECONNECT
+        && record.times.outage_at(record.times.elected) >= REFUSED_CANDIDATE_RETRY_DELAY
+        && view.observation.election_age < RECONNECT_TIMEOUT
 }
 
 /// Gives the switchover up, and repeats FAILOVER on the old primary. Another election would only
@@ -208,7 +216,8 @@ fn go_back(view: &View<'_>, old: &ReplicaName, number: SequenceNumber, why: &str
         message: message.clone(),
     });
     let sent_after = observation.failover.map(|memo| memo.sent_after).unwrap_or_default();
-    let is_due = observation.election_age.saturating_sub(sent_after) >= REFUSED;
+    let is_due =
+        observation.election_age.saturating_sub(sent_after) >= REFUSED_CANDIDATE_RETRY_DELAY;
     let again = is_due.then(|| failover(view, view.record, old, number));
     Plan::new(Reason::EngineRefused, message).wave(answer.into_iter().chain(again))
 }
@@ -235,19 +244,19 @@ fn start_endpoint_first(
         record.epoch
     );
     let again = failover(view, &record, candidate, number);
-    Plan::new(Reason::Promoting, message).record(record).wave([again]).recheck(POLL)
+    Plan::new(Reason::Promoting, message).record(record).wave([again]).recheck(BUSY_POLL_INTERVAL)
 }
 
 fn silent(view: &View<'_>, candidate: &ReplicaName) -> Plan {
     if let Some(plan) = witnessed(view) {
         return plan;
     }
-    if view.is_late(candidate) || view.observation.election_age < CANDIDATE_SILENT {
+    if view.is_late(candidate) || view.observation.election_age < SILENT_CANDIDATE_TIMEOUT {
         return Plan::new(
             Reason::Promoting,
             format!("election {}: {candidate} is unreachable", view.record.epoch),
         )
-        .recheck(POLL);
+        .recheck(BUSY_POLL_INTERVAL);
     }
     given_up(view, &format!("{candidate} was elected but is unreachable"))
 }
@@ -260,7 +269,7 @@ fn witnessed(view: &View<'_>) -> Option<Plan> {
         "{} does not respond to Quorate as a member, but {witness} is connected to it",
         view.record.primary()
     );
-    Some(Plan::new(Reason::PrimaryUnreachable, message).recheck(POLL))
+    Some(Plan::new(Reason::PrimaryUnreachable, message).recheck(BUSY_POLL_INTERVAL))
 }
 
 /// Opens another election. Because of its new epoch, the instances refuse a FAILOVER that is still

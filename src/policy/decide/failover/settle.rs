@@ -8,7 +8,7 @@ use crate::{
         backup::restore,
         diagnose::{View, list},
         maintain::{databases, fence, housekeeping, membership, rejoin, routing, setup},
-        timing::{POLL, VOTER_TIMEOUT},
+        timing::{BUSY_POLL_INTERVAL, VOTER_TIMEOUT},
     },
     model::Role,
 };
@@ -43,7 +43,7 @@ pub fn settle(view: &View<'_>) -> Plan {
     steps.extend(membership::joins(view, &mut next));
     steps.extend(restore::start_early(view.observation));
     let first = if next == *record { vec![] } else { vec![Step::Record(Box::new(next))] };
-    Plan::new(Reason::Settling, message).wave(first).wave(steps).recheck(POLL)
+    Plan::new(Reason::Settling, message).wave(first).wave(steps).recheck(BUSY_POLL_INTERVAL)
 }
 
 /// Records the settled election and leads clients to the new primary in the same pass.

@@ -1,7 +1,7 @@
 //! Planned switchovers. A user asks for one with a `Failover` object, or the pod of the primary is
 //! deleted or evicted.
 
-use super::{gate::MUCH_REDO, opening::open_election};
+use super::{gate::LARGE_REDO_QUEUE_KIB, opening::open_election};
 use crate::{
     decide::{
         Election, Observation, Plan, Reason, Step,
@@ -9,7 +9,7 @@ use crate::{
         election::{Cause, OldPrimary},
         maintain::{commit_quorum, routing},
         observation::{EXPIRED, Request},
-        timing::{ASKED_FOR, DELETED},
+        timing::{POD_DELETION_TIMEOUT, SWITCHOVER_TARGET_TIMEOUT},
     },
     model::ReplicaName,
 };
@@ -35,7 +35,7 @@ fn replace_leaving_primary(view: &View<'_>) -> Option<Plan> {
     let cause = &view.record.cause;
     let tried = cause.planned
         && cause.from.as_ref() == Some(primary)
-        && view.observation.election_age < DELETED;
+        && view.observation.election_age < POD_DELETION_TIMEOUT;
     let goes = own.pod.deleting || !own.wanted;
     // If too few voters answer for an election, the primary serves until its pod ends.
     if !goes || tried || !view.record.is_settled() || !view.enough_answer() {
@@ -59,8 +59,9 @@ pub fn successor<'a>(view: &View<'a>) -> Option<&'a ReplicaName> {
     let wanted = |name: &&ReplicaName| view.replica(name).is_some_and(|replica| replica.wanted);
     let outdated =
         |name: &ReplicaName| view.replica(name).is_some_and(|replica| replica.pod.outdated);
-    let redo =
-        |name: &ReplicaName| view.member(name).map_or(0, |group| group.redo_queue() / MUCH_REDO);
+    let redo = |name: &ReplicaName| {
+        view.member(name).map_or(0, |group| group.redo_queue() / LARGE_REDO_QUEUE_KIB)
+    };
     let best = |name: &&ReplicaName| {
         (redo(name), view.version(name), view.is_cordoned(name), outdated(name), name.ordinal())
     };
@@ -185,7 +186,7 @@ fn awaits_former_primary(view: &View<'_>, request: &Request) -> bool {
     };
     let is_back =
         view.record.last().followers.contains(target) && illegal(view, Some(target)).is_none();
-    !is_back && view.observation.election_age < ASKED_FOR
+    !is_back && view.observation.election_age < SWITCHOVER_TARGET_TIMEOUT
 }
 
 /// Whether the election for this request made the present primary. If a forced election was closed,

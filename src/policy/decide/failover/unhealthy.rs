@@ -9,7 +9,7 @@ use crate::{
         election::{Cause, OldPrimary},
         health::{Symptom, is_healthy, symptom},
         observation::{GroupDatabase, Work},
-        timing::{STILL_CONNECTED, YOUNG},
+        timing::{DISCONNECT_TIMEOUT, NEW_PRIMARY_GRACE_PERIOD},
     },
     model::{FailoverMode, Mode, ReplicaName, Role, group::HealthCheckLevel},
 };
@@ -18,7 +18,7 @@ use std::time::Duration;
 /// After a failover for a health check, the primary has to be healthy for this long before there
 /// may be another one. A cause that follows the data or the load would otherwise move the role in
 /// circles.
-const HEALTHY: Duration = Duration::from_secs(30 * 60);
+const HEALTH_FAILOVER_COOLDOWN_PERIOD: Duration = Duration::from_secs(30 * 60);
 
 /// Opens an election if the primary is unhealthy and may be replaced now.
 pub fn replace(view: &View<'_>) -> Option<Plan> {
@@ -127,7 +127,10 @@ fn may_succeed(view: &View<'_>, name: &ReplicaName) -> bool {
 
 /// Allows the next such failover once the primary has been healthy for long enough.
 pub fn forget(view: &View<'_>, record: &mut Election) {
-    if view.replica(record.primary()).is_some_and(|own| own.health.healthy_for >= HEALTHY) {
+    if view
+        .replica(record.primary())
+        .is_some_and(|own| own.health.healthy_for >= HEALTH_FAILOVER_COOLDOWN_PERIOD)
+    {
         record.cause.unhealthy = None;
     }
 }
@@ -144,7 +147,7 @@ pub fn restart_to_cut_off(view: &View<'_>) -> Vec<Step> {
     let has_successor =
         view.has_quorum_without(name) && others().any(|(voter, ..)| may_succeed(view, voter));
     let runs = view.replica(name).is_some_and(|replica| !replica.pod.deleting);
-    if view.observation.election_age < STILL_CONNECTED
+    if view.observation.election_age < DISCONNECT_TIMEOUT
         || !stays_connected
         || !has_successor
         || !runs
@@ -167,10 +170,10 @@ pub fn restart_former(view: &View<'_>) -> Vec<Step> {
         return vec![];
     };
     let keeps_role = view.member(name).is_some_and(|own| own.role == Role::Primary);
-    let lasts = replica.health.unhealthy_for >= YOUNG;
+    let lasts = replica.health.unhealthy_for >= NEW_PRIMARY_GRACE_PERIOD;
     let is_unhealthy = lasts
         && symptom(view.observation, name).is_some_and(|it| it.level < HealthCheckLevel::Database);
-    if view.observation.election_age < YOUNG
+    if view.observation.election_age < NEW_PRIMARY_GRACE_PERIOD
         || replica.pod.deleting
         || !(keeps_role || is_unhealthy)
     {

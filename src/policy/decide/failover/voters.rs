@@ -16,7 +16,7 @@ use crate::{
         health,
         maintain::housekeeping::RESOLVING,
         observation::{Facts, GroupFacts},
-        timing::{STILL_CONNECTED, WATCH},
+        timing::{DISCONNECT_TIMEOUT, STEADY_POLL_INTERVAL},
     },
     model::{Mode, ReplicaName, Role, SequenceNumber, version::parts},
 };
@@ -114,7 +114,7 @@ pub fn to_count(view: &View<'_>, old_primary: OldPrimary, counted: &Counted) -> 
     // first.
     let witness = |name: &ReplicaName| view.mode_of(name) == Mode::ConfigurationOnly;
     let first = old_primary == OldPrimary::CutOff
-        && view.observation.election_age < WATCH
+        && view.observation.election_age < STEADY_POLL_INTERVAL
         && waiting.iter().any(|(name, ..)| witness(name));
     let due = waiting
         .into_iter()
@@ -150,7 +150,7 @@ pub fn follows_deposed(view: &View<'_>, group: &GroupFacts) -> bool {
 /// The step for a voter that is still connected although its endpoint was stopped.
 fn still_connected(view: &View<'_>, replica: ReplicaName, group: &GroupFacts) -> Step {
     let epoch = view.record.epoch;
-    if view.observation.election_age >= STILL_CONNECTED && group.role == Role::Secondary {
+    if view.observation.election_age >= DISCONNECT_TIMEOUT && group.role == Role::Secondary {
         Step::Offline { replica, epoch }
     } else {
         Step::StopEndpoint { replica, epoch, although_connected: true }

@@ -8,7 +8,7 @@ use crate::{
         desired,
         diagnose::{View, follows, list},
         observation::{Facts, GroupDatabase, GroupFacts},
-        timing::{INCOMPLETE, YOUNG},
+        timing::{INCOMPLETE_COPY_TIMEOUT, NEW_PRIMARY_GRACE_PERIOD},
     },
     model::{
         DatabaseName, Mode, ReplicaName, Slot,
@@ -291,7 +291,7 @@ pub fn may_be_followed(view: &View<'_>) -> bool {
         .record
         .times
         .promoted
-        .map_or(view.observation.promoted_for < YOUNG, |at| view.is_young(at));
+        .map_or(view.observation.promoted_for < NEW_PRIMARY_GRACE_PERIOD, |at| view.is_young(at));
     offline(view).next().is_none() || !is_young
 }
 
@@ -416,7 +416,9 @@ pub fn checkpoints(view: &View<'_>) -> Vec<Step> {
     let Some(own) = view.primary() else { return vec![] };
     let waits = |name: &ReplicaName| {
         view.mode_of(name) == Mode::Synchronous
-            && view.replica(name).is_some_and(|replica| replica.incomplete_for >= INCOMPLETE)
+            && view
+                .replica(name)
+                .is_some_and(|replica| replica.incomplete_for >= INCOMPLETE_COPY_TIMEOUT)
     };
     let written = own
         .databases

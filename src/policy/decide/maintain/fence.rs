@@ -23,7 +23,7 @@ use crate::{
         hibernation::HibernationPhase,
         name::bracket,
         stage_fence::{StageFence, StageState},
-        upgrade::{FenceFacts, NEVER, TRIGGER},
+        upgrade::{FenceFacts, PERMANENT_FENCE_END, TRIGGER},
     },
 };
 use std::collections::BTreeSet;
@@ -50,7 +50,7 @@ pub fn is_closed(observation: &Observation) -> bool {
 /// it was the stage of a deleted upgrade. Only a user may let writers back into its databases.
 fn outlived(observation: &Observation) -> bool {
     let decides = |upgrade: &ActiveUpgrade| match &upgrade.fence {
-        Some(fence) => fence.state == FenceState::Lifted || fence.opens() == NEVER,
+        Some(fence) => fence.state == FenceState::Lifted || fence.opens() == PERMANENT_FENCE_END,
         None => matches!(upgrade.slot, Slot::Stage | Slot::StageDr) && !upgrade.switched,
     };
     observation.has_lasting_fence() && !observation.upgrade.as_ref().is_some_and(decides)

@@ -8,7 +8,7 @@ use crate::{
         backup::cutover,
         diagnose::{View, list},
         observation::{GroupFacts, Member, Replica},
-        timing::INCOMPLETE,
+        timing::INCOMPLETE_COPY_TIMEOUT,
     },
     model::{Mode, ReplicaName, SecondaryConnections, quorum},
 };
@@ -74,7 +74,7 @@ fn seeding(view: &View<'_>, name: &ReplicaName, automatic: bool) -> Step {
 /// SQL Server never repeats a seeding that it refused, and setting AUTOMATIC alone changes nothing
 /// (observed on SQL Server 2022 and 2025).
 pub fn seeding_again(view: &View<'_>) -> Vec<Step> {
-    let waits = |replica: &Replica| replica.incomplete_for >= INCOMPLETE;
+    let waits = |replica: &Replica| replica.incomplete_for >= INCOMPLETE_COPY_TIMEOUT;
     let without = view.observation.replicas.iter().filter(|(name, replica)| {
         waits(replica) && databases::lacks_copy(view, name) && !cutover::holds_seeding(view, name)
     });

@@ -20,36 +20,40 @@ use std::{collections::BTreeSet, time::Duration};
 /// When the first recovery step is due, counted from the moment at which the replica stopped
 /// following. It leaves time for a restarted former primary, which receives SET (ROLE = SECONDARY)
 /// only after 30 s.
-const FIRST: Duration = Duration::from_secs(45);
+const FIRST_RECOVERY_DELAY: Duration = Duration::from_secs(45);
 /// When the second recovery step is due, counted from the same moment.
-const SECOND: Duration = Duration::from_secs(135);
+const SECOND_RECOVERY_DELAY: Duration = Duration::from_secs(135);
 /// The time between all further recovery steps. A connection may need two minutes to come back, and
 /// a recovery step would interrupt it.
-const AGAIN: Duration = Duration::from_secs(180);
+const LATER_RECOVERY_INTERVAL: Duration = Duration::from_secs(180);
 /// How long the operator leaves the replica alone after a recovery step.
-const REST: Duration = Duration::from_secs(20);
+const RECOVERY_GRACE_PERIOD: Duration = Duration::from_secs(20);
 /// From this recovery step on, after five minutes, the replica leaves the group and joins it again.
-const LAST: u32 = 3;
+const MAX_RECOVERY_STEPS: u32 = 3;
 /// If a secondary is connected but its databases do not synchronize, it receives SET (ROLE =
 /// SECONDARY) again whenever this many seconds have passed.
-const STUCK: u64 = 15;
+const STUCK_FOLLOW_INTERVAL_SECONDS: u64 = 15;
 /// For how many seconds such a repetition is due, so that at least one pass notices it.
-const DUE_FOR: u64 = 3;
+const STUCK_FOLLOW_WINDOW_SECONDS: u64 = 3;
 
 /// How many recovery steps have become due for a replica that has not followed the primary for this
 /// long.
 fn steps_due(rejoining: Duration) -> u32 {
-    match rejoining.checked_sub(SECOND) {
-        Some(after) => {
-            u32::try_from(after.as_secs() / AGAIN.as_secs()).unwrap_or(u32::MAX).saturating_add(2)
-        }
-        None => u32::from(rejoining >= FIRST),
+    match rejoining.checked_sub(SECOND_RECOVERY_DELAY) {
+        Some(after) => u32::try_from(after.as_secs() / LATER_RECOVERY_INTERVAL.as_secs())
+            .unwrap_or(u32::MAX)
+            .saturating_add(2),
+        None => u32::from(rejoining >= FIRST_RECOVERY_DELAY),
     }
 }
 
 /// When a recovery step is due. The first one has number 1.
 fn moment_of(step: u32) -> Duration {
-    if step < 2 { FIRST } else { SECOND + AGAIN * (step - 2) }
+    if step < 2 {
+        FIRST_RECOVERY_DELAY
+    } else {
+        SECOND_RECOVERY_DELAY + LATER_RECOVERY_INTERVAL * (step - 2)
+    }
 }
 
 /// The number of the recovery step that is due in this pass. `rejoining` is how long the replica
@@ -63,7 +67,7 @@ pub fn due(rejoining: Duration, before: Duration) -> u32 {
 /// Whether the last recovery step was so recent that the replica has to be left alone.
 fn is_resting(rejoining: Duration) -> bool {
     let last = steps_due(rejoining);
-    last > 0 && rejoining.saturating_sub(moment_of(last)) < REST
+    last > 0 && rejoining.saturating_sub(moment_of(last)) < RECOVERY_GRACE_PERIOD
 }
 
 /// Steps that bring every answering member to the recorded primary. If `serves` is false, the
@@ -133,7 +137,8 @@ fn step(
     let is_needless = match group.role {
         Role::Secondary if group.connected && is_stuck(view, group) => {
             let since = replica.rejoining_for.as_secs();
-            since < STUCK || since % STUCK >= DUE_FOR
+            since < STUCK_FOLLOW_INTERVAL_SECONDS
+                || since % STUCK_FOLLOW_INTERVAL_SECONDS >= STUCK_FOLLOW_WINDOW_SECONDS
         }
         // A secondary connects to its own primary by itself. It connects to another one only after
         // SET (ROLE = SECONDARY).
@@ -271,8 +276,8 @@ fn recover(view: &View<'_>, name: &ReplicaName, step: u32) -> Vec<Step> {
         let why = format!("has a higher sequence number than {primary}, which a majority follows");
         return rejoin_from_scratch(view, name, &why);
     }
-    if step >= LAST && has_majority(view) && may_lose(view, name) {
-        let minutes = moment_of(LAST).as_secs() / 60;
+    if step >= MAX_RECOVERY_STEPS && has_majority(view) && may_lose(view, name) {
+        let minutes = moment_of(MAX_RECOVERY_STEPS).as_secs() / 60;
         let why = format!("has not reconnected to {primary} for {minutes} minutes");
         return rejoin_from_scratch(view, name, &why);
     }

@@ -18,13 +18,13 @@ pub fn is_routed(view: &View<'_>) -> bool {
 
 /// How long changing the Services has to fail before it counts as refused. A single failure may
 /// pass.
-const REFUSED: Duration = Duration::from_secs(3);
+const ROUTE_REFUSAL_THRESHOLD: Duration = Duration::from_secs(3);
 
 /// The error that prevents the Services from being changed.
 fn refused<'a>(view: &View<'a>) -> Option<&'a Failing> {
     view.observation
         .failure(view.observation.group.name.as_str(), Work::Route)
-        .filter(|it| it.lasting >= REFUSED)
+        .filter(|it| it.lasting >= ROUTE_REFUSAL_THRESHOLD)
 }
 
 /// Whether the Services cannot be changed at present.

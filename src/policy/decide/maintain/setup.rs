@@ -113,15 +113,15 @@ pub fn exchange(observation: &Observation) -> Vec<Step> {
 /// How long an instance may refuse `sa` after its first start. It does so until its own setup has
 /// set the password, which takes seconds, or minutes on a slow disk. The time counts from the first
 /// refusal, shortly after the start of the container.
-const SETS_PASSWORD: Duration = Duration::from_secs(180);
+const SA_SETUP_TIMEOUT: Duration = Duration::from_secs(180);
 /// How long the operator waits between attempts if an instance refuses `sa` for longer. Each
 /// attempt writes a line to the error log of the instance.
-const ASKED_AGAIN: Duration = Duration::from_secs(60);
+const SA_LOGIN_RETRY_DELAY: Duration = Duration::from_secs(60);
 
 pub(super) fn as_admin(replica: &Replica) -> bool {
-    replica
-        .admin_refused
-        .is_none_or(|refusal| refusal.lasting < SETS_PASSWORD || refusal.asked >= ASKED_AGAIN)
+    replica.admin_refused.is_none_or(|refusal| {
+        refusal.lasting < SA_SETUP_TIMEOUT || refusal.asked >= SA_LOGIN_RETRY_DELAY
+    })
 }
 
 /// Replaces the certificate of the next instance for which `spec.certificateRotation` asks. The
@@ -197,8 +197,9 @@ pub fn refused(observation: &Observation) -> Option<(Reason, String)> {
         .replicas
         .iter()
         .filter(|(_, replica)| !matches!(replica.probe, Probe::Silent { .. }));
-    let refusing = answering
-        .filter(|(_, it)| it.admin_refused.is_some_and(|refusal| refusal.lasting >= SETS_PASSWORD));
+    let refusing = answering.filter(|(_, it)| {
+        it.admin_refused.is_some_and(|refusal| refusal.lasting >= SA_SETUP_TIMEOUT)
+    });
     let refusing = list(refusing.map(|(name, _)| name))?;
     let (secret, key) = &observation.group.pods.admin_secret;
     let message = format!(

@@ -9,7 +9,7 @@ use crate::{
 };
 
 /// Characters of a message. An instance or a twin may report names of any length.
-const LONGEST: usize = 800;
+const MAX_MESSAGE_LENGTH: usize = 800;
 /// "Keyword or statement option is not supported on the 'Linux' platform."
 const NOT_ON_LINUX: i32 = 16_202;
 
@@ -29,7 +29,7 @@ impl Difference {
         Self {
             replica: None,
             reason,
-            message: format!("{:.LONGEST$}", message.into()),
+            message: format!("{:.MAX_MESSAGE_LENGTH$}", message.into()),
             steps: vec![],
         }
     }

@@ -14,7 +14,7 @@ use crate::{
             AgentJob, AgentJobs, FoundObjects, Hidden, Item, Items, JobSwitch, ManagedSpec,
             ObjectChange, ObjectKind, ServerObject, StoredSnapshot,
         },
-        name::LONGEST_HOST,
+        name::MAX_SERVER_NAME_LENGTH,
     },
 };
 
@@ -177,14 +177,15 @@ fn not_copied(name: &str, job: &AgentJob) -> Option<Difference> {
 
 fn stopped_agent(view: &View<'_>, replica: &ReplicaName) -> Option<Difference> {
     /// Milliseconds in which Agent starts, and is seen by a routine read.
-    const STARTS: i64 = 60_000;
+    const AGENT_START_TIMEOUT_MS: i64 = 60_000;
     let is_stopped = view.observation.managed.found(replica)?.is_agent_stopped
-        && view.facts(replica)?.server.uptime > STARTS
+        && view.facts(replica)?.server.uptime > AGENT_START_TIMEOUT_MS
         && !view.replica(replica)?.pod.outdated;
     is_stopped.then(|| match replica.is_too_long() {
         true => {
-            let message =
-                format!("its name exceeds {LONGEST_HOST} characters. {AGENT_NEEDS_SHORT_NAME}");
+            let message = format!(
+                "its name exceeds {MAX_SERVER_NAME_LENGTH} characters. {AGENT_NEEDS_SHORT_NAME}"
+            );
             Difference::on(replica, Reason::NotCopied, message)
         }
         false => {

@@ -27,7 +27,7 @@ use strum::VariantArray as _;
 
 /// Most changes of one kind for one instance in one reconcile. They share a connection, and each
 /// has a deadline.
-pub const AT_ONCE: usize = 50;
+pub const MAX_CHANGES_PER_RECONCILE: usize = 50;
 
 struct KindRules {
     /// Whether the spec asks for it.
@@ -100,7 +100,7 @@ pub fn steps(view: &View<'_>) -> Vec<Step> {
         for difference in compare(view, kind).into_iter().filter(|it| !it.steps.is_empty()) {
             let count = counts.entry(difference.replica).or_insert(0);
             *count += 1;
-            if *count <= AT_ONCE {
+            if *count <= MAX_CHANGES_PER_RECONCILE {
                 steps.extend(difference.steps);
             }
         }

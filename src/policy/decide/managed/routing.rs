@@ -16,7 +16,7 @@ use crate::{
 use std::{collections::BTreeSet, time::Duration};
 
 /// A failed login says something about routing only in a group that has been healthy for so long.
-const RECOVERY: Duration = Duration::from_mins(1);
+const ROUTING_GRACE_PERIOD: Duration = Duration::from_mins(1);
 
 /// Whether the spec asks for it, or did and something may be left.
 pub(super) fn is_wanted(observation: &Observation) -> bool {
@@ -74,7 +74,7 @@ fn difference(view: &View<'_>, found: &FoundRouting) -> Option<Difference> {
         _ if !observation.managed.is_fresh(view.record.primary()) => return waits("checking"),
         None => return waits("the group has no database to log in to"),
         Some(Ok(false)) => "stays on the primary".into(),
-        Some(Err(error)) if observation.update.in_order_for < RECOVERY => {
+        Some(Err(error)) if observation.update.in_order_for < ROUTING_GRACE_PERIOD => {
             return waits(&format!("the login that checks routing will be repeated: {error}"));
         }
         Some(Err(error)) => format!("fails: {}", error.trim_end_matches('.')),

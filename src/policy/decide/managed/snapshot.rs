@@ -22,9 +22,9 @@ use crate::{
 use std::{cmp::Reverse, collections::BTreeSet};
 
 /// So many entries of dropped objects stay although every replica has applied them.
-const MOST_DROPPED: usize = 1_000;
+const MAX_DROPPED: usize = 1_000;
 /// Bytes for the definitions of dropped jobs.
-const DROPPED_DEFINITIONS: usize = 100_000;
+const MAX_DROPPED_DEFINITION_BYTES: usize = 100_000;
 
 /// The logins or jobs of one replica.
 pub(super) struct ReplicaItems<'a> {
@@ -152,7 +152,7 @@ fn newest(all: &[ReplicaItems<'_>], is_complete: bool) -> Entries {
     let mut dropped: Vec<_> =
         newest.values().filter(|it| it.is_dropped).map(|it| it.version).collect();
     dropped.sort_unstable();
-    if let Some(oldest) = dropped.iter().rev().nth(MOST_DROPPED).filter(|_| is_complete) {
+    if let Some(oldest) = dropped.iter().rev().nth(MAX_DROPPED).filter(|_| is_complete) {
         let is_left = |key: &String| {
             all.iter()
                 .any(|it| it.live.contains_key(key) || wanted(&it.stored.entries, key).is_some())
@@ -219,7 +219,7 @@ fn changed(
 fn forget_definitions(entries: &mut Entries) {
     let mut dropped: Vec<_> = entries.values_mut().filter(|it| it.is_dropped).collect();
     dropped.sort_by_key(|it| Reverse(it.version));
-    let mut room = DROPPED_DEFINITIONS;
+    let mut room = MAX_DROPPED_DEFINITION_BYTES;
     for entry in dropped {
         match room.checked_sub(entry.item.secret.reveal().len()) {
             Some(left) => room = left,
@@ -430,8 +430,8 @@ mod tests {
 
     #[test]
     fn a_drop_is_forgotten_only_when_no_replica_can_have_the_object() {
-        let dropped = (0..MOST_DROPPED as u64 + 5)
-            .map(|serial| (serial.to_string(), entry((serial, None)).1));
+        let dropped =
+            (0..MAX_DROPPED as u64 + 5).map(|serial| (serial.to_string(), entry((serial, None)).1));
         let stored = StoredSnapshot { entries: dropped.collect(), ..StoredSnapshot::default() };
         let name = ReplicaName::new("orders-0").unwrap();
         let all =

@@ -223,7 +223,7 @@ pub enum Work {
 }
 
 /// How many characters of an error get into messages. An instance may return text of any length.
-const LONGEST_ERROR: usize = 300;
+const MAX_ERROR_LENGTH: usize = 300;
 
 /// Why an expired `Failover` is refused.
 pub const EXPIRED: &str = "older than expiresAfterSeconds";
@@ -236,8 +236,8 @@ impl Failing {
 
     /// The last error, cut to the length for messages.
     pub fn short(&self) -> String {
-        let cut = if self.why.chars().nth(LONGEST_ERROR).is_some() { " .." } else { "" };
-        self.why.chars().take(LONGEST_ERROR).chain(cut.chars()).collect()
+        let cut = if self.why.chars().nth(MAX_ERROR_LENGTH).is_some() { " .." } else { "" };
+        self.why.chars().take(MAX_ERROR_LENGTH).chain(cut.chars()).collect()
     }
 }
 
@@ -333,7 +333,7 @@ pub struct Request {
 /// The operator does not believe an epoch that is higher than the recorded one by more than this.
 /// An attacker who controls an instance could store the highest possible number, and no further
 /// election could be opened.
-pub const FAR: u64 = 10_000;
+pub const MAX_EPOCH_JUMP: u64 = 10_000;
 
 impl Observation {
     /// An observation of a group of which nothing is known but its spec.
@@ -429,7 +429,8 @@ impl Observation {
 
     /// Treats an instance as silent if its epoch cannot be true.
     pub fn reject_implausible_epochs(&mut self) {
-        let Some(newest) = self.record.as_ref().map(|record| record.epoch.saturating_add(FAR))
+        let Some(newest) =
+            self.record.as_ref().map(|record| record.epoch.saturating_add(MAX_EPOCH_JUMP))
         else {
             return;
         };

@@ -11,8 +11,8 @@ use crate::{
 use std::collections::BTreeSet;
 
 /// So many differences are in one message, and so many are listed for one replica.
-const IN_MESSAGE: usize = 3;
-const LISTED: usize = 10;
+const MAX_DIFFERENCES_PER_MESSAGE: usize = 3;
+const MAX_DIFFERENCES_PER_REPLICA: usize = 10;
 
 /// What needs a person comes first, and what is not known comes last.
 pub fn condition(kind: ConditionType, all: &[Difference]) -> (Option<bool>, Reason, String) {
@@ -34,9 +34,14 @@ pub fn condition(kind: ConditionType, all: &[Difference]) -> (Option<bool>, Reas
 fn message(all: &[Difference], reason: Reason) -> String {
     let sentences: BTreeSet<_> =
         all.iter().filter(|it| it.reason == reason).map(Difference::in_words).collect();
-    let more = sentences.len().saturating_sub(IN_MESSAGE);
+    let more = sentences.len().saturating_sub(MAX_DIFFERENCES_PER_MESSAGE);
     let rest = (more > 0).then(|| format!("and {more} more"));
-    sentences.into_iter().take(IN_MESSAGE).chain(rest).collect::<Vec<_>>().join("; ")
+    sentences
+        .into_iter()
+        .take(MAX_DIFFERENCES_PER_MESSAGE)
+        .chain(rest)
+        .collect::<Vec<_>>()
+        .join("; ")
 }
 
 pub fn warnings(all: &[Difference]) -> impl Iterator<Item = (Reason, String)> {
@@ -51,5 +56,5 @@ pub fn behind(replica: &ReplicaName, all: &[Difference]) -> Vec<String> {
             && !it.reason.has(Effect::Advisory)
             && it.reason != Reason::NotRead
     });
-    own.take(LISTED).map(|it| it.message.clone()).collect()
+    own.take(MAX_DIFFERENCES_PER_REPLICA).map(|it| it.message.clone()).collect()
 }

@@ -6,7 +6,7 @@ use crate::{
 };
 
 /// So many are named.
-const NAMED: usize = 5;
+const MAX_NAMED_USERS: usize = 5;
 
 /// A sentence that names them, with the statement that mends the first one.
 pub fn in_words(users: &[OrphanedUser]) -> Option<String> {
@@ -26,10 +26,11 @@ pub fn in_words(users: &[OrphanedUser]) -> Option<String> {
         (None, Some(login)) => give(&login),
         (None, None) => format!("{}; {}", create("[name]"), give("[name]")),
     };
-    let named = users.iter().take(NAMED).map(|it| match &it.name {
+    let named = users.iter().take(MAX_NAMED_USERS).map(|it| match &it.name {
         Some(name) => format!("user {name} in {}", it.database),
         None => format!("the original owner of {}", it.database),
     });
-    let more = (users.len() > NAMED).then(|| format!("{} more", users.len() - NAMED));
+    let more =
+        (users.len() > MAX_NAMED_USERS).then(|| format!("{} more", users.len() - MAX_NAMED_USERS));
     Some(format!("no login gets in as {}. To fix: {remedy}", list(named.chain(more))?))
 }

@@ -14,7 +14,7 @@ use crate::{
         rollout::{configuration, sidecars},
         twin,
     },
-    model::{LoginName, group::AGENT_NEEDS_SHORT_NAME, name::LONGEST_HOST},
+    model::{LoginName, group::AGENT_NEEDS_SHORT_NAME, name::MAX_SERVER_NAME_LENGTH},
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -64,7 +64,7 @@ pub fn warnings(view: &View<'_>) -> Vec<(Reason, String)> {
             false => String::new(),
         };
         let message = format!(
-            "{long} exceeds the documented {LONGEST_HOST} characters for a server name{agent}"
+            "{long} exceeds the documented {MAX_SERVER_NAME_LENGTH} characters for a server name{agent}"
         );
         warn(Reason::LongName, Some(message));
     }
@@ -129,7 +129,7 @@ fn mixed_versions(view: &View<'_>) -> Option<String> {
 
 /// Microsoft supports different versions in a group only while an update goes on (SQL Server docs,
 /// "Upgrade availability group replicas").
-const LONG_MIXED: i64 = 24 * 3_600;
+const MAX_MIXED_VERSION_SECONDS: i64 = 24 * 3_600;
 
 /// A sentence about an update that has left different versions in the group for more than a day.
 fn long_mixed(view: &View<'_>) -> Option<String> {
@@ -140,7 +140,7 @@ fn long_mixed(view: &View<'_>) -> Option<String> {
     let since =
         servers().filter(|server| server.version == *newer).map(|server| server.started).min()?
             / 1_000;
-    (older != newer && view.observation.at / 1_000 - since > LONG_MIXED).then(|| {
+    (older != newer && view.observation.at / 1_000 - since > MAX_MIXED_VERSION_SECONDS).then(|| {
         format!(
             "the group has run SQL Server {older} and {newer} side by side since {}, which \
              Microsoft supports only during an update. To fix: finish the update (see condition \
@@ -152,7 +152,7 @@ fn long_mixed(view: &View<'_>) -> Option<String> {
 
 /// Pods restart for a renewed certificate two weeks before the old one expires. One that is still
 /// served this many seconds before its end needs a person.
-const CERTIFICATE_ENDS: i64 = 10 * 24 * 3_600;
+const CERTIFICATE_WARNING_SECONDS: i64 = 10 * 24 * 3_600;
 
 /// A sentence about the server certificate that expires first, if that is soon.
 fn certificate_ends(view: &View<'_>) -> Option<String> {
@@ -164,7 +164,7 @@ fn certificate_ends(view: &View<'_>) -> Option<String> {
         true => "let its pod restart, see status.update",
         false => "renew it in the spec.tls.secretName Secret",
     };
-    (ends - view.observation.at / 1_000 < CERTIFICATE_ENDS).then(|| {
+    (ends - view.observation.at / 1_000 < CERTIFICATE_WARNING_SECONDS).then(|| {
         format!(
             "the certificate of {name} is valid until {}, after which connections fail. To fix: \
              {remedy}",
@@ -245,11 +245,12 @@ fn asks_for_cpu(resources: &serde_json::Value) -> bool {
 
 /// A step that has failed for this long will probably not succeed by itself. Failures that pass are
 /// over within seconds, because the operator repeats the step.
-const FAILS: Duration = Duration::from_secs(30);
+const FAILURE_REPORT_THRESHOLD: Duration = Duration::from_secs(30);
 
 /// A sentence about the steps that fail again and again, with their last errors.
 pub fn failing(steps: &[Failing]) -> Option<String> {
-    let lasting: Vec<_> = steps.iter().filter(|failing| failing.lasting >= FAILS).collect();
+    let lasting: Vec<_> =
+        steps.iter().filter(|failing| failing.lasting >= FAILURE_REPORT_THRESHOLD).collect();
     let sentence =
         |failing: &&Failing| format!("{}: {} fails: {}", failing.of, failing.step, failing.short());
     let sentences = lasting.iter().map(sentence).collect::<Vec<_>>().join("; ");
@@ -281,7 +282,7 @@ const REMEDIES: [(i32, &str); 3] = [
 /// Log backups are usually taken every few minutes or hours. If there was none for a whole day,
 /// probably none are set up. Then the log grows without end, and the database cannot be restored to
 /// a chosen point in time.
-const LOG_BACKUP_OVERDUE: i64 = 24 * 3_600;
+const MAX_LOG_BACKUP_AGE_SECONDS: i64 = 24 * 3_600;
 
 /// A sentence about managed databases whose last log backup is too old. A database without a log
 /// backup counts from its creation: the first backup that the operator takes is a full backup to
@@ -295,7 +296,7 @@ fn overdue(view: &View<'_>) -> Option<String> {
             Some(last) => format!("{name} (last one at {})", utc(last)),
             None => format!("{name} (never; created {})", utc(backup.created)),
         };
-        (backup.read - since > LOG_BACKUP_OVERDUE).then_some(words)
+        (backup.read - since > MAX_LOG_BACKUP_AGE_SECONDS).then_some(words)
     }))?;
     Some(format!(
         "no log backup for more than 24 h: {overdue}; without BACKUP LOG, the log keeps growing \

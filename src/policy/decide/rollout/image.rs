@@ -112,7 +112,7 @@ const MIB: i64 = 1 << 20;
 /// The space that scripts get for upgrading the system databases. If it runs out, the instance ends
 /// at every start (microsoft/mssql-docker issue 267). Nobody has published how much they need. A
 /// quarter has to do on a small volume.
-const SPACE: i64 = 1_024 * MIB;
+const MIN_FREE_BYTES_FOR_UPGRADE: i64 = 1_024 * MIB;
 
 #[derive(Debug, thiserror::Error)]
 #[error(
@@ -130,7 +130,7 @@ pub struct LackOfSpace<'a> {
 /// Why a replica should not start with a newer version: its volume is nearly full.
 pub fn lacks_space<'a>(view: &View<'_>, name: &'a ReplicaName) -> Option<LackOfSpace<'a>> {
     let volume = view.observation.update.volumes.get(name)?;
-    let needed = SPACE.min(volume.size / 4);
+    let needed = MIN_FREE_BYTES_FOR_UPGRADE.min(volume.size / 4);
     let own = view.facts(name).map(|facts| parts(&facts.server.version));
     let is_newer = version(view).is_none_or(|new| Some(parts(new)) > own);
     (volume.free < needed && is_newer).then_some(LackOfSpace { name, free: volume.free, needed })

@@ -12,22 +12,23 @@ use crate::{
 };
 use std::{cmp::Reverse, time::Duration};
 
-/// After this many restarts, a container that has not run for [`ENDED`] will hardly start any more.
-const RESTARTS: u32 = 2;
+/// After this many restarts, a container that has not run for [`CONTAINER_RESTART_TIMEOUT`] will
+/// hardly start any more.
+const MAX_CONTAINER_RESTARTS: u32 = 2;
 /// Kubernetes starts a container again within a minute at first, also after its node was started
 /// again.
-pub const ENDED: Duration = Duration::from_secs(2 * 60);
+pub const CONTAINER_RESTART_TIMEOUT: Duration = Duration::from_secs(2 * 60);
 
 /// How long a pod may take until its container runs, for example to pull an image of 1.5 GiB.
-pub const STARTED: Duration = Duration::from_secs(5 * 60);
+pub const POD_START_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 /// How long an instance may take until it answers, or says that scripts upgrade its system
 /// databases.
-pub const ANSWERED: Duration = Duration::from_secs(15 * 60);
+pub const FIRST_ANSWER_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 /// How long these scripts may take: as long as Kubernetes lets the container start.
-const UPGRADED: Duration = Duration::from_secs(60 * 60);
+const UPGRADE_SCRIPT_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 /// How long a replica that answers may take until it follows the primary and is synchronized. A pod
 /// may wait as long for its node, if a node takes no pods.
-const FOLLOWED: Duration = Duration::from_secs(30 * 60);
+const SYNCHRONIZATION_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
 /// The pods that the present spec would make differently, in the order in which they restart. A
 /// replica that gets no data from a newer primary comes first. Then come replicas that do not vote,
@@ -97,19 +98,22 @@ pub fn is_behind(view: &View<'_>, name: &ReplicaName) -> bool {
 fn failure(replica: &Replica) -> Option<&'static str> {
     let pod = &replica.pod;
     let behind = replica.rejoining_for.max(replica.incomplete_for);
-    let starts = if pod.waits_for_node { FOLLOWED } else { STARTED };
-    let answers = if replica.is_in_upgrade() { UPGRADED } else { ANSWERED };
+    let starts = if pod.waits_for_node { SYNCHRONIZATION_TIMEOUT } else { POD_START_TIMEOUT };
+    let answers =
+        if replica.is_in_upgrade() { UPGRADE_SCRIPT_TIMEOUT } else { FIRST_ANSWER_TIMEOUT };
     if ends_again_and_again(replica) || !pod.running && silent_for(replica) >= starts {
         Some("does not start")
     } else if pod.running && silent_for(replica) >= answers {
         Some("does not respond")
     } else {
-        (behind >= FOLLOWED).then_some("does not rejoin the group")
+        (behind >= SYNCHRONIZATION_TIMEOUT).then_some("does not rejoin the group")
     }
 }
 
 pub fn ends_again_and_again(replica: &Replica) -> bool {
-    !replica.pod.running && replica.pod.restarts >= RESTARTS && silent_for(replica) >= ENDED
+    !replica.pod.running
+        && replica.pod.restarts >= MAX_CONTAINER_RESTARTS
+        && silent_for(replica) >= CONTAINER_RESTART_TIMEOUT
 }
 
 /// Whether clients reach the primary and every replica of the spec is in order, or waits for

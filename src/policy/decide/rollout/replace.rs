@@ -1,7 +1,10 @@
 //! Pods that are re-created because they do not work, and would get other settings.
 
 use super::{
-    outdated::{ANSWERED, ENDED, STARTED, ends_again_and_again, is_in_order, outdated, silent_for},
+    outdated::{
+        CONTAINER_RESTART_TIMEOUT, FIRST_ANSWER_TIMEOUT, POD_START_TIMEOUT, ends_again_and_again,
+        is_in_order, outdated, silent_for,
+    },
     precheck,
     template::{cannot_be_used, gets_former, is_on_trial, with_admin_secret},
 };
@@ -11,7 +14,7 @@ use crate::{
         diagnose::View,
         maintain::databases,
         observation::{Probe, Replica, Unasked},
-        timing::STARTS,
+        timing::CONTAINER_START_TIMEOUT,
     },
     model::ReplicaName,
 };
@@ -37,7 +40,8 @@ pub fn replace_broken(observation: &Observation) -> Vec<Step> {
         return steps;
     }
     let waits = |replica: &Replica| {
-        !replica.pod.exists && silent_for(replica) >= STARTS || fails_with_former(replica)
+        !replica.pod.exists && silent_for(replica) >= CONTAINER_START_TIMEOUT
+            || fails_with_former(replica)
     };
     prechecks(observation, observation.replicas.values().any(waits))
 }
@@ -79,13 +83,14 @@ fn prechecks(observation: &Observation, waits: bool) -> Vec<Step> {
 }
 
 fn does_not_start(replica: &Replica) -> bool {
-    !replica.pod.running && silent_for(replica) >= STARTS
+    !replica.pod.running && silent_for(replica) >= CONTAINER_START_TIMEOUT
 }
 
 /// Whether a pod that is not known to have been in order does not start, or runs without answering.
 fn never_came_up(replica: &Replica) -> bool {
     let is_asked = !matches!(replica.probe, Probe::Silent { unasked: Some(Unasked::Secrets), .. });
-    let hangs = is_asked && silent_for(replica) >= ENDED && !replica.is_in_upgrade();
+    let hangs =
+        is_asked && silent_for(replica) >= CONTAINER_RESTART_TIMEOUT && !replica.is_in_upgrade();
     !replica.pod.was_in_order()
         && replica.pod.node_silent_since.is_none()
         && (does_not_start(replica) || hangs)
@@ -112,7 +117,7 @@ fn lacks_admin_secret(observation: &Observation, replica: &Replica) -> bool {
 /// not for want of a node.
 fn fails_with_former(replica: &Replica) -> bool {
     let pod = &replica.pod;
-    let is_stuck = pod.unstarted && silent_for(replica) >= STARTED && !pod.waits_for_node;
+    let is_stuck = pod.unstarted && silent_for(replica) >= POD_START_TIMEOUT && !pod.waits_for_node;
     pod.former && pod.outdated && (is_stuck || ends_again_and_again(replica))
 }
 
@@ -127,7 +132,10 @@ fn fails_with_abandoned(observation: &Observation, name: &ReplicaName, replica: 
             if facts.group.is_none() { pod.seen_for.unwrap_or_default() } else { behind };
         // The update itself restarts a replica that is older than its primary.
         let waits = view.is_some_and(|view| databases::waits_for_its_version(&view, name));
-        let never_joins = replica.wanted && !pod.was_in_order() && outside_for >= ENDED && !waits;
+        let never_joins = replica.wanted
+            && !pod.was_in_order()
+            && outside_for >= CONTAINER_RESTART_TIMEOUT
+            && !waits;
         return never_joins || has_failed && !behind.is_zero();
     }
     // A pod that has served may be silent only to the operator, so the primary has to miss it, too.
@@ -138,7 +146,7 @@ fn fails_with_abandoned(observation: &Observation, name: &ReplicaName, replica: 
                 .and_then(|own| own.members.get(name))
                 .is_some_and(|member| !member.connected)
     };
-    let is_silent = silent_for(replica) >= ANSWERED
+    let is_silent = silent_for(replica) >= FIRST_ANSWER_TIMEOUT
         && !replica.is_in_upgrade()
         && pod.node_silent_since.is_none();
     let is_down = pod.unstarted && does_not_start(replica) || ends_again_and_again(replica);

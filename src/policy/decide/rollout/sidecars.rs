@@ -4,13 +4,16 @@ use crate::decide::{Observation, diagnose::list, observation::Pod};
 use std::time::Duration;
 
 /// The time that a sidecar has to become ready in a new pod.
-const STARTS: Duration = Duration::from_secs(30);
+const SIDECAR_START_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A sentence about those in the pods that count.
 pub fn not_ready(observation: &Observation, counts: impl Fn(&Pod) -> bool) -> Option<String> {
     let pods = observation.wanted().map(|(name, replica)| (name, &replica.pod));
     let started = pods.filter(|(_, pod)| {
-        pod.running && pod.is_present() && pod.seen_for >= Some(STARTS) && counts(pod)
+        pod.running
+            && pod.is_present()
+            && pod.seen_for >= Some(SIDECAR_START_TIMEOUT)
+            && counts(pod)
     });
     let sidecars = started.flat_map(|(name, pod)| {
         pod.unready_sidecars.iter().map(move |sidecar| format!("{sidecar} in {name}"))

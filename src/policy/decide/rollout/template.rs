@@ -3,7 +3,7 @@
 
 use super::{
     image,
-    outdated::{ENDED, has_begun, has_failed, outdated, silent_for},
+    outdated::{CONTAINER_RESTART_TIMEOUT, has_begun, has_failed, outdated, silent_for},
     precheck,
 };
 use crate::{
@@ -11,7 +11,7 @@ use crate::{
         Observation,
         diagnose::View,
         observation::Replica,
-        timing::{LATE, STARTS},
+        timing::{BUSY_SILENCE_TIMEOUT, CONTAINER_START_TIMEOUT},
     },
     model::{Mode, group::Pods, update::UpdateMode},
 };
@@ -70,7 +70,7 @@ pub fn gets_former(observation: &Observation, mode: Mode) -> bool {
         // has done that.
         true if replica.pod.deleting => had_former == Some(true),
         true => replica.pod.node_silent_since.is_some() && replica.facts().is_none(),
-        false => replica.pod.deleting || replica.silent_for >= LATE,
+        false => replica.pod.deleting || replica.silent_for >= BUSY_SILENCE_TIMEOUT,
     };
     !replicas().any(|(name, _)| is_first(name)) || replicas().any(may_be_lost)
 }
@@ -92,8 +92,13 @@ fn needs_correction(replica: &Replica) -> bool {
     let pod = &replica.pod;
     let has_no_node = pod.waits_for_node || pod.node_silent_since.is_some();
     match pod.exists {
-        true => pod.former && !pod.running && !has_no_node && silent_for(replica) >= ENDED,
-        false => silent_for(replica) >= STARTS,
+        true => {
+            pod.former
+                && !pod.running
+                && !has_no_node
+                && silent_for(replica) >= CONTAINER_RESTART_TIMEOUT
+        }
+        false => silent_for(replica) >= CONTAINER_START_TIMEOUT,
     }
 }
 

@@ -18,7 +18,7 @@ use crate::{
         observation::{FailedPod, Pod, Replica},
         part::{Addition, Finding},
         reason::{Effect, Severity},
-        timing::YOUNG,
+        timing::NEW_PRIMARY_GRACE_PERIOD,
         twin,
     },
     model::{
@@ -34,12 +34,12 @@ use std::{
 
 /// How long the whole group has to be in order before the next pod restarts. A replica that comes
 /// back beside a young primary may be refused for minutes.
-pub const CALM: Duration = YOUNG;
+pub const NEXT_RESTART_DELAY: Duration = NEW_PRIMARY_GRACE_PERIOD;
 /// How long the group has to be in order before the primary hands over once more, after a
 /// switchover that brought the role back.
-const AGAIN: Duration = Duration::from_secs(10 * 60);
+const SWITCHOVER_RETRY_DELAY: Duration = Duration::from_secs(10 * 60);
 /// A full backup that runs for longer does not hold up a switchover any more.
-const BACKUP: Duration = Duration::from_secs(6 * 60 * 60);
+const FULL_BACKUP_WAIT_TIMEOUT: Duration = Duration::from_secs(6 * 60 * 60);
 const RELEASE: &str = "new pods still get the previous settings. To roll out new settings, change \
                        the value of spec.update.restart";
 const CROWDED: &str =
@@ -161,10 +161,12 @@ pub fn advance(view: &View<'_>, plan: &Plan) -> ControlFlow<Plan, Addition> {
     if view.is_leaving(next) {
         return Continue(Addition::instead(Reason::Updating, restarts(&old)));
     }
-    if !plan.is_empty() || view.observation.update.in_order_for < CALM {
+    if !plan.is_empty() || view.observation.update.in_order_for < NEXT_RESTART_DELAY {
         let does = if next == view.record.primary() { "switches over" } else { "restarts" };
-        let why =
-            format!("{next} {does} next, once the group has been healthy for {} s", CALM.as_secs());
+        let why = format!(
+            "{next} {does} next, once the group has been healthy for {} s",
+            NEXT_RESTART_DELAY.as_secs()
+        );
         return Continue(waits(Reason::Updating, why));
     }
     if let Some((reason, why)) = keeps_from_restarting(view, next) {
@@ -366,13 +368,15 @@ fn hand_over(
         );
     }
     let backup = view.facts(primary).and_then(|facts| facts.server.backup_for);
-    let first = if came_back && view.observation.update.in_order_for < AGAIN {
-        let minutes = AGAIN.as_secs() / 60;
+    let first = if came_back && view.observation.update.in_order_for < SWITCHOVER_RETRY_DELAY {
+        let minutes = SWITCHOVER_RETRY_DELAY.as_secs() / 60;
         Some(format!(
             "the group has been healthy for {minutes} minutes, because the last switchover failed"
         ))
     } else {
-        backup.filter(|runs| *runs < BACKUP).map(|_| "its full backup has finished".into())
+        backup
+            .filter(|runs| *runs < FULL_BACKUP_WAIT_TIMEOUT)
+            .map(|_| "its full backup has finished".into())
     };
     if let Some(first) = first {
         let now = "to switch over now, apply a Planned Failover";

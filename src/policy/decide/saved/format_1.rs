@@ -9,7 +9,7 @@ use serde_json::{Map, Value, json};
 use std::time::Duration;
 
 /// Format 1 counts one `cure` whenever a replica has not followed the primary for so much longer.
-const CURE: Duration = Duration::from_secs(30);
+const CURE_INTERVAL: Duration = Duration::from_secs(30);
 
 pub fn convert(mut observation: Value) -> Value {
     let at = observation.get("at").cloned().unwrap_or_default();
@@ -59,7 +59,7 @@ fn convert_facts(facts: &mut Value, at: &Value) {
 /// before.
 fn recovery_step(replica: &Map<String, Value>) -> Option<u32> {
     let cure = u32::try_from(replica.get("cure")?.as_u64()?).ok()?;
-    Some(rejoin::due(CURE * cure, CURE * cure.saturating_sub(1)))
+    Some(rejoin::due(CURE_INTERVAL * cure, CURE_INTERVAL * cure.saturating_sub(1)))
 }
 
 fn object<'a>(value: &'a mut Value, pointer: &str) -> Option<&'a mut Map<String, Value>> {

@@ -12,7 +12,7 @@ use super::{
     managed,
     part::{Addition, Concern, Finding, PartPlan, Wave},
     rollout::update,
-    timing::{POLL, WATCH},
+    timing::{BUSY_POLL_INTERVAL, STEADY_POLL_INTERVAL},
     twin,
 };
 use parts::{PARTS, Runs};
@@ -43,7 +43,9 @@ pub fn maintain(view: &View<'_>) -> Plan {
     let (reason, message) = condition(all.waits);
     let plan = Plan::new(reason, message).waves(waves(all.chain));
     let plan = work.into_iter().fold(plan, Plan::in_lanes).in_lanes(all.retries);
-    let plan = plan.recheck(if is_working { POLL } else { WATCH }).with(of_cutover(view, reason));
+    let plan = plan
+        .recheck(if is_working { BUSY_POLL_INTERVAL } else { STEADY_POLL_INTERVAL })
+        .with(of_cutover(view, reason));
     if !has_spec {
         return plan;
     }

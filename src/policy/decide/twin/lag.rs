@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 /// Milliseconds by which two system views may differ in the time of the same commit. A `datetime`
 /// counts in 1/300 s.
-const COMMIT_TIME_MARGIN: u64 = 4;
+const COMMIT_TIME_MARGIN_MS: u64 = 4;
 
 /// The last commit of a database at the leader and at the follower.
 fn last_commits<'a>(pair: &Pair<'a>, name: &DatabaseName) -> Option<(&'a Commit, &'a Commit)> {
@@ -172,7 +172,7 @@ pub fn only_here<'a>(pair: &Pair<'a>) -> Option<Vec<&'a DatabaseName>> {
             .get(name)
             .filter(|log| log.since == commit.lsn)
             .and_then(|log| log.since_at);
-        let has_it = at.is_some_and(|at| at.abs_diff(commit.at) <= COMMIT_TIME_MARGIN);
+        let has_it = at.is_some_and(|at| at.abs_diff(commit.at) <= COMMIT_TIME_MARGIN_MS);
         own.commits.get(name) == Some(commit)
             || has_it && own.facts.writes_since(name, commit.lsn) == Writes::None
     };

@@ -34,7 +34,7 @@ use super::{
     observation::{twin::LeaderRequest, upgrade::ProgressByName},
     part::{Addition, Finding},
     role,
-    timing::POLL,
+    timing::BUSY_POLL_INTERVAL,
 };
 use crate::{
     decide,
@@ -183,7 +183,7 @@ pub fn plan_if_due(view: &View<'_>, usual: &Plan) -> ControlFlow<Plan, Addition>
         return Break(plan.recheck_now());
     }
     let answer = request.zip(verdict).and_then(|(request, verdict)| answer(request, verdict));
-    let recheck = is_leader_changing(view.observation).then_some(POLL);
+    let recheck = is_leader_changing(view.observation).then_some(BUSY_POLL_INTERVAL);
     Continue(Addition { recheck, ..Addition::steps(answer) })
 }
 

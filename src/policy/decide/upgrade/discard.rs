@@ -8,7 +8,7 @@ use super::{
     observation::Participant,
     preflight::databases,
     sessions,
-    view::{MARGIN, SOON, UpgradeView, unfenced},
+    view::{FENCE_MARGIN_SECONDS, READ_ONLY_POLL_INTERVAL, UpgradeView, unfenced},
 };
 use crate::{
     decide::diagnose::list,
@@ -116,9 +116,10 @@ pub fn closes(view: &UpgradeView<'_>) -> Option<Plan> {
     }
     let claim =
         |state, until| view.claim_with(Slot::Stage, Some(view.fence_of(stage, state, until)));
-    let waits = |message: &str| view.wait(Reason::RollingBack, message).recheck(SOON);
+    let waits =
+        |message: &str| view.wait(Reason::RollingBack, message).recheck(READ_ONLY_POLL_INTERVAL);
     // A fence that is about to open by itself does not count as closed.
-    let closed = there.filter(|fence| fence.is_closed(now + MARGIN));
+    let closed = there.filter(|fence| fence.is_closed(now + FENCE_MARGIN_SECONDS));
     if let (Some(_), Some(closed)) = (stage.primary(), closed) {
         if let Some(late) = list(unfenced(stage, closed, &databases(stage))) {
             return Some(waits(&format!("waiting for the logon trigger on {late}")));
@@ -129,7 +130,7 @@ pub fn closes(view: &UpgradeView<'_>) -> Option<Plan> {
     } else if stage.primary().is_some() {
         // This fence opens by itself if no operator routes users back in time, because they are
         // still on the stage until then.
-        let until = now + view.observation.desired.read_only_limit() + 2 * MARGIN;
+        let until = now + view.observation.desired.read_only_limit() + 2 * FENCE_MARGIN_SECONDS;
         return Some(waits("fencing the stage").wave([claim(FenceState::On, until)]));
     }
     // This order keeps both versions from accepting writes at once. If the operator dies in

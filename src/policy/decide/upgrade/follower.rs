@@ -6,7 +6,7 @@ use super::{
     Action, Cutover, Failure, Mark, Plan, Reason, Record, UpgradeObservation, UpgradeStep, links,
     observation::{Participant, SlotFacts},
     preflight, prepare, traffic,
-    view::SOON,
+    view::READ_ONLY_POLL_INTERVAL,
 };
 use crate::{
     decide::{
@@ -37,9 +37,11 @@ pub fn plan(observation: &UpgradeObservation) -> Plan {
         UpgradeStep::Synchronizing | UpgradeStep::Verifying | UpgradeStep::Switching
     ) && !record.cutover.has_switched();
     let pause = match &observation.heard {
-        Some(Progress::Leads(Leading { ping: Some(_), .. }, _)) => super::view::QUICK,
+        Some(Progress::Leads(Leading { ping: Some(_), .. }, _)) => {
+            super::view::NEW_STEP_POLL_INTERVAL
+        }
         Some(heard) if heard.is_urgent() && awaits_mark => super::view::quick_pause(observation),
-        Some(heard) if heard.is_urgent() => SOON / 2,
+        Some(heard) if heard.is_urgent() => READ_ONLY_POLL_INTERVAL / 2,
         _ if record.step.is_last() => Duration::from_secs(10),
         _ => Duration::from_secs(1),
     };

@@ -20,7 +20,7 @@ use std::collections::BTreeMap;
 
 /// Number of reconciles in a row that have to observe the same (docs/design/upgrades.md, steps 6
 /// and 7).
-const PASSES: u32 = 3;
+const MIN_STABLE_RECONCILES: u32 = 3;
 
 /// Whether the fence is closed on production's primary and no foreign session is left there.
 /// [`UpgradeObservation::quiesced_passes`] counts the reconciles in which this is so.
@@ -89,7 +89,7 @@ fn drain(view: &UpgradeView<'_>) -> Plan {
     }
     let foreign = foreign(view, view.production);
     if foreign.is_empty() {
-        return if view.observation.quiesced_passes >= PASSES {
+        return if view.observation.quiesced_passes >= MIN_STABLE_RECONCILES {
             view.next(
                 UpgradeStep::Synchronizing,
                 Reason::Synchronizing,
@@ -144,7 +144,7 @@ pub fn synchronize(view: &UpgradeView<'_>, window: ReadOnlyWindow) -> Plan {
             .wait(Reason::Synchronizing, "enabling synchronous commit and writing the barrier")
             .wave(steps);
     }
-    if view.observation.in_sync_passes < PASSES {
+    if view.observation.in_sync_passes < MIN_STABLE_RECONCILES {
         let behind = databases.iter().filter(|name| !on_production.is_in_sync(&view.link(), name));
         let behind = list(behind).unwrap_or_else(|| "none".into());
         return view

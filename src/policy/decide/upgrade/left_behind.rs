@@ -10,7 +10,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 /// Milliseconds for which a node may still route by the old selector. Sessions that begin later
 /// were meant for the old version.
-const ROUTES_FOLLOW: i64 = 5_000;
+const ROUTE_PROPAGATION_MS: i64 = 5_000;
 
 /// The version that users have left, and the one that they are on.
 fn versions(record: &Record) -> Option<(Slot, Slot)> {
@@ -58,7 +58,8 @@ pub fn reconnect(observation: &UpgradeObservation) -> Option<Reconnect> {
         waves.push(vec![Action::RestartPods { selector, before: traffic_move.at / 1_000 }]);
         waves.push(write(TrafficMove { has_restarted_pods: true, ..traffic_move }));
     }
-    let recheck = if elapsed <= ROUTES_FOLLOW { Duration::from_secs(1) } else { Duration::MAX };
+    let recheck =
+        if elapsed <= ROUTE_PROPAGATION_MS { Duration::from_secs(1) } else { Duration::MAX };
     Some(Reconnect { waves, kills, recheck })
 }
 
@@ -76,7 +77,8 @@ pub struct Reconnect {
 fn end_sessions(group: &Participant, elapsed: i64) -> impl Iterator<Item = Action> {
     let is_old = move |session: &ClientSession| {
         let age = session.age.map(|age| age.as_millis() as i64);
-        !session.rolling_back && (elapsed <= ROUTES_FOLLOW || age >= Some(elapsed - ROUTES_FOLLOW))
+        !session.rolling_back
+            && (elapsed <= ROUTE_PROPAGATION_MS || age >= Some(elapsed - ROUTE_PROPAGATION_MS))
     };
     group.answering().filter_map(move |(name, facts)| {
         let old = facts.sessions.iter().filter(|(_, it)| is_client(it) && is_old(it));

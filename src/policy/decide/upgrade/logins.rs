@@ -9,7 +9,7 @@ use super::{
 use crate::{
     decide::{
         diagnose::list,
-        managed::{AT_ONCE, job, principal::LoginComparison},
+        managed::{MAX_CHANGES_PER_RECONCILE, job, principal::LoginComparison},
     },
     model::{
         managed::{ObjectChange, Permission, Principals, Securable},
@@ -68,7 +68,7 @@ pub fn steps(view: &UpgradeView<'_>, group: &Participant) -> Vec<Action> {
         .flat_map(|it| {
             it.steps()
                 .into_iter()
-                .take(AT_ONCE)
+                .take(MAX_CHANGES_PER_RECONCILE)
                 .map(|step| Action::Sql(it.at.clone(), LinkStep::Managed(step)))
         })
         .collect()

@@ -91,7 +91,7 @@ pub fn decide(observation: &UpgradeObservation) -> Plan {
         plan = plan.waves(reconnect.waves).in_lanes(reconnect.kills);
     }
     // Writers wait, and the next pass will find the effect of these steps.
-    if plan.recheck == view::QUICK && !plan.is_empty() {
+    if plan.recheck == view::NEW_STEP_POLL_INTERVAL && !plan.is_empty() {
         plan.recheck = Duration::ZERO;
     }
     let silent = observation

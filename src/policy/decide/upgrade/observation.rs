@@ -277,7 +277,7 @@ pub enum ScriptJobState {
 
 /// Number of characters of a query's answer that are reported. The answer is data of the
 /// application, and not everyone who may read the status may also read that data.
-pub const REPORTED: usize = 100;
+pub const MAX_REPORTED_ANSWER_LENGTH: usize = 100;
 
 /// The answer to a query of `spec.verify`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -339,14 +339,14 @@ impl UpgradeObservation {
         })
     }
 
-    /// A copy to show to people: unexpected answers are cut to [`REPORTED`] characters.
-    /// [`super::decide`] decides the same from it.
+    /// A copy to show to people: unexpected answers are cut to [`MAX_REPORTED_ANSWER_LENGTH`]
+    /// characters. [`super::decide`] decides the same from it.
     pub fn reportable(&self) -> Self {
         let mut copy = self.clone();
         for (answer, query) in copy.answers.iter_mut().zip(&self.desired.verify) {
             if let QueryResult::Value(value) = answer
                 && !query.accepts(value)
-                && let Some((end, _)) = value.char_indices().nth(REPORTED)
+                && let Some((end, _)) = value.char_indices().nth(MAX_REPORTED_ANSWER_LENGTH)
             {
                 value.replace_range(end.., "…");
             }

@@ -16,7 +16,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 /// `EngineEdition` of the editions that have distributed availability groups: Enterprise, Developer
 /// and Evaluation (SQL Server docs, "Distributed availability groups").
-const ENTERPRISE: i64 = 3;
+const ENTERPRISE_ENGINE_EDITION: i64 = 3;
 
 /// Reports what is missing. If nothing is, records the inputs of the attempt and begins it.
 pub fn preflight(observation: &UpgradeObservation, attempt: u32) -> Plan {
@@ -344,7 +344,9 @@ pub fn copy_problems(production: &Participant, copy: &Participant, field: &str) 
 }
 
 pub fn edition_problems(group: &Participant) -> Vec<String> {
-    let other = group.answering().filter(|(_, facts)| facts.server.engine_edition != ENTERPRISE);
+    let other = group
+        .answering()
+        .filter(|(_, facts)| facts.server.engine_edition != ENTERPRISE_ENGINE_EDITION);
     let sentence = |(name, facts): (&ReplicaName, &LinkProbe)| {
         let edition = &facts.server.edition;
         Check::Edition.says(format_args!(

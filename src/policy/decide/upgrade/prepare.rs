@@ -10,7 +10,7 @@ use super::{
     record::ReadOnlyWindow,
     rehearsal::RehearsalNeed,
     script, sessions, stage_fence, traffic, twins,
-    view::{SOON, UpgradeView, at, sql},
+    view::{READ_ONLY_POLL_INTERVAL, UpgradeView, at, sql},
 };
 use crate::{
     decide::{
@@ -26,17 +26,17 @@ use std::time::Duration;
 
 /// If the stage keeps production from reusing its log, and this many percent of the log are in use,
 /// the link is dropped (docs/design/upgrades.md, step 3).
-const LOG_LIMIT: i64 = 70;
+const MAX_USED_LOG_PERCENT: i64 = 70;
 /// KiB of log that the stage may lack when production becomes read-only. Sending them is part of
 /// the read-only time and takes one second on most networks.
-const SEND_LIMIT: i64 = 16 * 1_024;
+const MAX_SEND_QUEUE_KIB: i64 = 16 * 1_024;
 /// KiB of log that the stage may not have redone yet at that moment. The promotion waits until they
 /// are redone.
-const REDO_LIMIT: i64 = 64 * 1_024;
+const MAX_REDO_QUEUE_KIB: i64 = 64 * 1_024;
 /// Production does not become read-only while a transaction has been open for longer than this.
 /// Ending it then, and undoing it on the promoted stage, would take as long as the transaction has
 /// run.
-const OPEN_LIMIT: Duration = Duration::from_secs(30);
+const OPEN_TRANSACTION_MAX_AGE: Duration = Duration::from_secs(30);
 
 /// Exchanges certificates and creates the link.
 pub fn link(view: &UpgradeView<'_>) -> Plan {
@@ -45,18 +45,24 @@ pub fn link(view: &UpgradeView<'_>) -> Plan {
     let waits = |message: &str| view.wait(Reason::Linking, message);
     let claims = claims(view);
     if !claims.is_empty() {
-        return waits("enrolling the groups in the upgrade").wave(claims).recheck(SOON);
+        return waits("enrolling the groups in the upgrade")
+            .wave(claims)
+            .recheck(READ_ONLY_POLL_INTERVAL);
     }
     let (Some(own), Some(_)) = (production.primary_facts(), stage.primary()) else {
         return view.unreachable("the production or stage primary is unreachable");
     };
     let trusts = trusts(production, stage);
     if !trusts.is_empty() {
-        return waits("exchanging certificates between the groups").wave(trusts).recheck(SOON);
+        return waits("exchanging certificates between the groups")
+            .wave(trusts)
+            .recheck(READ_ONLY_POLL_INTERVAL);
     }
     let link = view.link();
     if let Some(step) = make(production, stage, &link) {
-        return waits("copying logins and creating the distributed AG").wave([step]).recheck(SOON);
+        return waits("copying logins and creating the distributed AG")
+            .wave([step])
+            .recheck(READ_ONLY_POLL_INTERVAL);
     }
     let connected = own
         .links
@@ -161,11 +167,11 @@ pub fn held_back(view: &UpgradeView<'_>) -> Option<Plan> {
     let (database, used) = view.databases().iter().find_map(|name| {
         let used = facts.marks(name)?.log_used_percent?;
         let held = facts.databases.get(name)?.log_wait == "AVAILABILITY_REPLICA";
-        (held && used >= LOG_LIMIT).then_some((name, used))
+        (held && used >= MAX_USED_LOG_PERCENT).then_some((name, used))
     })?;
     let message = format!(
         "the log of {database} on {primary}, held for the stage, is {used} % full (limit \
-         {LOG_LIMIT} %): dropping the distributed AG"
+         {MAX_USED_LOG_PERCENT} %): dropping the distributed AG"
     );
     Some(give_up(view, Reason::LogHeldBack, message))
 }
@@ -275,8 +281,9 @@ fn route_to_production(view: &UpgradeView<'_>) -> Option<Plan> {
         );
     }
     let message = "routing the Services of spec.traffic to production";
-    (!steps.is_empty())
-        .then(|| view.wait(Reason::EndpointsMissing, message).wave(steps).recheck(SOON))
+    (!steps.is_empty()).then(|| {
+        view.wait(Reason::EndpointsMissing, message).wave(steps).recheck(READ_ONLY_POLL_INTERVAL)
+    })
 }
 
 pub fn without_pods(slot: &SlotFacts) -> Option<String> {
@@ -322,7 +329,7 @@ pub fn ready(view: &UpgradeView<'_>) -> Plan {
         return view
             .wait(Reason::Starting, why)
             .wave(stage_fence::claim(view, Some(StageState::Closed)))
-            .recheck(SOON);
+            .recheck(READ_ONLY_POLL_INTERVAL);
     }
     let cutover = Cutover::ReadOnly(ReadOnlyWindow { since: view.observation.at, until: None });
     let record = Record { cutover, ..view.record_in(UpgradeStep::ReadOnly) };
@@ -386,8 +393,9 @@ fn late(view: &UpgradeView<'_>) -> Option<String> {
         return Some(what);
     }
     let (primary, own) = view.production.primary()?;
-    let is_long =
-        |session: &ClientSession| session.oldest_transaction.is_some_and(|age| age > OPEN_LIMIT);
+    let is_long = |session: &ClientSession| {
+        session.oldest_transaction.is_some_and(|age| age > OPEN_TRANSACTION_MAX_AGE)
+    };
     if let Some((id, session)) =
         sessions::foreign(view, view.production).into_iter().find(|(_, it)| is_long(it))
     {
@@ -395,7 +403,7 @@ fn late(view: &UpgradeView<'_>) -> Option<String> {
             "session {id} of login {} on {primary} has had a transaction open for more than {} s; \
              wait for it, or end it",
             session.login,
-            OPEN_LIMIT.as_secs()
+            OPEN_TRANSACTION_MAX_AGE.as_secs()
         ));
     }
     let link = own.links.get(&view.link())?;
@@ -403,10 +411,10 @@ fn late(view: &UpgradeView<'_>) -> Option<String> {
         let remote = link.databases.get(database)?;
         let send = remote.send_queue;
         let redo = remote.redo_queue;
-        (send > SEND_LIMIT || redo > REDO_LIMIT).then(|| {
+        (send > MAX_SEND_QUEUE_KIB || redo > MAX_REDO_QUEUE_KIB).then(|| {
             format!(
-                "{database} on the stage has a send queue of {send} KiB (limit {SEND_LIMIT}) and \
-                 a redo queue of {redo} KiB (limit {REDO_LIMIT})"
+                "{database} on the stage has a send queue of {send} KiB (limit {MAX_SEND_QUEUE_KIB}) and \
+                 a redo queue of {redo} KiB (limit {MAX_REDO_QUEUE_KIB})"
             )
         })
     })

@@ -12,19 +12,19 @@ use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 
 /// A result counts for this many milliseconds, because data grows.
-pub const COUNTS: i64 = 7 * 24 * 3_600_000;
+pub const MAX_REHEARSAL_AGE_MS: i64 = 7 * 24 * 3_600_000;
 /// Seconds of the steps that are not rehearsed. They are those of the lab
 /// (docs/reference/measurements.md), rounded up.
-const SYNCHRONIZE: i64 = 1;
-const TERMINATE: i64 = 3;
-const SWITCH: i64 = 2;
+const SYNCHRONIZE_STEP_SECONDS: i64 = 1;
+const TERMINATE_STEP_SECONDS: i64 = 3;
+const SWITCH_STEP_SECONDS: i64 = 2;
 /// Seconds of `terminate` as measured. A rehearsal promotes nothing, so it cannot time that.
-const PROMOTION: i64 = 2;
-/// Milliseconds that are added to the time of the Job: Kubernetes counts whole seconds, and the real
-/// step also creates a login.
-pub const AROUND_THE_JOB: i64 = 1_000;
+const PROMOTION_SECONDS: i64 = 2;
+/// Milliseconds that are added to the time of the Job: Kubernetes counts whole seconds, and the
+/// real step also creates a login.
+pub const JOB_OVERHEAD_MS: i64 = 1_000;
 /// Percent that are added to the sum of the parts.
-const MARGIN: i64 = 30;
+const ESTIMATE_MARGIN_PERCENT: i64 = 30;
 
 /// One rehearsal. Times are milliseconds, and moments count from 1970.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -120,7 +120,7 @@ impl Rehearsal {
         let has_passed = matches!(self.phase, RehearsalPhase::Over(RehearsalOutcome::Passed(_)));
         (has_passed || self.timeout == inputs.desired.script_time.as_secs())
             && self.subject == subject(inputs)
-            && at.saturating_sub(self.at) < COUNTS
+            && at.saturating_sub(self.at) < MAX_REHEARSAL_AGE_MS
     }
 
     pub fn is_over(&self) -> bool {
@@ -151,11 +151,14 @@ impl Measured {
         let round_trip = seconds(self.round_trip.unwrap_or(0), 1_000);
         [
             ("drain", desired.drain.as_secs() as i64),
-            ("synchronize", self.sending(self.lag_bytes).saturating_add(SYNCHRONIZE + round_trip)),
-            ("terminate", TERMINATE),
+            (
+                "synchronize",
+                self.sending(self.lag_bytes).saturating_add(SYNCHRONIZE_STEP_SECONDS + round_trip),
+            ),
+            ("terminate", TERMINATE_STEP_SECONDS),
             ("script", self.script_seconds()),
             ("verify", seconds(self.verify, 1_000) + round_trip),
-            ("switch", SWITCH + round_trip),
+            ("switch", SWITCH_STEP_SECONDS + round_trip),
         ]
     }
 
@@ -166,8 +169,8 @@ impl Measured {
         let parts = [
             self.transaction.unwrap_or(0).min(desired.drain.as_millis() as i64),
             fence.saturating_add(self.round_trip.unwrap_or(0)).saturating_mul(3),
-            self.sending(self.lag_bytes).saturating_add(PROMOTION).saturating_mul(1_000),
-            (self.script - AROUND_THE_JOB)
+            self.sending(self.lag_bytes).saturating_add(PROMOTION_SECONDS).saturating_mul(1_000),
+            (self.script - JOB_OVERHEAD_MS)
                 .max(self.sending(self.log_bytes).saturating_sub(1).saturating_mul(1_000)),
             self.verify,
         ];
@@ -180,7 +183,7 @@ impl Measured {
             .parts(desired)
             .iter()
             .fold(0, |sum: i64, (_, seconds)| sum.saturating_add(*seconds));
-        seconds(sum.saturating_mul(100 + MARGIN), 100)
+        seconds(sum.saturating_mul(100 + ESTIMATE_MARGIN_PERCENT), 100)
     }
 
     /// The prediction beside the limit.

@@ -7,12 +7,12 @@ use super::{
     observation::{Participant, ScriptFacts, ScriptJobState},
     prepare,
     rehearsal::{
-        self, AROUND_THE_JOB, Measured, Ping, Rehearsal, RehearsalNeed, RehearsalOutcome,
+        self, JOB_OVERHEAD_MS, Measured, Ping, Rehearsal, RehearsalNeed, RehearsalOutcome,
         RehearsalPhase, subject,
     },
     release::{self, Unverified},
     script, sessions, stage_fence, twins,
-    view::{QUICK, UpgradeView, at, quick_pause, sql},
+    view::{NEW_STEP_POLL_INTERVAL, UpgradeView, at, quick_pause, sql},
 };
 use crate::{
     decide::{
@@ -28,9 +28,9 @@ use crate::{
 use std::collections::BTreeSet;
 
 /// Characters of a file's name that are recorded. A key of a ConfigMap has no more.
-const LONGEST_NAME: usize = 253;
+const MAX_NAME_LENGTH: usize = 253;
 /// Milliseconds after which a region that has not answered counts as this slow.
-const SLOWEST_ANSWER: i64 = 15_000;
+const MAX_REGION_LATENCY_MS: i64 = 15_000;
 
 pub fn rehearse(view: &UpgradeView<'_>) -> Plan {
     if let Some(plan) = prepare::held_back(view) {
@@ -180,7 +180,7 @@ impl RehearsalRun<'_> {
             return self
                 .wait(format!("detaching {lent} for rehearsal and closing it to clients"))
                 .wave([claim])
-                .recheck(QUICK);
+                .recheck(NEW_STEP_POLL_INTERVAL);
         }
         if let Some(why) = stage_fence::lacks(view, StageState::Closed) {
             return self.wait(why).recheck(quick_pause(view.observation));
@@ -249,7 +249,7 @@ impl RehearsalRun<'_> {
             }
             ScriptJobState::Failed(words) => self.fail(words),
             ScriptJobState::Complete { words, seconds } => {
-                let script = seconds.saturating_mul(1_000).saturating_add(AROUND_THE_JOB);
+                let script = seconds.saturating_mul(1_000).saturating_add(JOB_OVERHEAD_MS);
                 let Some(log_after) = self.log_bytes() else {
                     let waits = self
                         .wait(format!("the script ended, but a database on {lent} cannot be read"));
@@ -261,7 +261,7 @@ impl RehearsalRun<'_> {
                 let measured = Measured {
                     script,
                     log_bytes: log_after.saturating_sub(log_before).max(0),
-                    slowest: is_ours.then(|| words.chars().take(LONGEST_NAME).collect()),
+                    slowest: is_ours.then(|| words.chars().take(MAX_NAME_LENGTH).collect()),
                     ..Measured::default()
                 };
                 self.to(
@@ -362,10 +362,12 @@ impl RehearsalRun<'_> {
             return Ok(None);
         }
         let Some(Ping { sent, is_first }) = self.rehearsal.ping else { return send(true) };
-        let took = now.saturating_sub(sent).clamp(0, SLOWEST_ANSWER);
+        let took = now.saturating_sub(sent).clamp(0, MAX_REGION_LATENCY_MS);
         match twins::echo(self.view) == Some(sent) {
             true if is_first => send(false),
-            false if took < SLOWEST_ANSWER => Err(self.wait(message).recheck(QUICK)),
+            false if took < MAX_REGION_LATENCY_MS => {
+                Err(self.wait(message).recheck(NEW_STEP_POLL_INTERVAL))
+            }
             _ => Ok(Some(took)),
         }
     }

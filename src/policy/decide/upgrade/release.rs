@@ -4,7 +4,7 @@ use super::{
     Cutover, LinkProbe, Mark, Plan, Reason, Record, UpgradeStep, discard,
     give_up::give_up,
     logins,
-    observation::{QueryResult, REPORTED},
+    observation::{MAX_REPORTED_ANSWER_LENGTH, QueryResult},
     record::{Barrier, ReadOnlyWindow},
     script, stage_fence, traffic, twins,
     view::UpgradeView,
@@ -22,7 +22,7 @@ use crate::{
 use std::time::Duration;
 
 /// Within this time, a connected secondary notices a promotion.
-const NOTICES: Duration = Duration::from_secs(30);
+const PROMOTION_NOTICE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Why the queries of `spec.verify` have not passed.
 pub enum Unverified {
@@ -43,7 +43,7 @@ pub fn answered(view: &UpgradeView<'_>, asking: Reason) -> Result<(), Unverified
         return Err(match answer {
             QueryResult::Value(value) if expected.accepts(value) => continue,
             QueryResult::Value(value) => {
-                let read: String = value.chars().take(REPORTED).collect();
+                let read: String = value.chars().take(MAX_REPORTED_ANSWER_LENGTH).collect();
                 Unverified::Wrong(format!(
                     "{field} returned {read:?}, expected {:?}",
                     expected.expect
@@ -306,7 +306,8 @@ pub fn soak(view: &UpgradeView<'_>) -> Plan {
 fn unresumed<'a>(view: &UpgradeView<'a>) -> Option<&'a ReplicaName> {
     let (primary, its) = view.stage.primary().filter(|_| view.stage.leads())?;
     let follows = |copy: &CopyFacts| {
-        copy.follows() && (copy.state == SYNCHRONIZED || view.observation.lasting >= NOTICES)
+        copy.follows()
+            && (copy.state == SYNCHRONIZED || view.observation.lasting >= PROMOTION_NOTICE_TIMEOUT)
     };
     let databases = || view.databases().iter().filter(|name| its.copy(name).is_some());
     let has_all = |member: &LinkedReplica| {

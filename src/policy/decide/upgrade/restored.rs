@@ -9,7 +9,7 @@ use super::{
 };
 use crate::model::{
     FenceState, GroupRole,
-    upgrade::{FenceFacts, NEVER},
+    upgrade::{FenceFacts, PERMANENT_FENCE_END},
 };
 
 /// Records the switch if the instances show it, and otherwise stalls. `None`: nothing suggests a
@@ -80,7 +80,7 @@ fn is_behind(view: &UpgradeView<'_>) -> bool {
     }
     let trigger = view.production.primary_facts().and_then(|facts| facts.fence.as_ref());
     let lasts = trigger.is_some_and(FenceFacts::is_permanent);
-    let is_asked = claimed.is_some_and(|it| it.opens() == NEVER);
+    let is_asked = claimed.is_some_and(|it| it.opens() == PERMANENT_FENCE_END);
     has_users(view)
         || claimed.is_some_and(|it| it.state == FenceState::Kept)
         || lasts && !is_asked && record.step < UpgradeStep::Switching

@@ -7,7 +7,7 @@ use super::{
     links,
     observation::{ScriptFacts, ScriptJobState},
     stage_fence,
-    view::{SOON, UpgradeView, sql, write_mark},
+    view::{READ_ONLY_POLL_INTERVAL, UpgradeView, sql, write_mark},
 };
 use crate::{
     decide::{diagnose::utc, distributed},
@@ -21,7 +21,7 @@ use crate::{
 use std::time::Duration;
 
 /// A pod that has ended early, or does not connect, is replaced after this time.
-const AGAIN: Duration = Duration::from_secs(60);
+const SCRIPT_POD_RETRY_DELAY: Duration = Duration::from_secs(60);
 
 /// The database in which the script starts.
 pub fn database<'a>(view: &UpgradeView<'a>) -> Option<&'a DatabaseName> {
@@ -68,9 +68,10 @@ pub fn prepare(view: &UpgradeView<'_>) -> Option<Plan> {
     let order = order(view, primary)?;
     let id = hash(&serde_json::json!([order, desired.script, desired.script_time]).to_string());
     let waiting = waiting(view, primary);
-    let starting = |message: &str| view.wait(Reason::Starting, message).recheck(SOON);
-    let is_slow = view.observation.lasting >= AGAIN / 3;
-    let is_overdue = view.observation.lasting >= AGAIN;
+    let starting =
+        |message: &str| view.wait(Reason::Starting, message).recheck(READ_ONLY_POLL_INTERVAL);
+    let is_slow = view.observation.lasting >= SCRIPT_POD_RETRY_DELAY / 3;
+    let is_overdue = view.observation.lasting >= SCRIPT_POD_RETRY_DELAY;
     let stuck = |what: String| {
         let message =
             format!("{what}; production is writable. To fix: correct that, or set spec.abort");

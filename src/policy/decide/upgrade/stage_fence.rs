@@ -17,7 +17,7 @@ use crate::{
 use std::{collections::BTreeMap, time::Duration};
 
 /// A rollback waits this long for the stage to close. Then production opens all the same.
-const CLOSES: Duration = Duration::from_secs(5);
+const STAGE_FENCE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The fence that the stage has been asked for.
 fn asked<'a>(view: &UpgradeView<'a>) -> Option<&'a StageFence> {
@@ -155,7 +155,8 @@ pub fn admit(view: &UpgradeView<'_>, state: StageState, reason: Reason) -> Optio
 /// Keeps production closed in a rollback while clients may still write on the stage.
 pub fn closes(view: &UpgradeView<'_>) -> Option<Plan> {
     let is_ours = view.stage_claim().is_some() && wanted(view).is_some();
-    let waits = is_ours && view.record.has_opened_stage() && view.observation.lasting < CLOSES;
+    let waits =
+        is_ours && view.record.has_opened_stage() && view.observation.lasting < STAGE_FENCE_TIMEOUT;
     lacks(view, StageState::ReadOnly)
         .filter(|_| waits)
         .map(|why| view.wait(Reason::RollingBack, why))

@@ -18,7 +18,7 @@ use crate::{
 };
 
 /// Characters of what the other object says that get into a message.
-const QUOTED: usize = 1_000;
+const MAX_QUOTE_LENGTH: usize = 1_000;
 
 /// What the object in the other cluster reports, or why nothing is heard. `None`: no other region
 /// is waited for.
@@ -66,7 +66,7 @@ fn unready(
         Err(why) => return Some(why),
     };
     let why = match (&there.problem, &observation.stage.found.as_ref()?.twin) {
-        (Some(why), _) => why.chars().take(QUOTED).collect(),
+        (Some(why), _) => why.chars().take(MAX_QUOTE_LENGTH).collect(),
         (None, Some(twin)) if there.stage.as_str() != twin.name => {
             format!("spec.stage names {}; set it to {}, this stage's twin", there.stage, twin.name)
         }

@@ -11,20 +11,20 @@ use crate::{
         backup,
         stage_fence::{StageFence, StageState},
         twin,
-        upgrade::NEVER,
+        upgrade::PERMANENT_FENCE_END,
     },
 };
 use std::{collections::BTreeSet, time::Duration};
 
 /// Time between two reconciles while production is read-only.
-pub const SOON: Duration = Duration::from_millis(250);
+pub const READ_ONLY_POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The same during the first seconds of a step, in which most steps end.
-pub const QUICK: Duration = Duration::from_millis(40);
-const FIRST_SECONDS: Duration = Duration::from_secs(5);
+pub const NEW_STEP_POLL_INTERVAL: Duration = Duration::from_millis(40);
+const NEW_STEP_PERIOD: Duration = Duration::from_secs(5);
 
 /// The fence opens by itself this many seconds after the allowed read-only time. An operator that
 /// still runs has rolled back before that.
-pub const MARGIN: i64 = 30;
+pub const FENCE_MARGIN_SECONDS: i64 = 30;
 
 /// An observation with its record and both groups. While rolling back, [`Participant::absent`] may
 /// stand for the stage.
@@ -132,8 +132,10 @@ impl<'a> UpgradeView<'a> {
         let until = match state {
             // Shortly before the switch, the time at which the fence opens by itself is moved to
             // the year 9999.
-            FenceState::On if self.record.step == UpgradeStep::Switching => NEVER,
-            FenceState::On => since + self.observation.desired.read_only_limit() + MARGIN,
+            FenceState::On if self.record.step == UpgradeStep::Switching => PERMANENT_FENCE_END,
+            FenceState::On => {
+                since + self.observation.desired.read_only_limit() + FENCE_MARGIN_SECONDS
+            }
             FenceState::Prepared | FenceState::Kept | FenceState::Lifted => 0,
         };
         self.fence_of(self.production, state, until)
@@ -142,8 +144,9 @@ impl<'a> UpgradeView<'a> {
     /// An open stage closes by itself well before production opens by itself, because their clocks
     /// may differ.
     pub fn stage_fence(&self, state: StageState) -> StageFence {
-        let until =
-            self.read_only_since() + self.observation.desired.read_only_limit() + MARGIN / 2;
+        let until = self.read_only_since()
+            + self.observation.desired.read_only_limit()
+            + FENCE_MARGIN_SECONDS / 2;
         let runner = (state != StageState::ReadOnly).then(|| distributed::runner(&self.attempt()));
         let allowed = [twin::LOGIN, backup::LOGIN].into_iter().chain(runner.as_deref());
         let allowed = allowed.filter_map(|name| LoginName::new(name).ok()).collect();
@@ -218,5 +221,9 @@ pub fn write_mark(
 
 /// The pause between two reconciles that production's writers wait for.
 pub fn quick_pause(observation: &UpgradeObservation) -> Duration {
-    if observation.lasting < FIRST_SECONDS { QUICK } else { SOON }
+    if observation.lasting < NEW_STEP_PERIOD {
+        NEW_STEP_POLL_INTERVAL
+    } else {
+        READ_ONLY_POLL_INTERVAL
+    }
 }

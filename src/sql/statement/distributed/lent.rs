@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// Seconds for the recovery, which redoes the log that has arrived and undoes open transactions.
-const RECOVERY: u64 = 3_600;
+const RECOVERY_TIMEOUT_SECONDS: u64 = 3_600;
 
 /// Refuses unless the group has a database of this name. No other database can have that name on
 /// one of its replicas.
@@ -66,7 +66,7 @@ pub(super) fn take_out(
     );
     Ok(vec![
         locked(RunAs::Admin, &leave).within(30),
-        Batch::new(RunAs::Admin, recover).within(RECOVERY),
+        Batch::new(RunAs::Admin, recover).within(RECOVERY_TIMEOUT_SECONDS),
         mark::guarded(&guards, database, Mark::Barrier, token)?,
         // This one comes last, because the policy takes it as the sign that everything is done.
         mark::guarded(&guards, database, Mark::Stage, token)?,

@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// Longest value, in characters. SQL Server allows 7500 bytes.
-const LONGEST: usize = 3500;
+const MAX_MARK_LENGTH: usize = 3500;
 
 /// Checks role and database, then writes the property.
 pub(super) fn write(
@@ -34,7 +34,7 @@ pub(super) fn guarded(
     mark: Mark,
     value: &str,
 ) -> Result<Batch, Unbuildable> {
-    if value.chars().count() > LONGEST {
+    if value.chars().count() > MAX_MARK_LENGTH {
         return Err(Unbuildable::TooLong("marker value"));
     }
     if value.chars().any(char::is_control) {

@@ -20,9 +20,9 @@ use crate::{
 /// Name of a partner's login, user and certificate.
 fn name_of(partner: &Peer) -> Result<String, Unbuildable> {
     /// Longest `sysname`, in characters.
-    const SYSNAME: usize = 128;
+    const MAX_SYSNAME_LENGTH: usize = 128;
     let name = name::link_partner(&partner.site, &partner.replica);
-    if name.chars().count() > SYSNAME {
+    if name.chars().count() > MAX_SYSNAME_LENGTH {
         Err(Unbuildable::TooLong("partner name"))
     } else {
         Ok(name)

@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// Seconds for one batch of a script.
-const SCRIPT_BATCH: u64 = 600;
+const SCRIPT_BATCH_TIMEOUT_SECONDS: u64 = 600;
 
 /// `guard` is a further condition, or empty.
 pub fn batches(
@@ -107,7 +107,8 @@ fn run(name: &str, script: &ServerScript, guard: &str) -> Vec<Batch> {
     let own = script.content.iter().map(|text| text.reveal().to_owned());
     let done = tables::mark(ObjectKind::Scripts, name, &script.version);
     let batch = |text| {
-        Batch { program: SCRIPT_PROGRAM, ..Batch::new(RunAs::Admin, text) }.within(SCRIPT_BATCH)
+        Batch { program: SCRIPT_PROGRAM, ..Batch::new(RunAs::Admin, text) }
+            .within(SCRIPT_BATCH_TIMEOUT_SECONDS)
     };
     [guard.to_owned()].into_iter().chain(own).chain([done]).map(batch).collect()
 }

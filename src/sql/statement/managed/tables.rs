@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A longer document, in UTF-16 code units, would not fit into an answer.
-const LONGEST: usize = 2_000_000;
+const MAX_DOCUMENT_LENGTH: usize = 2_000_000;
 
 /// Besides administrators, only a twin may read snapshots.
 pub const GRANT_TWIN: &str = "\
@@ -104,7 +104,7 @@ pub(in crate::sql) fn encode(snapshot: StoredSnapshot) -> String {
 pub(super) fn store(kind: ObjectKind, snapshot: &StoredSnapshot) -> Result<String, Unbuildable> {
     let serial = snapshot.serial;
     let document = encode(snapshot.clone());
-    if document.encode_utf16().count() > LONGEST {
+    if document.encode_utf16().count() > MAX_DOCUMENT_LENGTH {
         return Err(Unbuildable::TooLong("their record, with more than 2 million characters,"));
     }
     let document = literal(&document);

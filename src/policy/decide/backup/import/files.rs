@@ -10,9 +10,9 @@ use std::{collections::BTreeMap, time::Duration};
 
 /// A file that was stored before a full backup began cannot follow it. This allows for the length
 /// of that backup, and for the time zone, which a header does not name.
-const MARGIN: SignedDuration = SignedDuration::from_hours(48);
+const UPLOAD_TIME_MARGIN: SignedDuration = SignedDuration::from_hours(48);
 /// An unreadable file is tried again after this time, or when it changes.
-const READ_AGAIN: Duration = Duration::from_secs(60);
+const UNREADABLE_FILE_RETRY_DELAY: Duration = Duration::from_secs(60);
 /// Files that tools and people leave beside backups. Their headers are tried like all others, but
 /// it holds nothing up if they have none.
 const NOTES: [&str; 11] =
@@ -159,7 +159,7 @@ impl SourceFiles {
     pub fn horizon(&self, database: &DatabaseName, fork: Option<&str>) -> Option<Timestamp> {
         let chain = self.backups(database, fork).for_new_copy().ok()?;
         let full = chain.sets.first()?;
-        full.finished.min(self.stored(full)).checked_sub(MARGIN).ok()
+        full.finished.min(self.stored(full)).checked_sub(UPLOAD_TIME_MARGIN).ok()
     }
 
     fn of(
@@ -183,7 +183,9 @@ impl SourceFiles {
     ) -> impl Iterator<Item = (bool, Timestamp, &String)> {
         self.of(database, since).filter_map(move |(name, file)| match &file.content {
             Content::Unread => Some((true, file.stored, name)),
-            Content::Unreadable(_, at) if now >= *at + READ_AGAIN && !is_note(name) => {
+            Content::Unreadable(_, at)
+                if now >= *at + UNREADABLE_FILE_RETRY_DELAY && !is_note(name) =>
+            {
                 Some((false, file.stored, name))
             }
             _ => None,

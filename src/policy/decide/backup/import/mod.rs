@@ -12,8 +12,8 @@ use crate::{
     model::{
         DatabaseName, Group, Mode,
         backup::{
-            BackupFault, BackupReport, HEARTBEAT, ImportOrder, ImportReport, JobOutcome, PodTask,
-            Problem,
+            BackupFault, BackupReport, ImportOrder, ImportReport, JobOutcome, PodTask, Problem,
+            REPORT_INTERVAL,
         },
         backup_spec::{Job, JobKind},
         import::{CutoverMode, ImportStatus},
@@ -88,7 +88,7 @@ fn report<'a>(
 
 /// Whether the Job has reported on a database within the last minute.
 pub(super) fn is_fresh(observation: &Observation, name: &DatabaseName) -> bool {
-    observation.backups.reports.get(name).is_some_and(|row| row.age <= 4 * HEARTBEAT)
+    observation.backups.reports.get(name).is_some_and(|row| row.age <= 4 * REPORT_INTERVAL)
 }
 
 /// `status.databases[].import`. It comes from an instance, so it is cut short.

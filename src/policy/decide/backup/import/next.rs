@@ -14,9 +14,9 @@ use crate::{
 use std::{collections::BTreeMap, time::Duration};
 
 /// A missing log may be on its way. After this time, a later full backup replaces the copy.
-const GAP: Duration = Duration::from_mins(2);
+const MISSING_LOG_TIMEOUT: Duration = Duration::from_mins(2);
 /// After so many backups, the next database has its turn.
-const AT_ONCE: usize = 100;
+const MAX_BACKUPS_PER_TURN: usize = 100;
 
 #[derive(Debug)]
 pub struct NextBackups {
@@ -49,7 +49,7 @@ pub fn next(state: &ImportObservation, name: &DatabaseName, copy: &CopyState) ->
         let mut data = sets.iter().filter(|it| it.kind != BackupKind::Log);
         match data.find_map(|it| refused.get(&*it.id)) {
             Some(refused) => Err(refused.problem.clone()),
-            None => Ok(sets.into_iter().take(AT_ONCE).cloned().collect()),
+            None => Ok(sets.into_iter().take(MAX_BACKUPS_PER_TURN).cloned().collect()),
         }
     };
     let Some(point) = &copy.point else {
@@ -77,7 +77,8 @@ pub fn next(state: &ImportObservation, name: &DatabaseName, copy: &CopyState) ->
     // A data backup ends after the last log until the next log is taken. Only `Now` does not wait.
     let later = backups.beyond(point).filter(|_| cutover == CutoverMode::Now);
     let stuck_since = gap.as_ref().map(|_| stuck_since.unwrap_or(state.now));
-    let begins_again = stuck_since.map_or(later.is_some(), |since| state.now >= since + GAP);
+    let begins_again =
+        stuck_since.map_or(later.is_some(), |since| state.now >= since + MISSING_LOG_TIMEOUT);
     let bridges = |set: &&BackupSet| set.kind != BackupKind::Log && set.last > point.lsn;
     let sets = match backups.for_new_copy() {
         Ok(new) if begins_again && new.sets.iter().any(bridges) => unless_refused(new.sets),

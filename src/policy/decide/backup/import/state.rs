@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, time::Duration};
 
 /// Files arrive out of order by about this much.
-const ARRIVES: Duration = Duration::from_secs(20);
+const FILE_ORDER_MARGIN: Duration = Duration::from_secs(20);
 
 /// All times are counted from the start of the Job.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -108,7 +108,7 @@ impl ImportObservation {
     pub fn horizon(&self, database: &DatabaseName) -> Option<Timestamp> {
         let is_stuck = self
             .copies(database)
-            .any(|(_, it)| it.stuck_since.is_some_and(|at| self.now > at + ARRIVES));
+            .any(|(_, it)| it.stuck_since.is_some_and(|at| self.now > at + FILE_ORDER_MARGIN));
         self.files
             .horizon(database, self.furthest(database).map(|it| &*it.fork))
             .filter(|_| !is_stuck)
