@@ -191,7 +191,8 @@ fn to_do(production: &AvailabilityGroup, stage: &Group) -> Vec<String> {
     }
     if stage.pods.has_agent() && stage.replicas.keys().any(|it| it.is_too_long()) {
         notes.push(format!(
-            "Rename {new}: Agent starts in no pod whose name exceeds {MAX_SERVER_NAME_LENGTH} characters."
+            "Rename {new}: Agent starts in no pod whose name exceeds \
+             {MAX_SERVER_NAME_LENGTH} characters."
         ));
     }
     if let Some(secret) = &stage.pods.tls_secret {

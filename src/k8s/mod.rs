@@ -140,7 +140,9 @@ impl Kube {
         tokio::select! {
             biased;
             answer = call => answer.map_err(|error| Error::from_kube(what, error)),
-            _ = timeout(API_CALL_TIMEOUT, self.permits.expired()) => Err(Error::Lost(format!("{what}: no response in time"))),
+            _ = timeout(API_CALL_TIMEOUT, self.permits.expired()) => {
+                Err(Error::Lost(format!("{what}: no response in time")))
+            }
         }
     }
 }

@@ -269,8 +269,12 @@ fn template(group: &Group, component: &str, store: &Store, task: &PodTask) -> Va
     } else {
         container = super::with_own_probes(container);
     }
-    let leaves = ["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"]
-        .map(|key| json!({ "key": key, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": NODE_LOSS_TOLERATION_SECONDS }));
+    let leaves = ["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"].map(|key| {
+        json!({
+            "key": key, "operator": "Exists", "effect": "NoExecute",
+            "tolerationSeconds": NODE_LOSS_TOLERATION_SECONDS,
+        })
+    });
     let theirs = settings.pod.get("tolerations").and_then(Value::as_array).into_iter().flatten();
     let pod = json!({
         "nodeSelector": node_selector(&settings),

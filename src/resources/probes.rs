@@ -9,7 +9,10 @@ const SECONDS_PER_HOUR: u32 = 3_600;
 /// A probe that never restarts its container. It could not tell a long recovery or restore from a
 /// hang, and the operator replaces what is sick.
 pub(super) fn harmless_liveness(handler: Value) -> Value {
-    let never = json!({ "initialDelaySeconds": SECONDS_PER_HOUR, "periodSeconds": SECONDS_PER_HOUR, "failureThreshold": i32::MAX });
+    let never = json!({
+        "initialDelaySeconds": SECONDS_PER_HOUR, "periodSeconds": SECONDS_PER_HOUR,
+        "failureThreshold": i32::MAX,
+    });
     merged(handler, never)
 }
 

@@ -401,7 +401,10 @@ pub(super) fn server(group: &Group, mode: Mode, settings: &PodSettings) -> Value
         // pod depends on the operator's readiness gate and labels.
         "readinessProbe": { "tcpSocket": { "port": "sql" }, "periodSeconds": 10, "timeoutSeconds": 10 },
         "livenessProbe": harmless_liveness(json!({ "tcpSocket": { "port": "sql" } })),
-        "startupProbe": { "tcpSocket": { "port": "sql" }, "periodSeconds": 1, "failureThreshold": STARTUP_TIMEOUT_SECONDS },
+        "startupProbe": {
+            "tcpSocket": { "port": "sql" }, "periodSeconds": 1,
+            "failureThreshold": STARTUP_TIMEOUT_SECONDS,
+        },
         "lifecycle": { "preStop": { "sleep": { "seconds": PRE_STOP_DELAY_SECONDS } } },
         "resources": settings.resources,
         "terminationMessagePolicy": LAST_WORDS,

@@ -24,8 +24,8 @@ pub(super) fn of_group(validator: &mut Validator, field: &str, text: &str) -> Op
         validator.reject(
             field,
             format!(
-                "must start with a letter, have at most {MAX_GROUP_NAME_LENGTH} characters, and only \
-                 lower-case letters, digits and '-'"
+                "must start with a letter, have at most {MAX_GROUP_NAME_LENGTH} characters, and \
+                 only lower-case letters, digits and '-'"
             ),
             "rename it, as Service names derive from it",
         );

@@ -40,8 +40,8 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 /// the role meanwhile.
 const FAILOVER_TIMEOUT: Duration = Duration::from_millis(200);
 
-/// Whether a step backs off from its first failure on. No such step waits for SQL Server to catch
-/// up, so a quick retry would not help.
+/// Whether the retries of a step back off from its first failure on. Kubernetes refuses these steps
+/// because of a quota, a policy or a conflict, which a quick retry would not resolve.
 const fn backs_off_at_once(step: &Step) -> bool {
     matches!(
         step,
@@ -95,7 +95,8 @@ impl Executable for Step {
     fn timeout(&self) -> Duration {
         match self {
             Self::Failover { .. } => FAILOVER_TIMEOUT,
-            // A later reconcile takes their answers.
+            // No reconcile waits for these slow statements. A later reconcile collects their
+            // answers.
             Self::Managed { .. } | Self::TrimHistory { .. } => Duration::ZERO,
             _ => STEP_WAIT_TIMEOUT,
         }
@@ -107,12 +108,14 @@ pub struct Executed {
     pub observation: Observation,
     pub instances: Instances,
     pub writes: KubeWriter,
-    /// The plan to report. If a new group lacks its objects, that is a plan that says so.
+    /// The plan to report. If an object of a new group was refused, it is the plan for that
+    /// refusal.
     pub plan: Plan,
     pub done: PlanResult,
     /// The replica to which writers were routed.
     pub routed: Option<ReplicaName>,
-    /// The plan has assumed that applying the objects fails, and that has just succeeded.
+    /// The plan is outdated: it assumed that applying the objects fails, but applying them has just
+    /// succeeded.
     pub is_overtaken: bool,
     /// An election is still under way, so that clients wait for the next reconcile.
     pub is_electing: bool,
@@ -165,8 +168,9 @@ pub async fn execute(
     Executed { observation, instances, writes, plan, done, routed, is_overtaken, is_electing }
 }
 
-/// Writes what other operator processes, clients and the twin have to know. No rule decides about
-/// these writes, so they are no steps.
+/// Stores earlier passwords and pod settings for the next operator process, and publishes the CA
+/// bundle and what the twin reads. The policy does not decide about these writes, so they are not
+/// steps of the plan.
 async fn publish_own_state(
     shared: &Shared,
     observation: &Observation,
@@ -193,7 +197,8 @@ struct Actor<'a> {
     observation: &'a Observation,
     state: &'a mut State,
     routed: Option<ReplicaName>,
-    /// Copies for the steps that write to Kubernetes in the background.
+    /// Copies of the writer and the observation, for steps that write to Kubernetes in the
+    /// background.
     for_background: Option<Arc<(KubeWriter, Observation)>>,
 }
 
@@ -206,7 +211,9 @@ impl Actor<'_> {
         let running = in_flight.running.iter().map(|running| &running.step);
         failures.retain(plan.steps().chain(running), plan.reason.is_idle());
         let done = execute::execute(plan, self, &shared.health, &shared.permits).await;
-        if let Some(to) = self.routed.as_ref().filter(|_| !self.observation.routed.is_handed_over) {
+        if let Some(to) = &self.routed
+            && !self.observation.routed.is_handed_over
+        {
             let service = resources::read_write_service(&self.observation.group);
             let whom = match decide::writers(self.observation) {
                 Writers::Primary => to.as_str(),
@@ -227,12 +234,13 @@ impl Actor<'_> {
             return None;
         }
         let status = self.writes.object.status.as_ref();
-        let stored = status
-            .and_then(|it| it.objects_checksum.as_ref())
-            .filter(|_| !credentials.lacks_own_secret);
-        applied.take_over(self.shared, self.observation, stored, spec.group());
+        if !credentials.lacks_own_secret {
+            let stored = status.and_then(|it| it.objects_checksum.as_ref());
+            applied.take_over(self.shared, self.observation, stored, spec.group());
+        }
         if has_drifted || applied.is_due(self.observation) {
-            // Pods that are created may have to get the settings that all of them had last.
+            // During an update, a StatefulSet may have to keep the previous pod settings. So
+            // nothing is applied before those settings were read.
             if !update.has_recalled() {
                 failures.applied(Some("the previous pod settings are not known yet".into()));
                 return None;
@@ -270,18 +278,19 @@ impl Executor for Actor<'_> {
 
     fn is_due(&self, step: &Step, position: Position) -> bool {
         if let Step::Managed { change, .. } = step {
-            // After an election or an edit, it is another step while the old one still runs.
+            // Only one server script runs at a time. After an election or an edit, the same script
+            // is a different step, while the earlier step may still run.
             let is_script =
                 |step: &Step| matches!(step, Step::Managed { change, .. } if change.is_script());
             return !change.is_script()
                 || !self.state.in_flight.running.iter().any(|it| is_script(&it.step));
         }
-        // No probe shows sessions, and those of a stage have to end right after its trigger was
-        // set.
-        let Some(replica) = step.instance().filter(|_| !matches!(step, Step::EndWriters { .. }))
-        else {
+        // No probe shows sessions, so `EndWriters` never waits for fresh facts. The sessions on a
+        // stage have to end right after its logon trigger was set.
+        if matches!(step, Step::EndWriters { .. }) {
             return true;
-        };
+        }
+        let Some(replica) = step.instance() else { return true };
         // The last full probe of a busy instance may be older than the last statement that it got.
         // The operator must not repeat that statement because of outdated facts.
         // A statement of this reconcile's chain does not count for lanes, which would otherwise
@@ -321,8 +330,10 @@ impl Executor for Actor<'_> {
             return Ok((instances, self.statements(step, replica)?));
         }
         self.state.touched(replica);
-        // The answer may be lost, so the event comes first.
-        if let Some(proof) = step.proof().filter(|_| !self.state.failures.has(step)) {
+        // The event about a dropped copy is sent before the statement, whose answer may be lost.
+        if let Some(proof) = step.proof()
+            && !self.state.failures.has(step)
+        {
             self.writes.announce(Reason::CopyDropped, &proof.in_words(replica));
         }
         Ok((self.instances.clone(), self.statements(step, replica)?))
@@ -348,8 +359,8 @@ impl Executor for Actor<'_> {
     ) -> Option<BoxFuture<'static, Result<(), k8s::Error>>> {
         let step = step.clone();
         match step {
-            // The status is written next, and has to start from the object with this record. An
-            // event takes no time.
+            // A record is written in the foreground, because the status write that follows needs
+            // the new resourceVersion. An event takes no time.
             Step::Record(_) | Step::EmitEvent { .. } => None,
             Step::WriteConnectionSecret(name) => {
                 let writer = self.state.readers.connection_secrets.writer()?;

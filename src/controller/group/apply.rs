@@ -14,13 +14,14 @@ use std::{sync::Arc, time::Duration};
 /// A claim that does not exist after this time will hardly be created any more.
 const CLAIM_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// After this time the status says that it is missing.
+/// After this time the status warns about a claim that does not exist yet.
 const LATE_CLAIM_THRESHOLD: Duration = Duration::from_secs(15);
 
-/// A part of an election that takes longer may be waiting for an object.
+/// A phase of an election that takes longer may be waiting for a refused object, so applying is
+/// retried.
 const SLOW_ELECTION_THRESHOLD: Duration = Duration::from_secs(15);
 
-/// What this process has applied.
+/// The state of applying a group's Kubernetes objects in this process.
 #[derive(Default)]
 pub struct Applied {
     /// Fingerprint of the objects that were applied last, successfully or not.
@@ -32,13 +33,14 @@ pub struct Applied {
     refusal: Option<(Reason, String)>,
     /// A sentence about a claim that does not exist yet.
     missing: Option<String>,
-    /// [`objects::checksum`] before the last attempt, if that has left nothing to do.
+    /// [`objects::checksum`] from before the last attempt to apply the objects, if that attempt
+    /// succeeded.
     pub checksum: Option<String>,
 }
 
 impl Applied {
-    /// A process that has applied nothing yet takes over from the last one, if the status shows
-    /// that nothing has changed since. That saves some 25 reads.
+    /// A new operator process skips applying the objects if the checksum in the status shows that
+    /// nothing has changed. That saves some 25 reads for each group.
     pub fn take_over(
         &mut self,
         shared: &Shared,
@@ -55,10 +57,11 @@ impl Applied {
         }
     }
 
-    /// A changed spec is applied at once. What was refused is repeated after pauses that grow.
+    /// Whether the objects have to be applied now. A changed spec is applied at once, and a refused
+    /// object is retried with backoff.
     pub fn is_due(&self, observation: &Observation) -> bool {
-        // A webhook may take seconds to refuse an object once more, and clients wait for each
-        // reconcile of an election.
+        // Retries wait during an election: a webhook may take seconds to refuse an object again,
+        // and clients wait for each reconcile.
         let is_electing = observation.record.as_ref().is_some_and(|it| it.is_under_way());
         let may_retry = !is_electing || observation.election_age >= SLOW_ELECTION_THRESHOLD;
         self.fingerprint != Some(objects::fingerprint(observation))
@@ -66,9 +69,11 @@ impl Applied {
     }
 
     pub fn pending_volume(&self) -> Option<String> {
-        self.missing
-            .clone()
-            .filter(|_| self.tries.is_some_and(|tries| tries.lasting() > LATE_CLAIM_THRESHOLD))
+        if self.has_failed_for(LATE_CLAIM_THRESHOLD) { self.missing.clone() } else { None }
+    }
+
+    fn has_failed_for(&self, time: Duration) -> bool {
+        self.tries.is_some_and(|tries| tries.lasting() > time)
     }
 
     pub fn is_retry_due(&self) -> bool {
@@ -94,7 +99,6 @@ impl Applied {
         spec: Option<&Arc<Group>>,
     ) -> Option<String> {
         let wanted = Some(objects::fingerprint(observation));
-        let tried = self.tries.filter(|_| self.fingerprint == wanted);
         let checksum = objects::checksum(shared, observation);
         let mut undone = Vec::new();
         let mut outcome = objects::apply(
@@ -119,17 +123,17 @@ impl Applied {
             Ok(volumes) => (None, volumes.missing.clone()),
             Err(error) => (Some(error.to_string()), None),
         };
-        // The time for which a claim was refused does not count as time for which it has been
-        // missing.
-        let tried = tried.filter(|_| self.missing.is_some() == missing.is_some());
-        self.tries = (refused.is_some() || missing.is_some())
-            .then(|| tried.map_or_else(Tries::first, Tries::again));
+        // The timer starts again when a claim changes between refused and missing, so that a
+        // refusal does not count towards the timeout for a missing claim.
+        let is_repeated = self.fingerprint == wanted && self.missing.is_some() == missing.is_some();
+        self.tries = match self.tries {
+            _ if refused.is_none() && missing.is_none() => None,
+            Some(tries) if is_repeated => Some(tries.again()),
+            _ => Some(Tries::first()),
+        };
         self.missing.clone_from(&missing);
-        self.checksum = checksum.filter(|_| self.tries.is_none());
-        let error =
-            refused
-                .or(missing
-                    .filter(|_| self.tries.is_some_and(|tries| tries.lasting() > CLAIM_TIMEOUT)));
+        self.checksum = if self.tries.is_none() { checksum } else { None };
+        let error = if self.has_failed_for(CLAIM_TIMEOUT) { refused.or(missing) } else { refused };
         if error.is_none() {
             self.group = spec.cloned();
         }
@@ -149,7 +153,8 @@ impl Applied {
             let observed = object.status.as_ref().and_then(|status| status.observed_generation);
             return observed.is_some_and(|observed| observed != group.generation);
         };
-        // The deletion policy is applied all the same.
+        // The deletion policy is left out of the comparison, because it is also applied while the
+        // group is paused.
         let but_paused = |group: &Group| {
             let pods = Pods { delete_volumes: false, ..group.pods.clone() };
             Group { paused: false, generation: 0, pods, ..group.clone() }

@@ -1,5 +1,5 @@
-//! Creates the CA and the server certificate of a group, each once for its namespace and the host
-//! names in the spec.
+//! Creates the CA and the server certificate of a group. They are issued again only if the
+//! namespace or the host names in the spec change.
 
 use crate::{
     controller::{
@@ -57,7 +57,8 @@ async fn server_secret(group: &Group, authority: &Authority, keys: &Keys) -> Res
     resources::server_certificate(group, authority, &keys.next().await?).map_err(Error::retry)
 }
 
-/// Production's CA, for a stage that takes over its clients. `None`: it inherits none.
+/// Production's CA, for a stage that takes over production's clients. `None`: the group inherits no
+/// CA.
 async fn inherited(
     kube: &Kube,
     observation: &Observation,
@@ -70,7 +71,7 @@ async fn inherited(
     let is_there =
         async || Ok::<_, Error>(kube.group(&group.namespace, production.as_str()).await?.is_some());
     let Some(authority) = secret.as_ref().and_then(read_authority) else {
-        // After a disaster, neither is left.
+        // After a disaster, production's CA may be gone together with production.
         if !is_there().await? {
             return Ok(None);
         }

@@ -39,7 +39,7 @@ pub struct ConnectionSecrets {
     inputs: String,
     /// The names of the Secrets that the last comparison found outdated.
     outdated: Background<BTreeSet<String>>,
-    /// Has the facts of this reconcile, while a Secret is outdated.
+    /// The writer for the steps of this reconcile. `None` unless a Secret is outdated.
     writer: Option<Arc<SecretWriter>>,
 }
 
@@ -155,7 +155,7 @@ fn has_users(object: &AvailabilityGroup) -> bool {
 struct GroupBeside {
     name: String,
     has_users: bool,
-    /// The Secrets that its logins name.
+    /// The Secrets that the other group's logins name.
     secrets: Vec<String>,
 }
 
@@ -205,7 +205,8 @@ impl SecretWriter {
 
     async fn is_current(&self, login: &Login, secret: &ConnectionSecret) -> Result<bool, Error> {
         let live = self.kube.get::<Secret>(&self.group.namespace, &secret.name).await?;
-        // A Secret without a password is outdated, whichever password it gets.
+        // The placeholder is used only for a Secret without a password, which is outdated in any
+        // case.
         let Some(wanted) = self.wanted(login, secret, live.as_ref(), "new")? else {
             return Ok(true);
         };
@@ -264,18 +265,14 @@ impl SecretWriter {
         }
     }
 
-    /// The Secret goes with the users, from production to its stage and back, and keeps its
-    /// password.
+    /// Whether this group may write an existing Secret. In a staged upgrade, the Secret moves with
+    /// the applications from production to the stage and back, and keeps its password.
     fn may_write(&self, live: &Secret) -> Result<bool, Error> {
         let name = live.name_any();
-        let owner =
-            live.labels().get(GROUP).filter(|_| live.type_.as_deref() == Some(connection::TYPE));
-        let Some(owner) = owner else {
-            return Err(Error::Refused(format!(
-                "Secret {name} exists, and is not a connection Secret of Quorate; choose another \
-                 connectionSecret, and name this one as passwordSecret"
-            )));
-        };
+        let Some(owner) = live.labels().get(GROUP) else { return Err(not_ours(&name)) };
+        if live.type_.as_deref() != Some(connection::TYPE) {
+            return Err(not_ours(&name));
+        }
         match self.groups.iter().find(|it| it.name == *owner) {
             None => Ok(true),
             Some(other) if other.has_users && self.has_users && other.secrets.contains(&name) => {
@@ -287,4 +284,11 @@ impl SecretWriter {
             Some(_) => Ok(self.has_users),
         }
     }
+}
+
+fn not_ours(name: &str) -> Error {
+    Error::Refused(format!(
+        "Secret {name} exists, and is not a connection Secret of Quorate; choose another \
+         connectionSecret, and name this one as passwordSecret"
+    ))
 }

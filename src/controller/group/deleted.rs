@@ -12,10 +12,11 @@ use serde_json::{Value, json};
 use std::{sync::Arc, time::Duration};
 use tokio::time::sleep;
 
-/// Time for the garbage collector.
+/// The time that the garbage collector of Kubernetes gets before the claims are read.
 const GARBAGE_COLLECTION_DELAY: Duration = Duration::from_secs(5);
 
-/// The object is gone. Its claims stay all the same after `--cascade=orphan`, so they are read.
+/// Reports the deletion of a group. The claims are read first, because they stay after
+/// `--cascade=orphan`.
 pub fn report(shared: &Shared, group: Option<&Arc<Group>>) {
     let Some(group) = group.filter(|group| group.pods.delete_volumes).cloned() else { return };
     let kube = shared.kube.clone();

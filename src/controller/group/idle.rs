@@ -1,5 +1,5 @@
-//! A group is idle while nothing is wrong and nothing is done. A short probe of its primary then
-//! keeps watch.
+//! A group is idle while it is healthy and its plan has no steps. Between its reconciles, one short
+//! query to the primary then detects a change.
 
 use crate::{
     controller::{
@@ -22,11 +22,12 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 /// How often a reconcile runs for an idle group.
 const IDLE_RECONCILE_INTERVAL: Duration = Duration::from_secs(30);
-/// The same, while a failover would not succeed, some work fails, or the group takes part in an
-/// upgrade. A timeout may change the status then, and the short probe does not show that.
+/// How often an idle group is reconciled while a failover would not succeed, some work fails, or
+/// the group takes part in an upgrade. A timeout may change the status then, and the short probe
+/// does not show that.
 const DEGRADED_RECONCILE_INTERVAL: Duration = Duration::from_secs(10);
 
-/// What is watched while a group is idle.
+/// The short probe that monitors the primary of an idle group.
 pub struct Idle {
     instances: Instances,
     primary: ReplicaName,
@@ -37,7 +38,7 @@ pub struct Idle {
 }
 
 impl Idle {
-    /// `None`: the short probe cannot keep watch over this group.
+    /// `None`: the group needs full reconciles, because the short probe would miss a change.
     pub fn new(
         observation: &Observation,
         instances: Instances,
@@ -59,8 +60,8 @@ impl Idle {
         })
     }
 
-    /// Whether the primary still is as the last reconcile found it, as far as one small query shows
-    /// that. A busy one may not answer in time.
+    /// Whether one small query finds the primary as the last reconcile found it. A busy primary may
+    /// not answer in time, and then counts as changed.
     async fn is_unchanged(&self) -> bool {
         let batch = query(probe::watch_batch(&self.instances.group.name));
         let answer =
@@ -68,8 +69,9 @@ impl Idle {
         matches!(answer, Ok(Ok(answer)) if probe::is_unchanged(&answer, self.expected))
     }
 
-    /// Probes the primary after each `pause`, until a reconcile is due and has its turn. `None`:
-    /// something has changed. `has_work` says whether work in the background needs a reconcile.
+    /// Probes the primary after each `pause`, until a reconcile is due and has a slot under the
+    /// concurrency limit. `None`: the primary or a watched object has changed. `has_work` says
+    /// whether work in the background needs a reconcile.
     pub async fn wait<'a>(
         &self,
         pause: Duration,
@@ -92,7 +94,7 @@ impl Idle {
             if is_due && let Some(turn) = turn.as_mut().now_or_never() {
                 return Some(turn);
             }
-            // The short probe goes on while the group waits for its turn.
+            // The short probe goes on while the group waits for a reconcile slot.
             if !Box::pin(self.is_unchanged()).await {
                 return None;
             }

@@ -1,5 +1,9 @@
-//! The statements that this process has sent to the instances of a group, and what their answers
-//! mean for the next reconciles.
+//! The steps that this process has sent for a group, and what their answers mean for the next
+//! reconciles.
+//!
+//! A step is noted before it is sent, because its answer may be lost. The answer may then delay a
+//! repetition, or leave a fact such as a refused login. The next reconcile adds these facts to its
+//! observation. Nothing here outlives the process.
 
 use crate::{
     controller::execute::RunningStep,
@@ -20,8 +24,8 @@ use std::{
 };
 use tokio::time::Instant;
 
-/// The views of SQL Server may change PENDING_FAILOVER and the role at different moments.
-/// This is how far they may differ.
+/// The system views of SQL Server may show the end of PENDING_FAILOVER and the new role at
+/// different moments. They differ by at most this time.
 const SYSTEM_VIEW_LAG_MARGIN: Duration = Duration::from_secs(2);
 
 /// How long the operator waits before it repeats a step that succeeded, or that was refused and is
@@ -48,7 +52,7 @@ const fn pause_after(step: &Step) -> Duration {
     }
 }
 
-/// Whether the short probe for elections shows the effect of the step.
+/// Whether the short probe, which reads only what an election needs, shows the effect of the step.
 pub const fn shows_early(step: &Step) -> bool {
     step.is_of_elections()
         || matches!(step, Step::StoreSettled { .. } | Step::SetCommitQuorum { .. })
@@ -56,7 +60,7 @@ pub const fn shows_early(step: &Step) -> bool {
 
 #[derive(Default)]
 pub struct InFlight {
-    /// Batches that run longer than the reconcile that sent them.
+    /// Steps that run longer than the reconcile that sent them.
     pub running: Vec<RunningStep<Step>>,
     /// Steps whose effect shows later than their statement returns, and when the statement
     /// returned.
@@ -66,21 +70,21 @@ pub struct InFlight {
     /// What is known of the last FAILOVER.
     failover: Option<FailoverMemo>,
     failover_sent: Option<Instant>,
-    /// `Some` once the elected instance has shown PENDING_FAILOVER. The inner value says since when
-    /// it no longer does.
+    /// `Some` once the elected instance has shown PENDING_FAILOVER. The inner value is the moment
+    /// at which that state ended.
     pending: Option<Option<Instant>>,
     /// The commit quorum that SQL Server refused last.
     commit_quorum_refused: Option<QuorumRefused>,
-    /// Instances that refused one of Quorate's logins when a step needed it, with the first and the
-    /// last time of that.
+    /// Instances that refused one of Quorate's logins when a step needed it, with the times of the
+    /// first and the last refusal.
     admin_refused: BTreeMap<ReplicaName, (Instant, Instant)>,
-    /// The versions of the passwords that they refused.
+    /// The versions of the password Secrets to which the refusals in `admin_refused` apply.
     passwords: String,
     /// Replicas that gave up their role and still have sessions from before. The step that ends
     /// these sessions is repeated until it succeeds.
     staying: BTreeSet<ReplicaName>,
-    /// The epoch in which each instance of format 1 last got SET (ROLE = SECONDARY). It has no
-    /// column for that.
+    /// The epoch in which each instance of format 1 last got SET (ROLE = SECONDARY). Instances of
+    /// later formats store that themselves.
     followed: BTreeMap<ReplicaName, u64>,
 }
 
@@ -90,8 +94,8 @@ impl InFlight {
         self.accepted.retain(|(step, at)| at.elapsed() < pause_after(step));
     }
 
-    /// The replicas that still owe the answer to a change of their server objects. A script may run
-    /// for minutes, and holds up no other kind.
+    /// The replicas on which a change of server objects still runs. Server scripts are left out,
+    /// because a script may run for minutes and must not hold up other changes.
     pub fn changing_objects(&self) -> BTreeSet<ReplicaName> {
         let replica = |running: &RunningStep<Step>| match &running.step {
             Step::Managed { replica, change, .. } if !change.is_script() => Some(replica.clone()),
@@ -110,8 +114,8 @@ impl InFlight {
         self.accepted.push((step.clone(), Instant::now()));
     }
 
-    /// Remembers the replicas on which a plan's lanes end sessions. The plan has that step only
-    /// once, and the lane may not start in this reconcile.
+    /// Remembers the replicas on which a plan's lanes end sessions, so that later plans repeat that
+    /// step if its lane does not start in this reconcile.
     pub fn planned(&mut self, plan: &Plan) {
         for step in plan.lanes.iter().flat_map(|lane| &lane.steps) {
             if let Step::EndSessions { replica } = step
@@ -124,7 +128,8 @@ impl InFlight {
 
     /// Adds to an observation what the instances have refused or left undone.
     pub fn add_answers(&mut self, observation: &mut Observation, now: Instant) {
-        // An instance that refused the old passwords may accept these.
+        // After a change of the Secrets, refusals are forgotten: the instances may accept the new
+        // passwords.
         if self.passwords != observation.passwords {
             (self.passwords, self.admin_refused) = (observation.passwords.clone(), BTreeMap::new());
         }
@@ -172,7 +177,7 @@ impl InFlight {
         observation.failover = self.failover;
     }
 
-    /// A step is about to be sent.
+    /// Notes a FAILOVER before it is sent, because its answer may be lost.
     pub fn sending(&mut self, step: &Step) {
         if let Step::Failover { epoch, .. } = step {
             self.failover = Some(FailoverMemo::new(*epoch, FailoverAnswer::Unknown));
@@ -181,7 +186,8 @@ impl InFlight {
         }
     }
 
-    /// A replica has answered a step. `facts` are from its last probe.
+    /// Stores what follows from the answer of a replica to a step. `facts` are from the last probe
+    /// of that replica.
     pub fn answered(
         &mut self,
         step: &Step,
@@ -204,8 +210,8 @@ impl InFlight {
             self.last_election_step = Some(Instant::now());
         }
         let sets_them_up = matches!(step, Step::Provision(_) | Step::SetPasswords { .. });
-        // An administrator has every right. If a step of an administrator lacks one, the object
-        // does not exist.
+        // Only the login for elections can lack a permission. If a statement of the administrator
+        // gets that error, the object that it names does not exist.
         let is_denied = |error: &Error| {
             error.is_login_refused() || error.is_right_missing() && step.is_of_elections()
         };

@@ -1,4 +1,8 @@
 //! Applies the Kubernetes objects of a group.
+//!
+//! The operator's Secret and the Services come first, then the Secrets that pods mount, then the
+//! StatefulSets, so that no pod starts without them. Claims and the backup pod come last, because
+//! nothing else depends on them.
 
 use super::{certificates, rollout, volumes};
 use crate::{
@@ -14,20 +18,19 @@ use crate::{
 use serde_json::{Value, json};
 use std::{collections::BTreeSet, time::Duration};
 
-/// What is not as the spec asks, in sentences: the claims or the backup pod that are refused, and a
-/// claim that does not exist yet.
+/// Problems that stop no other object, as sentences: refusals of a claim, a Service or the backup
+/// pod, and a claim that does not exist yet.
 #[derive(Debug, Default)]
 pub struct Volumes {
     pub refused: Option<String>,
     pub missing: Option<String>,
 }
 
-/// Applies all objects of a group. Once the group has served, one that is refused holds up only
-/// those that need it.
+/// Applies all objects of a group. Once the group has served, a refused object holds up only the
+/// objects that need it.
 ///
 /// Replicas keep their pods until they have left the group. `operator` is the namespace in which
-/// Quorate runs. The result names claims of another class and a backup pod that is refused,
-/// because they must hold up nothing else. `undone` gets the objects whose edits were set back.
+/// Quorate runs. `undone` gets the objects whose manual edits were reverted.
 pub async fn apply(
     kube: &Kube,
     observation: &Observation,
@@ -60,9 +63,10 @@ pub async fn apply(
         other => other,
     };
     go_on(kube.create_if_absent(&operator_secret).await)?;
-    // An upgrade may have given the Services of a name to the other version.
+    // An upgrade may have handed the client Services to the group of the other version.
     let may_be_given = observation.upgrade.is_some() || role::of(observation) == GroupRole::Retired;
-    // Without a status, only the instances can tell whether that has happened. So they start.
+    // If the status was lost, only the record on the instances shows whether an upgrade has moved
+    // the Services. So the pods of existing volumes start in spite of a taken Service.
     let has_volumes = observation.claims.as_ref().is_some_and(|claims| {
         claim::all(group).iter().any(|claim| claims.contains_key(&claim.name))
     });
@@ -88,7 +92,8 @@ pub async fn apply(
     let mut refused_claims = Vec::new();
     for claim in claim::all(group) {
         match kube.set_class(&group.namespace, &claim).await {
-            // The others are usually refused for the same reason.
+            // The other claims are usually refused for the same reason, so only the first reason is
+            // quoted.
             Err(Error::Refused(why)) if refused_claims.is_empty() => refused_claims.push(why),
             Err(Error::Refused(_)) => refused_claims.push(format!("{} as well", claim.name)),
             other => volumes.missing = other?.or(volumes.missing),
@@ -131,7 +136,7 @@ async fn admin_secret(
     Ok(resources::admin_secret(group, password, &random()))
 }
 
-/// The Secrets of the pods, and then the StatefulSets.
+/// Applies the Secrets that the pods mount, and then the StatefulSets.
 async fn pods(
     kube: &Kube,
     observation: &Observation,
@@ -144,7 +149,8 @@ async fn pods(
     if group.pods.admin_generated {
         kube.create_if_absent(&admin_secret(kube, observation, random).await?).await?;
     } else {
-        // The pods get this Secret. Reading it first refuses one that no spec may name.
+        // The pods would get `spec.adminSecret`. Reading it first fails for a Secret that a spec is
+        // not allowed to name.
         kube.secret(&group.namespace, &group.pods.admin_secret.0).await?;
     }
     if group.pods.tls_secret.is_none() {
@@ -155,7 +161,8 @@ async fn pods(
     for set in rollout::stateful_sets(observation, &all) {
         kube.apply_over_edits(&set, undone).await?;
     }
-    // The watches deliver a pod only if it has the label of the group. Others may have its name.
+    // Only pods that the watch has delivered get labels, by their UID. A foreign pod may have the
+    // name of a replica.
     for (name, replica) in &observation.replicas {
         if let Some(uid) = &replica.pod.uid {
             let pod = resources::pod_metadata(group, replica.mode, name, uid);
@@ -228,8 +235,8 @@ pub fn fingerprint(observation: &Observation) -> String {
     )
 }
 
-/// The same in every process that would apply the same objects, as long as nobody has edited them.
-/// `None`: the watches cannot tell.
+/// A checksum of the wanted objects and their live versions. It is equal in every operator process,
+/// as long as nobody has edited the objects. `None`: the watches do not have their versions yet.
 pub fn checksum(shared: &Shared, observation: &Observation) -> Option<String> {
     let group = &*desired::for_objects(observation);
     let live = shared.stores.versions_of(&(group.namespace.clone(), group.name.to_string()))?;

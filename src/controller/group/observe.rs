@@ -1,5 +1,9 @@
-//! The first stage of a reconcile: builds the observation from the object, the watches, the probes
-//! and the readers.
+//! The first stage of a reconcile: builds the observation, and writes nothing.
+//!
+//! It takes the object from the watch, collects late answers, reads the Secrets and probes the
+//! instances. Meanwhile it reads the object from the API server, so that the record is no older
+//! than the start of the probes. The readers and the timers come last, because they depend on the
+//! probes.
 
 use super::{answers, deleted, replicas, rollout, stalled, state::State, status::stored};
 use crate::{
@@ -40,7 +44,7 @@ pub async fn observe(shared: &Shared, key: &Key, state: &mut State) -> Result<Ob
     let watched = watched_object(shared, key, state).await?;
     answers::collect(shared, state).await;
     let (mut instances, mut snapshot) = connect(shared, &watched, state).await?;
-    // Unless the group is idle, its plan has to follow from the object as it is now.
+    // Unless the group is idle, the object is read from the API server, because the watch may lag.
     let live = OptionFuture::from(state.idle.is_none().then(|| shared.kube.group(&key.0, &key.1)));
     let ((), live) = tokio::join!(probe(&watched, &instances, &snapshot, state), live);
     let generation = watched.metadata.generation;
@@ -64,7 +68,8 @@ pub async fn observe(shared: &Shared, key: &Key, state: &mut State) -> Result<Ob
     Ok(observed)
 }
 
-/// The object as the watch has delivered it, if this process may work on it.
+/// The object as the watch has delivered it, if it is readable and this process holds the leader
+/// Lease.
 async fn watched_object(
     shared: &Shared,
     key: &Key,
@@ -94,7 +99,7 @@ async fn watched_object(
     Ok(object)
 }
 
-/// The object as the API server has answered, if it is still the same one.
+/// The object from the API server, unless it was deleted or re-created meanwhile.
 fn live_object(
     shared: &Shared,
     answer: Result<Option<AvailabilityGroup>, k8s::Error>,
@@ -111,7 +116,8 @@ fn live_object(
     live.filter(stays).ok_or(Undecided::Retry(UNDECIDED_RETRY_DELAY))
 }
 
-/// The settings in force. `None`: the spec is invalid, and there are none.
+/// The parsed spec that is in force. `None`: the spec is invalid, and no earlier valid one is
+/// known.
 async fn spec(
     shared: &Shared,
     object: &AvailabilityGroup,
@@ -222,7 +228,8 @@ fn first_facts(
 
 async fn run_readers(shared: &Shared, observed: &mut Observed, state: &mut State) {
     let Observed { observation, object, instances, snapshot } = observed;
-    // The twin's reader runs before these two, and needs their last answers.
+    // The twin's reader runs before the readers of server objects and of backups, so it gets their
+    // answers from the last reconcile.
     state.readers.managed.add_to(observation);
     let is_restoring = state.readers.backups.is_restoring();
     let context = ReadContext {
@@ -242,8 +249,7 @@ async fn run_readers(shared: &Shared, observed: &mut Observed, state: &mut State
     observation.respell_logins();
 }
 
-/// Adds what earlier reconciles have left: failures, answers to statements, and how long things
-/// have been as they are.
+/// Adds what earlier reconciles have left: failures, answers to statements, and the timers.
 fn add_history(observation: &mut Observation, state: &mut State) {
     let now = Instant::now();
     state.expansion.report_overdue(observation, &mut state.failures);
@@ -252,7 +258,7 @@ fn add_history(observation: &mut Observation, state: &mut State) {
     state.timers.time_replicas(observation, now);
     state.in_flight.add_answers(observation, now);
     state.timers.time_election(observation, &state.probes, now);
-    // It counts from the age of the election.
+    // This needs the age of the election, so it comes after the timers.
     state.in_flight.add_failover(observation, now);
 }
 

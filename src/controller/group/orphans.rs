@@ -16,7 +16,7 @@ use serde::Serialize;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::sleep;
 
-/// How often the operator checks for such requests.
+/// How often the operator looks for requests that name no existing group.
 const ORPHAN_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// A group may still be created this many seconds after its request.
 const GROUP_CREATION_GRACE_SECONDS: i64 = 10;
@@ -24,7 +24,7 @@ const GROUP_CREATION_GRACE_SECONDS: i64 = 10;
 /// Requests whose status could not be written, by their UID.
 type Outages = BTreeMap<Option<String>, ErrorEvents>;
 
-/// Answers these requests, one after the other.
+/// Refuses the requests that name no existing group, one after the other. It never returns.
 pub async fn answer(shared: Arc<Shared>) {
     let mut outages = Outages::new();
     loop {
@@ -61,7 +61,8 @@ pub async fn answer(shared: Arc<Shared>) {
     }
 }
 
-/// Refuses a request if its group does not exist. Returns its outage if that could not be written.
+/// Refuses a request if its group does not exist. If the status cannot be written, returns the UID
+/// of the request and the history of that error.
 async fn refuse<K: Kind, S: Serialize>(
     shared: &Shared,
     request: &K,

@@ -27,8 +27,8 @@ use crate::{
 
 use std::time::Duration;
 
-/// While a role changes, clients wait for each reconcile. A status then waits for up to this time
-/// if it has the same reason, or if the next step of the election is due at once.
+/// During an election, clients wait for each reconcile. So a status write is postponed for up to
+/// this time if the reason is unchanged, or if the next step of the election is due at once.
 const ELECTION_STATUS_DELAY: Duration = Duration::from_secs(1);
 
 /// Reports a reconcile in the status, the events, the metrics and the log.
@@ -93,7 +93,9 @@ async fn write_status(shared: &Shared, executed: &Executed, state: &mut State) {
     }
     announce_warnings(&status, before, writes);
     announce_others(observation, &status, before, writes);
-    if let Some(before) = before.filter(|_| !observation.is_stopped()) {
+    if let Some(before) = before
+        && !observation.is_stopped()
+    {
         announce_changes(observation, &status, before, state.in_flight.accepted(), writes);
         let is_present = |login: &str, version: &str| state.credentials.is_present(login, version);
         for (reason, message) in events::passwords(before, &status, is_present) {
@@ -163,8 +165,8 @@ fn announce_warnings(status: &AvailabilityGroupStatus, before: Before<'_>, write
     }
 }
 
-/// A saved observation replays the decision. The debug log has all of them, and the health port
-/// serves those of blocked failovers.
+/// Saves the observation, from which `explain --file` can replay the decision. The debug log gets
+/// every observation, and the health port serves those of blocked failovers.
 fn store_observation(shared: &Shared, observation: &Observation, blocked: bool) {
     if !blocked && !tracing::enabled!(tracing::Level::DEBUG) {
         return;
@@ -195,8 +197,8 @@ fn changed_primary(
     })?;
     let reported = before.and_then(|status| status.last_failover.as_ref()?.epoch);
     let routed = routed.or(observation.routed.read_write.as_ref()) == Some(record.primary());
-    // A record that was restored from the instances stems from an earlier object, for
-    // which writers were routed already.
+    // A record that was restored from the instances belongs to an earlier `AvailabilityGroup`
+    // object. Its failover was routed long ago, and is not timed.
     let restored = observation.record.is_none();
     if reported == i64::try_from(record.epoch).ok() || !(routed || restored) {
         return None;

@@ -19,7 +19,8 @@ use crate::{
     model::Mode,
 };
 
-/// Makes a struct of the readers, which is a reader itself. So none of them can be left out.
+/// Generates a struct with one field for each reader, and a `Reader` implementation that runs them
+/// all in this order. So no reader can be forgotten.
 macro_rules! readers {
     ($($name:ident: $reader:ty,)*) => {
         #[derive(Default)]
@@ -48,8 +49,9 @@ readers! {
     log_backups: LogBackups,
     unlisted_logins: UnlistedLogins,
     free_space: FreeSpace,
-    // Each of these five asks what the ones before it have added: the upgrade and the twin decide
-    // the role, the role what is copied and backed up, and the backups whose users matter.
+    // The next five readers depend on each other in this order. The upgrade and the twin decide the
+    // role of the group. The role decides which server objects are copied and whether backups run.
+    // The backups decide in which databases users are read.
     upgrade: UpgradeCheck,
     twin: TwinReader,
     managed: ManagedReader,
@@ -59,6 +61,7 @@ readers! {
     diagnostics: Diagnostics,
     connection_secrets: ConnectionSecrets,
     backup_history: HistorySchedule,
-    // Hibernation stops pods by it, so it is read last.
+    // Hibernation stops pods only if no claim is being deleted. So the claims are read last, right
+    // before the decision.
     claims: ClaimReader,
 }

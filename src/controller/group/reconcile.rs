@@ -32,7 +32,7 @@ async fn reconcile(
 pub async fn run(shared: &Shared, key: &Key, wakeup: &Wakeup) {
     let mut state = State::default();
     let mut turn = schedule::first_turn(shared, key, wakeup).await;
-    // In a box, the variables of a reconcile take memory only while it runs.
+    // The future is boxed, so that the variables of a reconcile take memory only while it runs.
     while let Some(pause) =
         limited(turn.run(Box::pin(reconcile(shared, key, wakeup, &mut state)))).await
     {

@@ -43,8 +43,8 @@ pub fn all(
     replicas
 }
 
-/// Whether a pod was created before this `kubectl rollout restart`. It may have a later one, if the
-/// watch of its StatefulSet is behind.
+/// Whether a pod was created before this `kubectl rollout restart`. The pod may carry a later
+/// restart time, if the watch of its StatefulSet lags.
 fn is_from_before(pod: &WatchedPod, restart: &str) -> bool {
     let time = |text: &str| text.parse::<jiff::Timestamp>().ok();
     pod.restarted_at.as_deref().is_none_or(|own| match time(own).zip(time(restart)) {

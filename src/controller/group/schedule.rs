@@ -22,9 +22,11 @@ use crate::{
 use futures::FutureExt as _;
 use std::time::Duration;
 
-/// Waits for the turn of a group's first reconcile. One that may need a new primary does not wait.
+/// Waits for a slot under the concurrency limit for a group's first reconcile. A group that may
+/// need a new primary does not wait.
 pub async fn first_turn<'a>(shared: &'a Shared, key: &Key, wakeup: &Wakeup) -> Turn<'a> {
-    // The first list of pods has woken up every group.
+    // The initial list of pods wakes up every group. That wake-up is dropped, because it would
+    // bypass the limit.
     wakeup.notified().now_or_never();
     let record =
         shared.stores.group(key).and_then(|group| stored::record_of(group.0.as_ref().ok()?));
@@ -52,8 +54,9 @@ pub fn leave_idle_for(plan: &Plan, state: &mut State) -> Result<(), Undecided> {
     }
 }
 
-/// Notes whether the group is idle now, and returns the pause. While an upgrade waits for the twin,
-/// it spends the pause on relaying their messages.
+/// Notes whether the group is idle now, and returns the pause until the next reconcile. While an
+/// upgrade waits for the twin, the pause is spent here, on relaying the upgrade's progress between
+/// the regions.
 pub async fn after(
     shared: &Shared,
     mut executed: Executed,
@@ -63,15 +66,15 @@ pub async fn after(
     let pause = state.requeue.after(&executed.plan, &executed.done);
     let pause = match state.in_flight.last_election_step {
         _ if executed.is_overtaken => MIN_RECONCILE_DELAY,
-        // Its effect usually shows within moments, so the pauses begin short and double.
+        // The last statement of an election usually takes effect within moments, so the pauses
+        // after it begin short and double.
         Some(at) if executed.is_electing && !executed.done.failed => {
             pause.min(at.elapsed()).max(MIN_RECONCILE_DELAY)
         }
         _ => pause,
     };
     let Executed { observation, instances, plan, done, .. } = &mut executed;
-    let Some(twin) = state.readers.twin.0.as_mut().filter(|_| has_urgent_upgrade(observation))
-    else {
+    let (Some(twin), true) = (&mut state.readers.twin.0, has_urgent_upgrade(observation)) else {
         let may_fail_over = state.last_status.may_fail_over();
         let is_idle = plan.reason.is_idle()
             && !done.changed
@@ -90,8 +93,8 @@ pub async fn after(
     Duration::ZERO
 }
 
-/// Waits for the next reconcile. While the group is idle, what only a reconcile reads is
-/// compressed.
+/// Waits for the next reconcile. While the group is idle, its probe results and its status are kept
+/// compressed, to save memory.
 pub async fn wait<'a>(
     shared: &'a Shared,
     pause: Duration,

@@ -11,7 +11,8 @@ use std::{
     sync::Arc,
 };
 
-/// The group that a spec asks for on this cluster.
+/// Parses the spec of a group, with the settings of this operator. An invalid part keeps its
+/// settings from `last_valid`.
 pub fn desired(shared: &Shared, object: &AvailabilityGroup, last_valid: Option<&str>) -> InForce {
     let mut desired = api::in_force(object, last_valid, &shared.prepare_image);
     if let Some(group) = &mut desired.group {
@@ -20,7 +21,7 @@ pub fn desired(shared: &Shared, object: &AvailabilityGroup, last_valid: Option<&
     desired
 }
 
-/// The settings in force.
+/// The parsed spec that is in force for a group.
 #[derive(Default)]
 pub struct Spec {
     group: Option<Arc<Group>>,
@@ -43,12 +44,13 @@ impl Spec {
         self.group.as_ref()
     }
 
-    /// The revision of the pods that it asks for, by replica mode ([`crate::resources::revision`]).
+    /// The revision of the pod settings that the spec asks for, by replica mode
+    /// ([`crate::resources::revision`]).
     pub fn revisions(&self) -> &BTreeMap<Mode, String> {
         &self.revisions
     }
 
-    /// Takes the spec of the object.
+    /// Parses the spec of the object if it has changed.
     pub fn read(&mut self, shared: &Shared, object: &AvailabilityGroup) {
         if self
             .group
@@ -67,8 +69,8 @@ impl Spec {
         }
     }
 
-    /// Takes the CAs that the Secrets of the stores have now. They are settings of pods like those
-    /// in the spec.
+    /// Sets the CAs from the Secrets of the object stores. A change of them restarts pods, like a
+    /// change of the pod settings in the spec.
     pub fn set_authorities(&mut self, authorities: BTreeSet<String>) {
         if let Some(group) = self.group.take_if(|group| group.pods.store_authorities != authorities)
         {

@@ -1,4 +1,5 @@
-//! Reports why nothing is done for a group.
+//! Reports why the operator cannot reconcile a group at all: an invalid spec, a newer format, or a
+//! panic.
 
 use super::{
     status::{self, metrics},
@@ -17,7 +18,7 @@ use crate::{
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::{Resource, ResourceExt as _};
 
-/// Writes a status that says why nothing is done.
+/// Writes a status that says why the group is not reconciled.
 pub async fn refused(
     shared: &Shared,
     object: &AvailabilityGroup,
@@ -33,7 +34,7 @@ pub async fn refused(
     answer_requests(shared, object, reason).await;
 }
 
-/// Reports that an object does not fit its type.
+/// Reports that an `AvailabilityGroup` cannot be deserialized.
 pub async fn unreadable(shared: &Shared, object: &Guarded, why: &str, errors: &mut ErrorEvents) {
     errors.unreadable(shared, object, why).await;
     show(shared, object, &stalled(Reason::InvalidSpec, ""));
@@ -81,7 +82,7 @@ async fn answer_requests(shared: &Shared, group: &impl Resource, reason: Reason)
     }
 }
 
-/// Shows in the metrics that nothing is done for a group.
+/// Replaces the metrics of a group that is not reconciled by those of its conditions.
 fn show(shared: &Shared, object: &impl Resource, conditions: &[Condition]) {
     let namespace = object.namespace().unwrap_or_default();
     let name = object.name_any();

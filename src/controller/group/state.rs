@@ -16,7 +16,8 @@ use crate::{
     model::ReplicaName,
 };
 
-/// Each part has a type of its own. Only the files of the stages of a reconcile see all of them.
+/// The state of one group's loop. Each field has a type of its own, and only the stages of a
+/// reconcile see all fields.
 #[derive(Default)]
 pub struct State {
     /// UID of the object to which this state belongs.
@@ -49,8 +50,8 @@ pub struct State {
 }
 
 impl State {
-    /// A statement was sent to a replica. Reads that began before it are cancelled, because their
-    /// results would be outdated.
+    /// Cancels the probes of a replica that began before it got a statement, because their results
+    /// would be outdated.
     pub fn touched(&mut self, replica: &ReplicaName) {
         self.probes.cancel(replica);
         self.readers.users = Users::default();

@@ -1,5 +1,5 @@
-//! How long things have been as they are. The policy has no clock, so these times are a part of the
-//! observation.
+//! Timers for states such as a silent replica or an open election. The policy has no clock, so it
+//! gets these durations in the observation.
 
 use crate::{
     controller::connect::probes::Probes,
@@ -22,7 +22,7 @@ pub struct Timers {
     replicas: BTreeMap<ReplicaName, Box<ReplicaTimers>>,
     suspected: Option<Instant>,
     in_order: Option<Instant>,
-    /// The sum of the LSNs at which the logs of the secondaries end, and since when it is the same.
+    /// The sum of the end-of-log LSNs of the secondaries, and since when that sum is unchanged.
     log: Option<(u128, Instant)>,
     /// The epoch and the state of the election, whether it starts the endpoint first, and since
     /// when these are the same.
@@ -34,21 +34,21 @@ pub struct Timers {
 
 #[derive(Default)]
 struct ReplicaTimers {
-    /// Also in seconds since 1970.
+    /// Since when the replica has not answered: on the monotonic clock, and in seconds since 1970.
     silent: Option<(Instant, i64)>,
     rejoining: Option<Instant>,
-    /// How long it had been rejoining in the last reconcile.
+    /// How long the replica had been rejoining in the last reconcile.
     rejoined_for: Duration,
     incomplete: Option<Instant>,
     unhealthy: Option<Instant>,
     healthy: Option<Instant>,
-    /// The UID of the pod, or else the generation of the spec for which there is none, and since
-    /// when.
+    /// The UID of the replica's pod, and when it was first seen. While there is no pod, the
+    /// generation of the spec takes the place of the UID.
     pod: Option<(String, Instant)>,
 }
 
 impl Timers {
-    /// Sets the times of the replicas.
+    /// Adds to the observation how long each replica has been silent, rejoining or incomplete.
     pub fn time_replicas(&mut self, observation: &mut Observation, now: Instant) {
         let on_their_way = on_their_way(observation);
         let incomplete = incomplete(observation);
@@ -86,7 +86,8 @@ impl Timers {
         }
     }
 
-    /// Sets the times that depend on the election.
+    /// Adds to the observation the age of the election, and how long the primary has been
+    /// suspected.
     pub fn time_election(&mut self, observation: &mut Observation, probes: &Probes, now: Instant) {
         let state = observation
             .record
@@ -104,9 +105,11 @@ impl Timers {
         observation.promoted_at = self.promoted.map(|(_, _, number)| number);
         observation.suspected_for =
             since(&mut self.suspected, diagnose::primary_is_lost(observation), now);
-        if let Some(record) = observation.record.as_ref().filter(|_| self.suspected.is_some()) {
-            // The voters have waited for a silent primary for the session timeout before they gave
-            // it up.
+        if let Some(record) = &observation.record
+            && self.suspected.is_some()
+        {
+            // The voters report a lost primary only after the session timeout. That time counts
+            // towards the suspicion.
             let primary = &record.last().primary;
             let silent_for = observation
                 .replicas

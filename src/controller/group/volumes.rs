@@ -1,5 +1,5 @@
-//! Checks the volume claims of a group before it acts, gives them their owners, and times
-//! their expansion.
+//! Checks the volume claims of a group before pods are created or deleted, sets their owners, and
+//! times their expansion.
 
 use super::timers::since;
 use crate::{
@@ -26,7 +26,7 @@ pub struct Expansion {
 }
 
 impl Expansion {
-    /// A claim has just got a new size.
+    /// Notes that a claim has just requested a new size.
     pub fn requested(&mut self) {
         self.requested_at = Some(Instant::now());
     }
@@ -65,8 +65,9 @@ pub async fn check_stop(
     Ok(())
 }
 
-/// The claims come last, because the next reconcile asks only them whether this is done. Before
-/// them come the StatefulSets, whose controller would set the owners back.
+/// Sets the owner references that `storage.deletionPolicy` asks for. The StatefulSets come before
+/// the claims, because their controller would revert the owners. The claims come last, because the
+/// next reconcile judges from them alone whether this step is done.
 pub async fn set_owners(kube: &Kube, observation: &Observation) -> Result<(), Error> {
     let group = &observation.group;
     for name in resources::generated_secrets(group) {
@@ -90,8 +91,9 @@ pub async fn set_owners(kube: &Kube, observation: &Observation) -> Result<(), Er
     Ok(())
 }
 
-/// Refuses the claims of another group, and those with which pods of this spec would lack their log
-/// files. The schema cannot, because the object may be new.
+/// Refuses claims that belong to another group, and a change of `storage.log` that would leave
+/// existing volumes without their log files. The CRD cannot check that, because the
+/// `AvailabilityGroup` may be newer than its volumes.
 pub async fn check_claims(kube: &Kube, group: &Group) -> Result<(), Error> {
     let label = (resources::GROUP, group.name.as_str());
     for (mode, settings) in &group.pods.by_mode {

@@ -35,7 +35,7 @@ use k8s_openapi::{
 use serde_json::json;
 use std::fmt::Display;
 
-/// What the operator needs to take these steps.
+/// Executes the steps that write to Kubernetes.
 #[derive(Clone)]
 pub struct KubeWriter {
     kube: Kube,
@@ -63,8 +63,9 @@ impl KubeWriter {
         }
     }
 
-    /// Writes the election, or in which upgrade the group takes part. The API server refuses that
-    /// if the object has changed since it was read. `None`: it is another step.
+    /// Writes the election record, the upgrade or the hibernation phase into the status. The API
+    /// server refuses the write if the object has changed since it was read. `None`: the step is
+    /// none of these.
     pub async fn record(&mut self, step: &Step) -> Option<Result<(), Error>> {
         let written = match step {
             Step::Record(record) => self.kube.record(&self.object, record).await,
@@ -79,13 +80,13 @@ impl KubeWriter {
         Some(written.map(|object| self.object = object))
     }
 
-    /// Takes any other step.
+    /// Executes a Kubernetes step that [`Self::record`] does not handle.
     pub async fn step(&self, step: &Step, observation: &Observation) -> Result<(), Error> {
         let group = &*desired::for_objects(observation);
         match step {
             Step::KeepCertificate { replica, certificate } => {
-                // The others are read first, because the certificate of a silent instance could not
-                // be read from it again.
+                // The stored certificates are read first and kept, because the certificate of an
+                // unreachable instance could not be fetched again.
                 let mut kept = access::endpoint_certificates(&self.kube, group).await?;
                 kept.insert(replica.clone(), certificate.clone());
                 self.kube.apply(&resources::kept_certificates(group, &kept)).await
@@ -180,8 +181,8 @@ impl KubeWriter {
                         &answered_backup(request, outcome.as_ref(), message, self.wall),
                     )
                     .await?;
-                if let Some(JobOutcome::Failed(problem)) =
-                    outcome.as_ref().filter(|_| request.finished())
+                if let Some(JobOutcome::Failed(problem)) = outcome
+                    && request.finished()
                 {
                     let reason = backup::Reason::from(problem.cause);
                     self.event(reason.severity(), reason, message);
@@ -209,7 +210,8 @@ impl KubeWriter {
         }
     }
 
-    /// Leads the Services to this pod. One that cannot be changed holds up none of the others.
+    /// Points the Services for writers at this pod. A Service that cannot be changed holds up none
+    /// of the other Services.
     async fn route(
         &self,
         observation: &Observation,
@@ -221,7 +223,8 @@ impl KubeWriter {
         let own = self.kube.route(&read_write, |owner| owner.is_none_or(|it| it == name)).await;
         let mut others = Vec::new();
         if let Some(traffic_name) = desired::traffic_name(observation) {
-            // Applying the objects re-creates a missing one, and reports one that is somebody else's.
+            // A missing Service is not created here. Applying the objects re-creates it, and
+            // reports a Service that belongs to another group.
             let service = resources::route_writers(group, traffic_name, to, writers(observation));
             others.push(self.kube.route(&service, |owner| owner == Some(name)).await.map(drop));
         }
@@ -248,7 +251,7 @@ impl KubeWriter {
         }
     }
 
-    /// The same for the reasons of backups and twins.
+    /// Sends an event with a reason of backups or twins.
     pub fn event(&self, severity: Severity, reason: impl Display, message: &str) {
         self.kube.announce(&self.object, self.wall, severity != Severity::Note, reason, message);
     }

@@ -174,8 +174,8 @@ fn near_maximum(observation: &Observation, all: &[Claim<'_>]) -> Option<String> 
     let claim = all.iter().find(is_near)?;
     let field = if claim.volume == claim::LOG { "storage.log.maxSize" } else { "storage.maxSize" };
     Some(format!(
-        "PVC {} needs more than {NEAR_MAXIMUM_PERCENT} % of its maximum of {}, and writes stop when that is \
-         full. To fix: raise {field}, or free space",
+        "PVC {} needs more than {NEAR_MAXIMUM_PERCENT} % of its maximum of {}, and writes stop \
+         when that is full. To fix: raise {field}, or free space",
         claim.name, claim.max_size?
     ))
 }

@@ -1,4 +1,5 @@
-//! Tries in a dry run whether a pod would be admitted, before the one that it replaces is deleted.
+//! Tests in a dry run whether a new pod would be admitted, before the pod that it replaces is
+//! deleted.
 
 use crate::{
     controller::{
@@ -14,11 +15,11 @@ use k8s_openapi::api::apps::v1::StatefulSet;
 use serde_json::json;
 use std::{collections::BTreeMap, time::Duration};
 
-/// How often a pod that was refused is tried again.
+/// The delay before a refused dry run is repeated.
 const REFUSED_POD_RETRY_DELAY: Duration = Duration::from_secs(10);
 
-/// Tries the settings of the spec while pods wait for them. So a StatefulSet keeps the former ones,
-/// which it needs if a pod is lost meanwhile.
+/// Tests the spec's pod settings while pods are outdated. If they are refused, the StatefulSet
+/// keeps the previous settings, with which it can still replace a lost pod.
 #[derive(Default)]
 pub struct Admission {
     generation: i64,
@@ -37,7 +38,8 @@ impl Reader for Admission {
         if self.generation != group.generation || one_of_each.is_empty() {
             *self = Self { generation: group.generation, ..Self::default() };
         }
-        // Pods may wait for days, and `check_successor` asks again before each of them is deleted.
+        // A dry run that has passed is not repeated here, because an update may wait for days.
+        // `check_successor` repeats it before each pod is deleted.
         let has_passed = self.refusal.get() == Some(&None);
         if !one_of_each.is_empty() && !has_passed && is_steady && !group.paused {
             let ask = || {
@@ -55,7 +57,8 @@ impl Reader for Admission {
                         let uid = json!({ "metadata": { "uid": present.metadata.uid } });
                         let set = resources::merged(wanted, uid);
                         let pod = resources::pod_of(&set, replica.as_str());
-                        // The step that deletes the pod reports an error.
+                        // A dry run without a verdict is not reported here. The step that deletes
+                        // the pod reports that error.
                         if let Some(why) = kube.refusal_of(&pod).await.ok()? {
                             return Some(Some(why));
                         }

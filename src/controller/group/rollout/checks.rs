@@ -12,10 +12,10 @@ use crate::{
 };
 use std::{collections::BTreeMap, time::Duration};
 
-/// How often the operator asks how far the checks are.
+/// How often the operator reads the check Jobs that still run.
 const CHECK_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// What one Job tries.
+/// What one check Job tests: the new image on a node, or the placement of a replica mode.
 pub trait Subject: Clone + Ord + Send + Sync + 'static {
     /// The part of the spec whose change repeats the checks.
     type Of: Default + PartialEq;
@@ -25,20 +25,20 @@ pub trait Subject: Clone + Ord + Send + Sync + 'static {
     /// The name of the Job.
     fn job(&self, of: &Self::Of, group: &Group) -> String;
 
-    /// What the Job says. `None`: there is no such Job.
+    /// The result of the check, from the state of its Job. `None`: there is no such Job.
     fn state(job: JobView) -> Option<ImageCheck>;
 
-    /// Where an observation has the answers.
+    /// The field of the observation that gets the results of these checks.
     fn answers(update: &mut UpdateFacts) -> &mut BTreeMap<Self, ImageCheck>;
 }
 
-/// What is known of the settings that the spec asks for.
+/// The results of the check Jobs for the present spec.
 pub struct Checks<S: Subject> {
     of: S::Of,
     known: BTreeMap<S, ImageCheck>,
-    /// Jobs for earlier specs, which may still wait for an image or a place.
+    /// The names of check Jobs for earlier specs, which may still wait for an image or a node.
     old: Vec<String>,
-    /// The deletion of those Jobs, while it runs.
+    /// The background task that deletes the Jobs for earlier specs.
     deletion: Option<Task<()>>,
     asked: Background<BTreeMap<S, Option<ImageCheck>>>,
 }
@@ -67,14 +67,15 @@ impl<S: Subject> Reader for Checks<S> {
 }
 
 impl<S: Subject> Checks<S> {
-    /// The operator has created the Job for a subject, or could not do so.
+    /// Notes that the operator has created the check Job for a subject, or was refused.
     pub fn began(&mut self, subject: S, created: &Result<(), Error>) {
         let state = match created {
             Ok(()) => ImageCheck::Runs(String::new()),
             Err(Error::Refused(why)) => ImageCheck::Untried(why.clone()),
             Err(_) => return,
         };
-        // The last failure is reported until there is another answer.
+        // When a failed check is repeated, its last failure is reported until the new Job has a
+        // result.
         if let ImageCheck::Fails { over, .. } = self.known.entry(subject).or_insert(state) {
             *over = false;
         }
@@ -121,7 +122,7 @@ impl<S: Subject> Checks<S> {
             async move {
                 let mut answers = BTreeMap::new();
                 for (job, subject) in open {
-                    // The status shows why there is no answer.
+                    // If the Job cannot be read, the error becomes the message in the status.
                     let answer = kube.job(&namespace, &job, &uid).await;
                     answers.insert(
                         subject,
@@ -139,7 +140,8 @@ impl<S: Subject> Checks<S> {
         for (subject, answer) in answers {
             match (self.known.get_mut(&subject), answer) {
                 (Some(ImageCheck::Fails { over, .. }), None) => *over = true,
-                // The first error says most, and Kubernetes pulls an image again and again.
+                // The first error is kept. Kubernetes retries the image pull, and later reports
+                // only its backoff.
                 (
                     Some(ImageCheck::Fails { .. }),
                     Some(ImageCheck::Runs(_) | ImageCheck::Fails { .. }),

@@ -11,8 +11,8 @@ use crate::{
 use k8s_openapi::api::core::v1::Pod;
 use std::collections::BTreeMap;
 
-/// Reasons for which a container waits that has no image, or cannot be started from it (kubelet:
-/// `images/types.go`, `kuberuntime_container.go`).
+/// The kubelet's waiting reasons for an image that cannot be pulled or started (`images/types.go`,
+/// `kuberuntime_container.go`).
 const BROKEN: [&str; 7] = [
     "ErrImagePull",
     "ImagePullBackOff",
@@ -23,9 +23,9 @@ const BROKEN: [&str; 7] = [
     "RunContainerError",
 ];
 
-/// The name of a node stands for the check of the image there.
+/// The image is checked once for each node, so the subject is the name of the node.
 impl Subject for String {
-    /// The image, and the word in `spec.update.restart`.
+    /// `spec.image`, and the value of `spec.update.restart`.
     type Of = (String, Option<String>);
 
     fn of(group: &Group) -> Self::Of {
@@ -50,8 +50,8 @@ fn state(job: JobView) -> Option<ImageCheck> {
     Some(match job {
         JobView::Absent => return None,
         JobView::Complete(output, _) => ImageCheck::Works(version(&output)),
-        // A server that ignores the request for its version asks for its licence. That shows as
-        // well that it runs.
+        // A `sqlservr` that ignores the request for its version asks for the licence agreement
+        // instead. That also proves that the image runs.
         JobView::Failed(output) if output.contains("End-User License Agreement") => {
             ImageCheck::Works(String::new())
         }

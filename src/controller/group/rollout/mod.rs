@@ -1,4 +1,8 @@
-//! What a reconcile has to know about the update of a group's pods.
+//! The facts about a rolling update of a group's pods.
+//!
+//! While all pods are healthy and have the same settings, these become the previous settings, and
+//! are stored in an annotation of the StatefulSet. After a change of the spec, a pod that is
+//! re-created unexpectedly gets the previous settings, until another pod has proven the new ones.
 
 pub mod admission;
 pub mod checks;
@@ -28,24 +32,24 @@ use std::{collections::BTreeMap, sync::Arc};
 
 const PREVIOUS_SETTINGS_TITLE: &str = "reading or storing the previous pod settings";
 
-/// What is known of the update of one group's pods.
+/// The state of the rolling update of one group's pods.
 #[derive(Default)]
 pub struct Rollout {
-    /// The group when all its pods were in order and had the same settings. Usually it is the
-    /// present one.
+    /// The spec at the last time when all pods were healthy and had the same settings. Without an
+    /// update it is the present spec.
     settled: Option<Arc<Group>>,
-    /// Whether this process has read these settings from the annotation that another one left.
+    /// Whether this process has read the previous pod settings from the annotation.
     has_recalled: bool,
-    /// Attempts to write the present ones into the annotation. `None`: they are there.
+    /// The attempts to store the previous pod settings in the annotation. `None`: they are stored.
     unsaved: Option<Tries>,
     /// The UID of the StatefulSet that has the annotation.
     set: Option<String>,
-    /// Whether the StatefulSet of each mode had the settled settings after the last reconcile.
+    /// Whether the StatefulSet of each mode had the previous pod settings after the last reconcile.
     had_former: BTreeMap<Mode, bool>,
 }
 
 impl Rollout {
-    /// The settings of the pods when all of them were in order and had the same ones.
+    /// The previous pod settings: those that all pods had when they were last healthy.
     pub fn settled_pods(&self) -> Option<&Pods> {
         self.settled.as_ref().map(|group| &group.pods)
     }
@@ -54,8 +58,8 @@ impl Rollout {
         self.has_recalled
     }
 
-    /// What is known of the update before this reconcile decides, but for the time that the group
-    /// has been in order.
+    /// The facts about the update for the observation. The timers add how long the group has been
+    /// healthy.
     pub fn facts(&self, object: &AvailabilityGroup, group: &Group, wall: Timestamp) -> UpdateFacts {
         let reported = object.status.as_ref().and_then(|status| status.update.as_ref());
         let failed = reported.and_then(|reported| {
@@ -108,7 +112,7 @@ impl Rollout {
             pod.outdated = differs || pod.old_certificate || pod.awaits_restart;
         }
         let is_due = replicas.values().any(|replica| replica.pod.outdated);
-        // At rest there is nothing to compare.
+        // Without an update, the previous settings are the present ones, and are not compared.
         let former = self.settled_pods().filter(|former| is_due || differs(group, former));
         let former = former.map(|former| with_former(group, former));
         for replica in replicas.values_mut().filter(|replica| replica.pod.exists) {
@@ -117,8 +121,8 @@ impl Rollout {
         }
     }
 
-    /// Reads the settings that the pods had last when all of them were in order. Notices if a
-    /// new StatefulSet lacks them.
+    /// Reads the previous pod settings once for each process. If the StatefulSet was re-created,
+    /// notes that they have to be stored again.
     pub async fn recall(&mut self, shared: &Shared, group: &Group, failures: &mut Failures) {
         let kube = &shared.kube;
         let set = shared.stores.set(&group.namespace, &group.name.stateful_set(Mode::Synchronous));
@@ -134,8 +138,8 @@ impl Rollout {
         }
     }
 
-    /// Stores those settings when they have changed. The next process needs them even if the spec
-    /// changes while no operator runs.
+    /// Stores the previous pod settings when they have changed. The next process needs them even if
+    /// the spec changes while no operator runs.
     pub async fn store(&mut self, kube: &Kube, group: &Group, failures: &mut Failures) {
         if self.has_recalled
             && let Some(tries) = self.unsaved.filter(|tries| tries.is_due())
@@ -145,7 +149,7 @@ impl Rollout {
         }
     }
 
-    /// Whether settings wait to be stored.
+    /// Whether an attempt to store the previous pod settings is due.
     pub fn is_due(&self) -> bool {
         self.unsaved.is_some_and(Tries::is_due)
     }
@@ -168,9 +172,9 @@ impl Rollout {
         Ok(())
     }
 
-    /// Remembers the settings of the pods while all of them have the same ones and are in order.
-    /// During an update, the new ones take their place when the primary has them: an older version
-    /// could not follow it.
+    /// Takes the present settings as the previous ones while all pods have them and are healthy.
+    /// During an update, that happens as soon as the primary has the new settings, because a
+    /// replica with an older version could not follow it.
     pub fn remember(&mut self, observation: &Observation, spec: Option<&Arc<Group>>) {
         let is_settled = observation.update.former.is_none();
         self.had_former = template::by_mode(observation)
@@ -187,7 +191,8 @@ impl Rollout {
         let primary = record.and_then(|record| observation.replicas.get(record.primary()));
         let has_new = |primary: &Replica| primary.facts().is_some() && primary.pod.is_updated();
         if same || is_done || self.settled.is_some() && primary.is_some_and(has_new) {
-            // Changed labels, for example, restart no pod.
+            // The annotation is written only for settings that restart a pod. Changed labels, for
+            // example, do not.
             if self.settled_pods().is_none_or(|former| differs(&observation.group, former)) {
                 self.unsaved = Some(Tries::first());
             }
@@ -212,8 +217,8 @@ pub fn revision_of(group: &Group, pod: &ReplicaName) -> String {
     group.replicas.get(pod).map(|mode| resources::revision(&group.pods, *mode)).unwrap_or_default()
 }
 
-/// Whether a group restarts pods, or would if the limit allowed it. One that waits for something
-/// else does not.
+/// Whether a group restarts pods, or would if `--updates-at-once` allowed it. A group that waits
+/// for anything else does not count against that limit.
 pub fn wants_restart(observation: &Observation, last: Option<Reason>) -> bool {
     !last.is_some_and(waits) && is_under_way(observation)
 }
@@ -230,11 +235,11 @@ pub fn is_under_way(observation: &Observation) -> bool {
         || observation.replicas.values().any(|replica| replica.pod.outdated)
 }
 
-/// The StatefulSets for the replicas of `group`. Pods that are created may have to get the settings
-/// that all pods had before.
+/// The StatefulSets for the replicas of `group`. During an update, their template may keep the
+/// previous pod settings.
 pub fn stateful_sets(observation: &Observation, group: &Group) -> Vec<Value> {
     let of_mode = |(mode, gets_former): (Mode, bool)| {
-        let former = observation.update.former.as_ref().filter(|_| gets_former);
+        let former = if gets_former { observation.update.former.as_ref() } else { None };
         let mut group = former.map_or_else(|| group.clone(), |former| with_former(group, former));
         group.pods.admin_secret.clone_from(&template::with_admin_secret(observation).admin_secret);
         group.pods.by_mode.retain(|own, _| *own == mode);
@@ -260,7 +265,7 @@ pub fn fingerprint(observation: &Observation) -> String {
     )
 }
 
-/// A group whose pods are made from former settings, as far as these restart a pod.
+/// A copy of `group` with the previous values of those settings that restart a pod.
 fn with_former(group: &Group, former: &Pods) -> Group {
     let mut group = group.clone();
     let mut pods = former.clone();

@@ -1,5 +1,5 @@
-//! Tries whether a pod with a new placement is admitted and gets a node, before a replica restarts
-//! with it.
+//! Tests with a Job whether a pod with a new placement is admitted and gets a node, before a
+//! replica restarts with that placement.
 
 use super::checks::{Subject, fails};
 use crate::{
@@ -13,14 +13,14 @@ use k8s_openapi::api::core::v1::{Node, Pod};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-/// Words of the scheduler for a node that is right, but taken by other pods. The replica's own pod
-/// may be one of them.
+/// The scheduler's words for a node that matches, but is occupied by other pods. The replica's
+/// present pod may be one of those.
 const TAKEN: [&str; 3] = ["Insufficient ", "Too many pods", "anti-affinity"];
 /// SQL Server needs more bytes of memory than this. A check that asks for less does not have the
 /// size of a replica.
 const MIN_REPLICA_MEMORY_BYTES: f64 = 1e9;
 
-/// A mode stands for the check of the placement of its pods.
+/// Placement is checked once for each replica mode.
 impl Subject for Mode {
     /// The generation of the spec.
     type Of = i64;
@@ -41,13 +41,13 @@ impl Subject for Mode {
         Some(match job {
             JobView::Absent => return None,
             JobView::Failed(why) if why.contains("longer than specified deadline") => fails(why),
-            // How the image does is the matter of another check.
+            // The pod got a node. Whether its image runs is tested by the image check.
             JobView::Complete(..) | JobView::Failed(_) => ImageCheck::Works(String::new()),
             JobView::Running(Err(refused)) if refused.is_empty() => ImageCheck::Runs(refused),
             JobView::Running(Err(refused)) if refused.contains("no PriorityClass with name") => {
                 fails(refused)
             }
-            // A quota or a policy may refuse this pod and admit that of a replica.
+            // A quota or a policy may refuse the Job's pod and still admit the pod of a replica.
             JobView::Running(Err(refused)) => ImageCheck::Untried(refused),
             JobView::Running(Ok(pod)) => of_pod(&pod),
         })

@@ -57,8 +57,9 @@ pub fn between(
     events
 }
 
-/// The passwords that have reached every replica. A Secret also gets a new version for a label, so
-/// `is_present` says whether an earlier version of a login had the password that it has now.
+/// The events for new passwords that have reached every replica. A Secret also gets a new version
+/// when only a label changes, so `is_present` says whether an earlier version of the Secret had the
+/// same password.
 pub fn passwords(
     before: &AvailabilityGroupStatus,
     after: &AvailabilityGroupStatus,
@@ -76,13 +77,13 @@ pub fn passwords(
     changed.map(|it| (Reason::PasswordChanged, message(it))).collect()
 }
 
-/// What an update has done and how long its parts took, if it has just ended.
+/// The event for a rolling update that has just ended, with how long its parts took.
 pub fn completed(
     before: &AvailabilityGroupStatus,
     after: &AvailabilityGroupStatus,
     observation: &Observation,
 ) -> Option<(Reason, String)> {
-    let update = before.update.as_ref().filter(|_| after.update.is_none())?;
+    let (Some(update), None) = (&before.update, &after.update) else { return None };
     let now = observation.at / 1_000;
     let began = update.since.as_ref().map_or(now, |since| since.0.as_second());
     let took =
@@ -90,7 +91,8 @@ pub fn completed(
     let revision =
         observation.record.as_ref().map(|record| revision_of(&observation.group, record.primary()));
     let is_reverted = revision.is_some() && revision == update.from_revision;
-    // Pods that were outdated a moment ago have not restarted: the change was taken back.
+    // Pods that were outdated in the last status have not restarted, so the change of the spec was
+    // reverted.
     if !update.pods.is_empty() && (is_reverted || update.from_revision.is_none()) {
         return None;
     }
@@ -148,8 +150,8 @@ fn replicas(
         };
         match old {
             _ if !is_member(replica) => {}
-            // A replica that was silent may have been a member before. Only one without a status,
-            // or with role NONE, counts as added.
+            // A replica that was unreachable may have been a member before. Only a replica without
+            // a previous status, or with role NONE, counts as added.
             old if old.is_none_or(|old| self::role(old) == "NONE") => {
                 events.push((
                     Reason::ReplicaAdded,

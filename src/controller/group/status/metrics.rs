@@ -20,8 +20,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 /// SQL Server gives the lengths of its queues in KiB.
 const KIB: f64 = 1_024.0;
 
-/// All that is shown of a group for which the operator does nothing, because the rest of its status
-/// has old facts.
+/// The metrics of the conditions alone. A group that the operator does not reconcile gets no other
+/// metrics, because the rest of its status is outdated.
 pub fn of_conditions(conditions: &[Condition], wall: Timestamp) -> Vec<Sample> {
     let known = conditions.iter().filter(|condition| holds(condition).is_some());
     let conditions = known.map(|condition| {
@@ -33,14 +33,14 @@ pub fn of_conditions(conditions: &[Condition], wall: Timestamp) -> Vec<Sample> {
     samples
 }
 
-/// Everything that is known about a group.
+/// All metrics of a group.
 pub fn samples(
     status: &AvailabilityGroupStatus,
     observation: &Observation,
     wall: Timestamp,
 ) -> Vec<Sample> {
     if observation.is_stopped() {
-        // No drill can run meanwhile.
+        // No restore drill runs in a hibernated group, so condition `Proven` must raise no alert.
         let mut conditions = status.conditions.clone();
         conditions.retain(|it| it.type_ != ConditionType::Proven.to_string());
         return of_conditions(&conditions, wall);
@@ -125,7 +125,7 @@ fn of_twin(report: &TwinReport) -> Vec<Sample> {
     samples
 }
 
-/// What is known of each replica without the primary.
+/// The metrics of each replica that do not need an answer from the primary.
 fn of_replicas(observation: &Observation) -> Vec<Sample> {
     let mut samples = Vec::new();
     for (name, replica) in &observation.replicas {
@@ -150,7 +150,7 @@ fn of_replicas(observation: &Observation) -> Vec<Sample> {
     samples
 }
 
-/// What only the primary knows.
+/// The metrics that only the primary can report, such as the queues of the secondaries.
 fn of_primary(group: &GroupFacts) -> Vec<Sample> {
     let mut samples = vec![Sample::new(Metric::CommitQuorum, [], group.commit_quorum.into())];
     for (database, copies) in &group.databases {

@@ -56,7 +56,7 @@ impl LastStatus {
         self.written.as_ref().map(|(status, _)| status)
     }
 
-    /// Whether it says that a failover would succeed.
+    /// Whether the last status says that a failover would succeed.
     pub fn may_fail_over(&self) -> bool {
         condition_of(self.get(), ConditionType::FailoverReady).is_some_and(is_true)
     }
@@ -71,7 +71,8 @@ impl LastStatus {
         self.postponed = None;
     }
 
-    /// Leaves a write to a later reconcile, unless one has waited for `limit` already.
+    /// Postpones a status write to a later reconcile. Returns false if a write has already been
+    /// postponed for `limit`.
     pub fn postpone(&mut self, limit: Duration) -> bool {
         self.postponed.get_or_insert_with(Instant::now).elapsed() < limit
     }
@@ -107,7 +108,7 @@ pub fn status(
     let invalid = spec
         .error()
         .map(|error| Warning { reason: Reason::InvalidSpec.to_string(), message: error.into() });
-    let kept = before.filter(|_| observation.group.failover_only);
+    let kept = if observation.group.failover_only { before } else { None };
     let old = before.map(|status| status.conditions.as_slice()).unwrap_or_default();
     AvailabilityGroupStatus {
         observed_generation: Some(generation),
@@ -194,7 +195,7 @@ fn conditions(report: &Report, spec_error: Option<&str>) -> Vec<Condition> {
     all
 }
 
-/// Column FAILOVER.
+/// The value for the column FAILOVER of `kubectl get`.
 fn failover_word(report: &Report) -> String {
     let ready =
         report.conditions.iter().find(|condition| condition.kind == ConditionType::FailoverReady);
@@ -247,7 +248,8 @@ fn logins(observation: &Observation) -> Vec<String> {
     listed.chain(unlisted).collect::<BTreeSet<_>>().into_iter().collect()
 }
 
-/// A login keeps its entry until every replica is known to have another password.
+/// `status.passwordVersions`. A login keeps its old version until every replica is known to have
+/// the new password.
 fn password_versions(observation: &Observation, before: Before<'_>) -> BTreeMap<String, String> {
     let mut versions = before.map(|status| status.password_versions.clone()).unwrap_or_default();
     let listed = spec_login::desired(observation);

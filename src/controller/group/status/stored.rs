@@ -1,4 +1,4 @@
-//! What the status of a group stores for later passes.
+//! Reads what the status of a group stores for later reconciles.
 
 use crate::{
     api::{self, AvailabilityGroup},
@@ -57,7 +57,8 @@ pub fn since_unplanned(object: &AvailabilityGroup, wall: Timestamp) -> Option<Du
     let last =
         object.status.as_ref()?.last_failover.as_ref().filter(|last| last.kind == "Unplanned")?;
     let seconds = wall.as_second().saturating_sub(last.at.as_ref()?.0.as_second());
-    // A clock that was set back must not hold up a failover. The last one then counts as long ago.
+    // A clock that was set back must not hold up a failover. A last failover in the future
+    // therefore counts as long ago.
     Some(u64::try_from(seconds).map_or(Duration::MAX, Duration::from_secs))
 }
 

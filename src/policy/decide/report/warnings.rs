@@ -64,7 +64,8 @@ pub fn warnings(view: &View<'_>) -> Vec<(Reason, String)> {
             false => String::new(),
         };
         let message = format!(
-            "{long} exceeds the documented {MAX_SERVER_NAME_LENGTH} characters for a server name{agent}"
+            "{long} exceeds the documented {MAX_SERVER_NAME_LENGTH} characters for a server \
+             name{agent}"
         );
         warn(Reason::LongName, Some(message));
     }

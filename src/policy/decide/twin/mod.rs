@@ -1,14 +1,14 @@
-//! The policy for a group that has a twin (docs/design/regions.md). The record of who leads is a
-//! part of the record of elections, so it is written and stored on the voters in the same way.
+//! The policy for a group that has a twin (docs/design/regions.md). Which twin leads is a part of
+//! the election record, so it is written and stored on the voters in the same way.
 //!
 //! | File | What it decides |
 //! |---|---|
 //! | `pair.rs` | the questions that all rules ask |
 //! | `requests.rs` | how a `Failover` changes the record |
-//! | `eras.rs` | how the twin and the own instances change it |
-//! | `steps.rs` | what the instances have to do for it |
-//! | `objects.rs` | what the two tell each other about logins, jobs and keys |
-//! | `copies.rs`, `superseded.rs` | which copies a follower drops, and which it restores from backups |
+//! | `eras.rs` | how reports of the twin and of the instances change the record |
+//! | `steps.rs` | the statements that bring the instances to the recorded state |
+//! | `objects.rs` | what the twins tell each other about logins, jobs and keys |
+//! | `copies.rs`, `superseded.rs` | which copies a follower drops, or restores from backups |
 //! | `report.rs`, `lag.rs`, `reason.rs` | what users see |
 
 pub mod copies;
@@ -47,8 +47,8 @@ use pair::Pair;
 use requests::RequestVerdict;
 use std::ops::ControlFlow::{self, Break, Continue};
 
-/// A database that had not arrived before a forced change is missing, and must not begin empty. The
-/// status keeps that.
+/// After a forced change of leader, marks all databases of the spec as known. A database that had
+/// not been seeded yet is then reported as missing, and is not created empty.
 pub fn remember_missing(observation: &mut Observation) {
     let is_forced = |it: &TwinRecord| {
         it.state.takes_writes() && it.change.as_ref().is_some_and(|change| change.forced)
@@ -69,13 +69,15 @@ pub fn fence(observation: &Observation) -> Option<Fence> {
     record(observation).is_some_and(|record| record.state.is_fenced()).then(fence)
 }
 
-/// A former leader goes on with its backups, so that they hold what only it has.
+/// Whether the group takes backups. A superseded leader goes on with them, so that commits which
+/// never reached the twin are in the bucket.
 pub fn takes_backups(observation: &Observation) -> bool {
     takes_writes(observation)
         || record(observation).is_some_and(|record| record.state == TwinState::Superseded)
 }
 
-/// Why the leader must not get this version yet. SQL Server sends no log to an older one.
+/// Why the leader must not be updated to this version yet: SQL Server sends no log to a follower
+/// with an older version.
 pub fn holds_update(view: &View<'_>, version: [u32; 3]) -> Option<String> {
     let pair = Pair::of(view).filter(|pair| pair.record.state == TwinState::Leading)?;
     let is_newer = view.primary_version().is_some_and(|own| own < version);
@@ -103,7 +105,7 @@ fn is_leader_changing(observation: &Observation) -> bool {
     pair.record.state.is_changing() || theirs
 }
 
-/// Whether an upgrade on either side waits for the other one.
+/// Whether an upgrade in either region waits for its counterpart in the other region.
 pub fn has_urgent_upgrade(observation: &Observation) -> bool {
     let heard = upgrades(observation).into_iter().flat_map(ProgressByName::values);
     Pair::observed(observation).is_some()
@@ -115,27 +117,26 @@ pub fn upgrades(observation: &Observation) -> Option<&ProgressByName> {
     Some(&Pair::observed(observation)?.twin_heartbeat()?.1.upgrades)
 }
 
-/// Whether the link is connected. `None`: there is no primary that could tell.
+/// Whether the distributed availability group is connected. `None`: there is no primary that could
+/// tell.
 pub fn is_linked(observation: &Observation) -> Option<bool> {
     let pair = Pair::observed(observation)?;
     pair.own().map(|_| pair.is_connected())
 }
 
-/// Why a leader whose instances have all restarted must not promote one: the twin may have been
-/// made the leader meanwhile. `None`: it may.
+/// Why a leader whose instances have all restarted must not promote a replica yet: the twin may
+/// have been forced to lead meanwhile. `None`: a replica may be promoted.
 pub fn blocks_promotion(view: &View<'_>) -> Option<String> {
     let observation = view.observation;
     let election = view.record;
     let record = record(observation).filter(|it| {
         matches!(it.state, TwinState::Leading | TwinState::Offering | TwinState::Fencing)
     })?;
-    let opened = election
-        .times
-        .opened
-        .filter(|_| !election.is_settled())
-        .map(|opened| observation.at.saturating_sub(opened));
-    // An instance has no role after a restart. During an election, it may have none for other
-    // reasons. A witness has no say: the twin may have been forced while it ran alone.
+    let opened = if election.is_settled() { None } else { election.times.opened };
+    let opened = opened.map(|opened| observation.at.saturating_sub(opened));
+    // A RESOLVING instance counts as restarted, unless it already ran when the election opened. A
+    // configuration-only replica does not count: the twin may have been forced while only that
+    // replica ran.
     let mut restarted = observation
         .members()
         .filter(|(name, ..)| view.mode_of(name).holds_data())
@@ -174,7 +175,8 @@ pub fn plan_if_due(view: &View<'_>, usual: &Plan) -> ControlFlow<Plan, Addition>
     if let Some(next) = next(view, verdict.as_ref()) {
         let announcement = event(view, &next)
             .map(|message| Step::EmitEvent { reason: decide::Reason::LeaderChanged, message });
-        // The present state may be the only cause of a new role.
+        // The group's role is recorded in the same write, because it may follow from the twin's
+        // state that this write replaces.
         let role = view.record.role.and(role::to_record(view.observation));
         let election = Election { twin: Some(Box::new(next)), role, ..view.record.clone() };
         let plan = Plan::new(usual.reason, usual.message.clone())
@@ -200,8 +202,8 @@ fn answer(request: &LeaderRequest, verdict: RequestVerdict) -> Option<Step> {
     Some(Step::UpdateFailoverStatus { request, epoch: None, finished, reason, message })
 }
 
-/// The record that follows the present one. What the twin reports comes before what a user asks
-/// for.
+/// The next record about the twin, if one is due. What the twin reports takes precedence over a
+/// `Failover` object.
 fn next(view: &View<'_>, verdict: Option<&RequestVerdict>) -> Option<TwinRecord> {
     if let Some(stored) = eras::stored(view) {
         return Some(stored.clone());
@@ -218,7 +220,7 @@ fn next(view: &View<'_>, verdict: Option<&RequestVerdict>) -> Option<TwinRecord>
     Some(TwinRecord { serial, ..next.or_else(|| eras::first(view))? })
 }
 
-/// The event for a record with which the group begins or ends to take writes for good.
+/// The message of the event for a record with which the group gains or loses the lead.
 fn event(view: &View<'_>, next: &TwinRecord) -> Option<String> {
     let own = &view.observation.group.name;
     let before = view.record.twin.as_ref()?;

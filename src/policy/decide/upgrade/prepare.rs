@@ -413,8 +413,8 @@ fn late(view: &UpgradeView<'_>) -> Option<String> {
         let redo = remote.redo_queue;
         (send > MAX_SEND_QUEUE_KIB || redo > MAX_REDO_QUEUE_KIB).then(|| {
             format!(
-                "{database} on the stage has a send queue of {send} KiB (limit {MAX_SEND_QUEUE_KIB}) and \
-                 a redo queue of {redo} KiB (limit {MAX_REDO_QUEUE_KIB})"
+                "{database} on the stage has a send queue of {send} KiB (limit \
+                 {MAX_SEND_QUEUE_KIB}) and a redo queue of {redo} KiB (limit {MAX_REDO_QUEUE_KIB})"
             )
         })
     })
