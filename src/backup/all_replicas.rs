@@ -28,7 +28,7 @@ pub(super) async fn restore<'a, F: Future<Output = Result<JobResult, BackupError
     let collect = async {
         while let Some((at, result)) = running.next().await {
             if let Err(error) = &result {
-                pod.log(format!("{} gets no copies: {}", at.replica(), error.message));
+                pod.log(format!("{} gets no copies: {}", at.replica(), error));
             }
             ended.lock().insert(at.replica(), (result, began.elapsed()));
         }
@@ -51,9 +51,7 @@ pub(super) async fn restore<'a, F: Future<Output = Result<JobResult, BackupError
                 for replica in pod.order.instances.iter().map(SqlAddress::replica) {
                     match ended.get(replica) {
                         Some((Ok(_), _)) => done.copies.push(replica.into()),
-                        Some((Err(error), _)) => {
-                            failed.push(format!("{replica} ({:.400})", error.message))
-                        }
+                        Some((Err(error), _)) => failed.push(format!("{replica} ({:.400})", error)),
                         None => failed.push(format!("{replica} (unreachable, or much slower)")),
                     }
                 }

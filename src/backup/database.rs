@@ -151,7 +151,7 @@ impl<'a> DatabaseLoops<'a> {
                     }
                 }
                 Err(error) => {
-                    self.folder.pod.log(&error.message);
+                    self.folder.pod.log(error.to_string());
                     failures = failures.saturating_add(1);
                     // The backoff is longer if each retry may read the whole database and only an
                     // administrator can fix the cause, such as a damaged page or a store that fills
@@ -395,10 +395,8 @@ impl<'a> DatabaseLoops<'a> {
             failures = if is_unreported { failures.saturating_add(1) } else { 0 };
             let problem = match error {
                 Some(error) if is_refused || failures > 1 => {
-                    let message = format!(
-                        "cannot delete old backups of {}: {}",
-                        self.folder.name, error.message
-                    );
+                    let message =
+                        format!("cannot delete old backups of {}: {}", self.folder.name, error);
                     Some(Problem::new(BackupFault::RetentionFailed, message))
                 }
                 _ => None,

@@ -73,7 +73,7 @@ pub(super) async fn run(
     for database in databases {
         // Setting the owner fails on a read-only database. The checks then run without that change.
         if let Err(error) = pod.execute(at, &set_owner(database, &pod.order.login)).await {
-            pod.log(format!("setting the owner of {database}: {}", error.message));
+            pod.log(format!("setting the owner of {database}: {}", error));
         }
         let checked = pod
             .send(&pod.target(at, "check")?, &restore::check(database), LONG_STATEMENT_TIMEOUT)

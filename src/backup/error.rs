@@ -1,7 +1,7 @@
 //! Classifies errors of SQL Server and the object store by their remedy.
 
 use crate::{
-    model::backup::{BackupFault, Problem, Provider, Store},
+    model::backup::{BackupFault, Obstacle, Problem, Provider, Store, with_remedy},
     sql::{self, error::guard},
     store,
 };
@@ -50,9 +50,17 @@ pub(super) struct BackupError {
     pub is_transient: bool,
     /// The number of SQL Server's error.
     pub number: Option<i32>,
+    /// What has happened, without the remedy.
     pub message: String,
+    pub remedy: Option<String>,
     /// See [`Problem::needed_bytes`].
     pub needed_bytes: BTreeMap<String, u64>,
+}
+
+impl std::fmt::Display for BackupError {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.pad(&with_remedy(&self.message, self.remedy.as_deref()))
+    }
 }
 
 impl BackupError {
@@ -63,6 +71,7 @@ impl BackupError {
             number: None,
             needed_bytes: BTreeMap::new(),
             message: message.into(),
+            remedy: None,
         }
     }
 
@@ -73,6 +82,7 @@ impl BackupError {
             number: None,
             needed_bytes: BTreeMap::new(),
             message: message.into(),
+            remedy: None,
         }
     }
 
@@ -82,15 +92,8 @@ impl BackupError {
 
     pub fn of_store(error: &store::Error, store: &Store) -> Self {
         let cause = error.cause();
-        Self::new(
-            cause,
-            format!(
-                "bucket {} at {} {error}{}",
-                store.bucket,
-                store.endpoint,
-                remedy(cause, store)
-            ),
-        )
+        let message = format!("bucket {} at {} {error}", store.bucket, store.endpoint);
+        Self { remedy: remedy(cause, store), ..Self::new(cause, message) }
     }
 
     pub fn of_sql(error: &sql::Error, store: &Store) -> Self {
@@ -111,21 +114,19 @@ impl BackupError {
             None if store.provider.is_s3()
                 && is_wrong_parameter(refusal.number, &refusal.message) =>
             {
-                ". To fix: use a bucket without Object Lock, which SQL Server does not support; \
-                 if it has none, the backup exceeds the object store's part limit"
-                    .into()
+                let remedy = "use a bucket without Object Lock, which SQL Server does not support; \
+                              if it has none, the backup exceeds the object store's part limit";
+                Some(remedy.into())
             }
-            None => String::new(),
+            None => None,
         };
-        let message = format!(
-            "{}{remedy}",
-            store::without_signatures(&refusal.to_string()).trim_end_matches('.')
-        );
+        let message = store::without_signatures(&refusal.to_string()).trim_end_matches('.').into();
         Self {
             cause,
             is_transient,
             number: Some(refusal.number),
             message,
+            remedy,
             needed_bytes: BTreeMap::new(),
         }
     }
@@ -159,7 +160,11 @@ impl BackupError {
 
     pub fn problem(self, otherwise: BackupFault) -> Problem {
         let cause = self.cause.unwrap_or(otherwise);
-        Problem { cause, message: self.message, needed_bytes: self.needed_bytes }
+        Problem { cause, message: self.to_string(), needed_bytes: self.needed_bytes }
+    }
+
+    pub fn obstacle(self, otherwise: BackupFault) -> Obstacle {
+        Obstacle { cause: self.cause.unwrap_or(otherwise), fact: self.message, remedy: self.remedy }
     }
 }
 
@@ -188,7 +193,7 @@ fn cause_of(number: i32, message: &str) -> Option<BackupFault> {
     }
 }
 
-fn remedy(cause: BackupFault, Store { provider, secret, endpoint, .. }: &Store) -> String {
+fn remedy(cause: BackupFault, Store { provider, secret, endpoint, .. }: &Store) -> Option<String> {
     let remedy = match cause {
         BackupFault::StoreRefused if *provider == Provider::AzureBlob => format!(
             "check that the container exists, that the sasToken in Secret {secret} is valid for it \
@@ -213,9 +218,9 @@ fn remedy(cause: BackupFault, Store { provider, secret, endpoint, .. }: &Store) 
         BackupFault::KeyNotInBackup => {
             "list that certificate's Secret in spec.encryption.certificates".into()
         }
-        _ => return String::new(),
+        _ => return None,
     };
-    format!(". To fix: {remedy}")
+    Some(remedy)
 }
 
 #[cfg(test)]

@@ -221,7 +221,7 @@ impl<'a> Folder<'a> {
                 // file.
                 Err(error) => pod.log(format!(
                     "cannot write a backup manifest for {}/{}: {}",
-                    self.path, files.stem, error.message
+                    self.path, files.stem, error
                 )),
             }
         }

@@ -31,7 +31,7 @@ pub(super) async fn run(pod: &BackupPod, shared: &StreamContext<'_>) {
             }
             // An outage of the store is already reported as a failure of the log backups.
             Err(error) => {
-                pod.log(format!("listing backup lines: {}", error.message));
+                pod.log(format!("listing backup lines: {}", error));
                 soon
             }
         };

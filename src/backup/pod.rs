@@ -215,9 +215,7 @@ impl BackupPod {
             // the cause.
             match self.query(at, &probe::size(name), probe::read_size).await {
                 Ok(bytes) => database.bytes = bytes,
-                Err(error) => {
-                    self.log(format!("the size of {name} is estimated: {}", error.message))
-                }
+                Err(error) => self.log(format!("the size of {name} is estimated: {}", error)),
             }
         }
         Ok(databases)
@@ -253,7 +251,7 @@ impl BackupPod {
         for (at, answer) in self.order.instances.iter().zip(join_all(asked).await) {
             match answer {
                 Ok(primary) => primaries.extend(primary.map(|primary| (at, primary))),
-                Err(error) => why = format!("{why}; {}: {}", at.host, error.message),
+                Err(error) => why = format!("{why}; {}: {}", at.host, error),
             }
         }
         primaries
@@ -320,7 +318,7 @@ impl BackupPod {
             match Box::pin(attempt()).await {
                 Err(error) if error.is_transient && waited < limit => {
                     if reported != error.message {
-                        self.log(format!("retrying: {}", error.message));
+                        self.log(format!("retrying: {}", error));
                         reported = error.message;
                     }
                     // An attempt counts for at most a minute, so that a failover after hours of

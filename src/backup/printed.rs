@@ -10,7 +10,7 @@ use super::{
 use crate::{
     model::{
         DatabaseName, GroupName,
-        backup::{BackupFault, PodOrder, PodTask, Problem, Source, Store},
+        backup::{BackupFault, Obstacle, PodOrder, PodTask, Source, Store},
         line::Owner,
     },
     sql::backup::{
@@ -26,7 +26,7 @@ pub async fn restore_script(
     owner: Owner,
     databases: &BTreeMap<DatabaseName, Source>,
     world: World,
-) -> Result<String, Problem> {
+) -> Result<String, Obstacle> {
     // This job specification only gives access to the store: it has no instances, and its task is
     // never run.
     let order = PodOrder {
@@ -42,7 +42,7 @@ pub async fn restore_script(
         keeps_credential: false,
     };
     let pod = BackupPod::new(order, world);
-    script(&pod, databases).await.map_err(|error| error.problem(BackupFault::RestoreFailed))
+    script(&pod, databases).await.map_err(|error| error.obstacle(BackupFault::RestoreFailed))
 }
 
 async fn script(

@@ -301,13 +301,9 @@ impl<'a> Replay<'a> {
                 // has already reached it in that backup.
                 Err(error) if may_have_stopped && error.is(TOO_LATE) => break,
                 Err(error) if error.is(&[ROLLED_BEYOND]) => {
-                    let remedy = "a primary's clock was ahead. To fix: choose an earlier or later \
-                                  point in time, or none";
-                    return Err(BackupError {
-                        message: format!("{}: {remedy}", error.message),
-                        ..error
-                    }
-                    .during(self.title(step)));
+                    let message = format!("{}: a primary's clock was ahead", error.message);
+                    let remedy = Some("choose an earlier or later point in time, or none".into());
+                    return Err(BackupError { message, remedy, ..error }.during(self.title(step)));
                 }
                 applied => applied.map_err(|error| error.during(self.title(step)))?,
             }

@@ -234,10 +234,7 @@ impl<'a> RestoreWork<'a> {
             Ok::<_, BackupError>(())
         };
         if let Err(error) = all.await {
-            self.pod.log(format!(
-                "cannot clean up half-restored copies on {}: {}",
-                at.host, error.message
-            ));
+            self.pod.log(format!("cannot clean up half-restored copies on {}: {}", at.host, error));
         }
     }
 

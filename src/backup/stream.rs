@@ -104,7 +104,7 @@ impl BackupLoop<'_> {
                     self.full_probe.as_ref().map_or(began, |full_probe| full_probe.began)
                         + FULL_PROBE_INTERVAL,
                 ),
-                Err(error) => (Some(error.message), began + PROBE_RETRY_DELAY),
+                Err(error) => (Some(error.to_string()), began + PROBE_RETRY_DELAY),
             };
             if let Some(state) = state.filter(|state| *state != logged) {
                 self.pod.log(&state);
@@ -148,7 +148,7 @@ impl BackupLoop<'_> {
                 Ok(mut all) => databases
                     .iter_mut()
                     .for_each(|(name, it)| it.pressure = all.remove(name).unwrap_or_default()),
-                Err(error) => state = format!("{state}; log sizes are unknown: {}", error.message),
+                Err(error) => state = format!("{state}; log sizes are unknown: {}", error),
             }
         }
         let observed = Arc::new(PrimaryProbe { began, round, at: at.clone(), primary, databases });

@@ -7,7 +7,9 @@ use crate::{
     backup::{self, BackupMetrics, World},
     model::{
         DatabaseName, GroupName,
-        backup::{BackupFault, Problem, STORE_AUTHORITIES, STORE_FOLDER, Source, Store},
+        backup::{
+            BackupFault, Obstacle, STORE_AUTHORITIES, STORE_FOLDER, Source, Store, with_remedy,
+        },
         line::Owner,
     },
     sql::{Dial, Tcp},
@@ -119,7 +121,7 @@ pub async fn script(
         Owner { namespace: namespace.into(), uid: group.metadata.uid.clone().unwrap_or_default() };
     let name = GroupName::new(name).map_err(|error| format!("{name}: {error}"))?;
     let answer = backup::restore_script(store.clone(), name, owner, &databases, world).await;
-    answer.map_err(|problem| in_own_words(&problem, &store, from))
+    answer.map_err(|obstacle| in_own_words(&obstacle, &store, from))
 }
 
 /// A file may have other objects, too, also in a list.
@@ -190,25 +192,27 @@ fn sources(
     names.into_iter().map(source).collect()
 }
 
-/// The remedies of the planner are written for a pod and a spec.
-fn in_own_words(problem: &Problem, store: &Store, from: &PrintArguments) -> String {
-    let mut message = problem.message.replace("restoreFrom.line", "--line");
-    if let Some(folder) = &from.keys {
-        message = message
-            .replace(&format!("Secret {}", store.secret), &format!("folder {}", folder.display()));
-    }
-    let fact = message.split(". To fix:").next().unwrap_or_default();
+/// The remedies for an object store are written for a pod, which has its keys from a Secret.
+fn in_own_words(obstacle: &Obstacle, store: &Store, from: &PrintArguments) -> String {
+    let keys = match &from.keys {
+        Some(folder) => format!("folder {}", folder.display()),
+        None => format!("Secret {}", store.secret),
+    };
     let elsewhere = format!(
         "run this in the backup pod with `--file - --keys {STORE_FOLDER}` (docs/guides/backup.md)"
     );
-    match problem.cause {
+    let remedy = match obstacle.cause {
         BackupFault::StoreUnreachable => {
-            format!("{fact}. To fix: if only the cluster reaches it, {elsewhere}")
+            Some(format!("if only the cluster reaches it, {elsewhere}"))
         }
-        BackupFault::StoreRefused => format!(
-            "{fact}. To fix: use a key that may read and list. If the store admits only the \
-             cluster, {elsewhere}"
-        ),
-        _ => message,
-    }
+        BackupFault::StoreRefused => Some(format!(
+            "use a key that may read and list, in {keys}. If the store admits only the cluster, \
+             {elsewhere}"
+        )),
+        BackupFault::StoreNotTrusted => {
+            Some(format!("add the CA of {} to {keys} as ca.crt", store.endpoint))
+        }
+        _ => obstacle.remedy.clone(),
+    };
+    with_remedy(&obstacle.fact, remedy.as_deref())
 }

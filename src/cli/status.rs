@@ -325,13 +325,7 @@ pub(super) fn missing(replica: &ReplicaStatus, now: Timestamp) -> Option<String>
     let message = replica.message.as_deref();
     let Some(since) = &replica.silent_since else { return message.map(Into::into) };
     let since = format!("unreachable since {}", ago(since.0, now));
-    // The message may begin with the same time.
-    let why = message.map(|message| {
-        let rest =
-            message.strip_prefix("unreachable since ").and_then(|rest| rest.split_once(": "));
-        rest.map_or(message, |(_, why)| why)
-    });
-    Some(match why {
+    Some(match message {
         Some(why) => format!("{since}: {why}"),
         None => since,
     })

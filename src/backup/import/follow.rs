@@ -75,7 +75,7 @@ enum Round {
 
 fn failed(error: BackupError) -> Activity {
     match error.is_transient && error.cause.is_none() {
-        true => Activity::Unreachable(error.message),
+        true => Activity::Unreachable(error.to_string()),
         false => Activity::Failed(error.problem(BackupFault::RestoreFailed)),
     }
 }
@@ -266,10 +266,11 @@ impl Pending<'_> {
 
 fn with_backup_context(set: &BackupSet, mut error: BackupError) -> BackupError {
     if !error.is_transient && error.cause.is_none() {
-        error.message += match set.position {
-            Some(_) => ". To fix: take a new full backup, and write each backup to its own file",
-            None => ". To fix: upload an intact copy of the file, or take a new full backup",
+        let remedy = match set.position {
+            Some(_) => "take a new full backup, and write each backup to its own file",
+            None => "upload an intact copy of the file, or take a new full backup",
         };
+        error.remedy = Some(remedy.into());
     }
     error.during(set.title())
 }

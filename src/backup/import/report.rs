@@ -90,7 +90,7 @@ fn progress(
         parts.push(format!("listing {folder}"));
     } else if unread > 0 {
         parts.push(format!("{unread} headers are left to read"));
-        parts.extend(import.state.lock().reading_error.as_ref().map(|it| it.message.clone()));
+        parts.extend(import.state.lock().reading_error.as_ref().map(ToString::to_string));
     }
     parts.extend(state.copies(name).filter_map(|(replica, copy)| match &copy.activity {
         Activity::RestoringData(progress) => Some(format!("{replica} has {progress}")),
@@ -122,7 +122,7 @@ pub(super) fn row(import: &Import<'_>, name: &DatabaseName) -> String {
     let data = backups.own().iter().filter(|it| it.kind != BackupKind::Log);
     let unused = data
         .filter_map(|it| defect(it))
-        .map(|it| it.message)
+        .map(|it| Problem::from(it).message)
         .chain(
             backups
                 .foreign

@@ -212,7 +212,7 @@ async fn read(
                 *failures += 1;
                 return Err(error.during(name));
             }
-            Err(error) => Err(error.message),
+            Err(error) => Err(error.to_string()),
         };
         *failures = 0;
         // After a full backup the batch ends, because the headers of older files may no longer be

@@ -100,7 +100,7 @@ fn value<'a>(data: &'a Data, key: &str) -> &'a [u8] {
 fn parse_script(file: &str, bytes: &[u8]) -> Result<ServerScript, String> {
     let batches =
         script::batches(file, bytes, &mut script::Variables::default()).map_err(|faults| {
-            let place = faults.first().and_then(|fault| fault.split(": ").next()).unwrap_or(file);
+            let place = faults.first().map_or(file, |fault| &fault.place);
             format!(
                 "{place} cannot be read. To fix: check its quotes, comments and sqlcmd variables"
             )

@@ -396,6 +396,12 @@ impl<'a> View<'a> {
         list(self.missing().iter().map(|(name, why)| format!("{name} ({why})")))
     }
 
+    /// What Kubernetes or the last probe says about a replica that does not answer.
+    pub fn why_silent(&self, name: &ReplicaName) -> Option<String> {
+        let Probe::Silent { why, .. } = &self.replica(name)?.probe else { return None };
+        Some(self.error_of(name).unwrap_or_else(|| why.chars().take(300).collect()))
+    }
+
     fn why_missing(&self, name: &ReplicaName) -> String {
         let Some(replica) = self.replica(name) else { return "no pod found".into() };
         match &replica.probe {
@@ -409,9 +415,8 @@ impl<'a> View<'a> {
             }
             Probe::Answered(_) => "reports no usable sequence number".into(),
             Probe::LoginRefused => "refuses the operator's logins".into(),
-            Probe::Silent { why, .. } => {
-                let trouble =
-                    self.error_of(name).unwrap_or_else(|| why.chars().take(300).collect());
+            Probe::Silent { .. } => {
+                let trouble = self.why_silent(name).unwrap_or_default();
                 match replica.silent_since {
                     Some(since) => format!("unreachable since {}: {trouble}", utc(since)),
                     None => format!("unreachable: {trouble}"),

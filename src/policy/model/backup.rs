@@ -271,6 +271,9 @@ pub struct Coverage {
     /// What a person should know although the database is recoverable. The sentences change only
     /// when the facts do.
     pub warnings: Vec<Problem>,
+    /// How full the volume was for the warning `LogGrowing`, rounded down to 50 or 80 percent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub log_warning_percent: Option<u64>,
     /// The newest ten.
     pub holes: Vec<Hole>,
     pub last_data_backup: Option<DataBackup>,
@@ -348,6 +351,29 @@ pub struct Problem {
 impl Problem {
     pub fn new(cause: BackupFault, message: String) -> Self {
         Self { cause, message, needed_bytes: BTreeMap::new() }
+    }
+}
+
+/// A problem whose fact and remedy are still apart, because a command may have another remedy than
+/// a pod.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Obstacle {
+    pub cause: BackupFault,
+    pub fact: String,
+    pub remedy: Option<String>,
+}
+
+impl From<Obstacle> for Problem {
+    fn from(Obstacle { cause, fact, remedy }: Obstacle) -> Self {
+        Self::new(cause, with_remedy(&fact, remedy.as_deref()))
+    }
+}
+
+/// A message as it is printed.
+pub fn with_remedy(fact: &str, remedy: Option<&str>) -> String {
+    match remedy {
+        Some(remedy) => format!("{fact}. To fix: {remedy}"),
+        None => fact.into(),
     }
 }
 

@@ -70,7 +70,7 @@ impl ParsedScript {
                     sha256: hex(&Sha256::digest(bytes)),
                     batches,
                 }),
-                Err(more) => faults.extend(more),
+                Err(more) => faults.extend(more.iter().map(ToString::to_string)),
             }
         }
         if !faults.is_empty() {

@@ -10,6 +10,15 @@ use super::{
 };
 use crate::text::{BOM, unicode};
 
+/// What keeps a line of a script from being read.
+#[derive(Debug, thiserror::Error)]
+#[error("{place}: {what}")]
+pub struct ScriptFault {
+    /// The file and the line, as `001.sql:3`.
+    pub place: String,
+    what: String,
+}
+
 /// Reading ends after so many faults.
 pub const MAX_FAULTS: usize = 10;
 /// Ctrl-Z, with which `copy` of Windows ends a file.
@@ -35,14 +44,15 @@ pub fn batches(
     file: &str,
     bytes: &[u8],
     variables: &mut Variables,
-) -> Result<Vec<ScriptBatch>, Vec<String>> {
+) -> Result<Vec<ScriptBatch>, Vec<ScriptFault>> {
     // It is a single byte, also behind UTF-16.
     let decoded = unicode(bytes).or_else(|| unicode(bytes.strip_suffix(&[END_OF_FILE as u8])?));
     let mut cut = Cut { number: 1, has_code_page: decoded.is_none(), ..Cut::default() };
     let text =
         decoded.unwrap_or_else(|| encoding_rs::WINDOWS_1252.decode_without_bom_handling(bytes).0);
     if text.contains('\0') {
-        return Err(vec![format!("{file}:1: the file contains a NUL character: save it as UTF-8")]);
+        let what = "the file contains a NUL character: save it as UTF-8".into();
+        return Err(vec![ScriptFault { place: format!("{file}:1"), what }]);
     }
     let mut rest = &*text;
     while !rest.is_empty() && !cut.gives_up(variables) {
@@ -65,7 +75,8 @@ pub fn batches(
     match cut.faults.is_empty() {
         true => Ok(cut.batches),
         false => {
-            Err(cut.faults.iter().map(|(line, what)| format!("{file}:{line}: {what}")).collect())
+            let fault = |(line, what)| ScriptFault { place: format!("{file}:{line}"), what };
+            Err(cut.faults.into_iter().map(fault).collect())
         }
     }
 }

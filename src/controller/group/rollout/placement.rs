@@ -58,7 +58,7 @@ fn of_pod(pod: &Pod) -> ImageCheck {
     let why = pod_errors::why_it_waits(pod);
     if pod.spec.as_ref().is_some_and(|spec| spec.node_name.is_some()) {
         ImageCheck::Works(String::new())
-    } else if !why.starts_with("Unschedulable") {
+    } else if !is_unschedulable(pod) {
         ImageCheck::Runs(why)
     } else if memory(pod).is_some_and(|bytes| bytes < MIN_REPLICA_MEMORY_BYTES)
         && TAKEN.iter().any(|words| why.contains(words))
@@ -67,6 +67,11 @@ fn of_pod(pod: &Pod) -> ImageCheck {
     } else {
         fails(why)
     }
+}
+
+fn is_unschedulable(pod: &Pod) -> bool {
+    let mut conditions = pod.status.iter().flat_map(|status| status.conditions.iter().flatten());
+    conditions.any(|it| it.type_ == "PodScheduled" && it.reason.as_deref() == Some("Unschedulable"))
 }
 
 fn memory(pod: &Pod) -> Option<f64> {

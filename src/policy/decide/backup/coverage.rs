@@ -88,8 +88,12 @@ impl Situation<'_> {
         let holds_up_the_log = |problem: &&Problem| {
             self.failures.log.is_some() || problem.cause == BackupFault::LogBackupLate
         };
-        let growing =
-            report.problem.as_ref().filter(holds_up_the_log).and_then(|_| self.growing(report.to));
+        let percent = self.database.pressure.percent();
+        report.log_warning_percent = match report.problem.as_ref().filter(holds_up_the_log) {
+            Some(_) => [80, 50].into_iter().find(|level| percent >= *level),
+            None => None,
+        };
+        let growing = report.log_warning_percent.map(|level| self.growing(level, report.to));
         // Each night without a data backup makes a restore longer, and keeps retention from
         // deleting.
         let next = |after| self.policy.schedule.next(after, &TimeZone::UTC);
@@ -197,15 +201,18 @@ impl Situation<'_> {
     }
 
     /// The hours are estimated once for each level.
-    fn growing(&self, to: Option<Timestamp>) -> Option<Problem> {
-        let pressure @ Pressure { free, unsaved, .. } = &self.database.pressure;
-        let level = [80, 50].into_iter().find(|level| pressure.percent() >= *level)?;
+    fn growing(&self, level: u64, to: Option<Timestamp>) -> Problem {
+        let Pressure { free, unsaved, .. } = &self.database.pressure;
+        let mut warnings = self.before.warnings.iter();
+        if self.before.log_warning_percent == Some(level)
+            && let Some(reported) = warnings.find(|it| it.cause == BackupFault::LogGrowing)
+        {
+            return reported.clone();
+        }
         let begin = format!(
             "the log of {} grows until it is backed up, and its volume is over {level} % full",
             self.name
         );
-        let reported =
-            self.before.warnings.iter().find(|warning| warning.message.starts_with(&begin));
         let left = to.filter(|_| *unsaved > 0).map(|to| {
             let hours =
                 self.now.duration_since(to).as_secs_f64() / 3600.0 * *free as f64 / *unsaved as f64;
@@ -215,7 +222,7 @@ impl Situation<'_> {
             "{begin}{}. To fix: get backups working, or enlarge the volume",
             left.unwrap_or_default()
         );
-        Some(reported.cloned().unwrap_or(Problem::new(BackupFault::LogGrowing, message)))
+        Problem::new(BackupFault::LogGrowing, message)
     }
 
     fn clocks(&self) -> Option<Problem> {

@@ -80,8 +80,8 @@ impl Lines {
         let Some(name) = named else { return Ok(self.ancestry(self.meant(owner)?)) };
         let Some(line) = self.get(name) else {
             return Err(format!(
-                "there is no backup line {name}. To fix: correct restoreFrom.line or store.path; \
-                 lines found: {}",
+                "there is no backup line {name}. To fix: correct restoreFrom.line (--line) or \
+                 store.path; lines found: {}",
                 listed(&self.newest())
             ));
         };
@@ -116,7 +116,7 @@ impl Lines {
         } else if self.0.values().any(is_here) && all.iter().any(|line| line.record.is_some()) {
             return Err(format!(
                 "namespace {} has no backups left; to restore another group's data, set \
-                 restoreFrom.line to one of {}",
+                 restoreFrom.line (--line) to one of {}",
                 owner.namespace,
                 listed(&all)
             ));
@@ -132,7 +132,7 @@ impl Lines {
             [] => Ok(None),
             [one] => Ok(Some(one)),
             several => Err(format!(
-                "several backup lines match. To fix: set restoreFrom.line to one of {}",
+                "several backup lines match. To fix: set restoreFrom.line (--line) to one of {}",
                 listed(several)
             )),
         }

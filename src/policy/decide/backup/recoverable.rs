@@ -213,6 +213,5 @@ fn shared_path(reports: &BTreeMap<&DatabaseName, &Coverage>) -> Option<String> {
 /// A sentence of the pod that names its database. An attacker on the instance may have written it,
 /// so it is cut short.
 fn about(database: &DatabaseName, message: &str) -> String {
-    let message: String = message.chars().take(900).collect();
-    if message.contains(database.as_str()) { message } else { format!("{database}: {message}") }
+    format!("{database}: {message:.900}")
 }

@@ -4,7 +4,7 @@
 use super::receipt::short;
 use crate::model::{
     Lsn,
-    backup::{BackupFault, BackupKind, Problem},
+    backup::{BackupFault, BackupKind, Obstacle},
     backup_set::BackupSet,
 };
 use serde::{Deserialize, Serialize};
@@ -56,27 +56,21 @@ fn lineage<'a>(all: &[&'a BackupSet], fork: &'a str) -> BTreeSet<&'a str> {
     forks
 }
 
-fn problem(cause: BackupFault, message: String) -> Problem {
-    Problem::new(cause, message)
+fn problem(cause: BackupFault, fact: String, remedy: &str) -> Obstacle {
+    Obstacle { cause, fact, remedy: Some(remedy.into()) }
 }
 
 /// Why a backup cannot be restored, as far as its header shows.
-pub fn defect(set: &BackupSet) -> Option<Problem> {
+pub fn defect(set: &BackupSet) -> Option<Obstacle> {
     if set.is_damaged {
-        let message = format!(
-            "{} is marked as damaged. To fix: repair the source database, and take a new full \
-             backup",
-            set.title()
-        );
-        return Some(problem(BackupFault::RestoreFailed, message));
+        let fact = format!("{} is marked as damaged", set.title());
+        let remedy = "repair the source database, and take a new full backup";
+        return Some(problem(BackupFault::RestoreFailed, fact, remedy));
     }
     let missing = (1..=set.stripes).find(|number| !set.files.contains_key(number))?;
-    let message = format!(
-        "stripe {missing} of {} of {} is missing. To fix: upload it, unless that is under way",
-        set.stripes,
-        set.title()
-    );
-    Some(problem(BackupFault::WaitingForFile, message))
+    let fact = format!("stripe {missing} of {} of {} is missing", set.stripes, set.title());
+    let remedy = "upload it, unless that is under way";
+    Some(problem(BackupFault::WaitingForFile, fact, remedy))
 }
 
 impl<'a> SourceBackups<'a> {
@@ -105,22 +99,22 @@ impl<'a> SourceBackups<'a> {
     }
 
     /// Why it is in doubt which database is meant. One that the same server had before is not.
-    pub fn ambiguity(&self) -> Option<Problem> {
+    pub fn ambiguity(&self) -> Option<Obstacle> {
         let oldest = self.own.iter().min_by_key(|it| it.finished)?;
         let other = self
             .foreign
             .iter()
             .find(|it| it.server != oldest.server || it.finished >= oldest.finished)?;
-        let message = format!(
-            "two databases are named {}: {} is from {}, and {} is of another one on {}. To fix: \
-             move the files of the wrong one out of the folder",
+        let fact = format!(
+            "two databases are named {}: {} is from {}, and {} is of another one on {}",
             oldest.database,
             oldest.title(),
             oldest.server,
             other.title(),
             other.server
         );
-        Some(problem(BackupFault::RestoreFailed, message))
+        let remedy = "move the files of the wrong one out of the folder";
+        Some(problem(BackupFault::RestoreFailed, fact, remedy))
     }
 
     fn differential(&self, base: &str) -> Option<&'a BackupSet> {
@@ -131,18 +125,17 @@ impl<'a> SourceBackups<'a> {
 
     /// The backups for a new copy. A copy-only full backup may be the newest, and yet end before a
     /// differential one.
-    pub fn for_new_copy(&self) -> Result<SetChain<'a>, Problem> {
+    pub fn for_new_copy(&self) -> Result<SetChain<'a>, Obstacle> {
         let fulls = self.of_kind(BackupKind::Full).filter(|it| it.has_all_stripes());
         let newest = fulls
             .map(|full| (full, self.differential(&short(&full.id))))
             .max_by_key(|(full, differential)| (differential.unwrap_or(full).last, full.finished));
         let Some((full, differential)) = newest else {
-            let none =
-                "there is no full backup. To fix: put one there, or correct the database name";
+            let fact = "there is no full backup";
+            let remedy = "put one there, or correct the database name";
             let incomplete = self.of_kind(BackupKind::Full).find_map(defect);
-            return Err(
-                incomplete.unwrap_or_else(|| problem(BackupFault::BackupMissing, none.into()))
-            );
+            return Err(incomplete
+                .unwrap_or_else(|| problem(BackupFault::BackupMissing, fact.into(), remedy)));
         };
         let data: Vec<_> = [full].into_iter().chain(differential).collect();
         if let Some(damaged) = data.iter().copied().find_map(defect) {
@@ -198,21 +191,21 @@ impl<'a> SourceBackups<'a> {
     }
 
     /// Why later log backups do not follow the end of a chain. `None`: there are none.
-    pub fn gap(&self, end: &RedoPoint) -> Option<Problem> {
+    pub fn gap(&self, end: &RedoPoint) -> Option<Obstacle> {
         let next = self.of_kind(BackupKind::Log).find(|it| it.last > end.lsn)?;
         if next.first <= end.lsn
             && let Some(defect) = defect(next)
         {
             return Some(defect);
         }
-        let message = format!(
-            "the log chain has a gap: it ends at LSN {}, and {} begins at LSN {}. To fix: upload \
-             the missing log backup, or take a differential or full backup",
+        let fact = format!(
+            "the log chain has a gap: it ends at LSN {}, and {} begins at LSN {}",
             end.lsn,
             next.title(),
             next.first
         );
-        Some(problem(BackupFault::LogChainBroken, message))
+        let remedy = "upload the missing log backup, or take a differential or full backup";
+        Some(problem(BackupFault::LogChainBroken, fact, remedy))
     }
 
     /// A backup that has more than a copy at this point.
@@ -221,13 +214,11 @@ impl<'a> SourceBackups<'a> {
     }
 
     /// Why a data backup that is [`Self::beyond`] a copy cannot be restored.
-    pub fn why_unusable(set: &BackupSet) -> Problem {
+    pub fn why_unusable(set: &BackupSet) -> Obstacle {
         defect(set).unwrap_or_else(|| {
-            let message = format!(
-                "the full backup that {} is based on is missing. To fix: upload it",
-                set.title()
-            );
-            problem(BackupFault::BackupMissing, message)
+            let fact = format!("the full backup that {} is based on is missing", set.title());
+            let remedy = "upload it";
+            problem(BackupFault::BackupMissing, fact, remedy)
         })
     }
 
@@ -236,16 +227,15 @@ impl<'a> SourceBackups<'a> {
     }
 
     /// The problem of a copy whose backups are gone. A namesake never takes its place.
-    pub fn why_not_source(&self) -> Problem {
+    pub fn why_not_source(&self) -> Obstacle {
         let other = self.own.last().map(|it| {
             format!(", and {} is of another {}, on {}", it.title(), it.database, it.server)
         });
-        let message = format!(
-            "no backup of the restored database is left{}. To fix: upload its next backup; to \
-             import another database, delete the group and its volumes, and apply it again",
-            other.unwrap_or_default()
-        );
-        problem(BackupFault::BackupMissing, message)
+        let fact =
+            format!("no backup of the restored database is left{}", other.unwrap_or_default());
+        let remedy = "upload its next backup; to import another database, delete the group and its \
+             volumes, and apply it again";
+        problem(BackupFault::BackupMissing, fact, remedy)
     }
 
     /// The newest backup of which a copy has everything. That may be an empty log backup, which

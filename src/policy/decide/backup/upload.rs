@@ -4,7 +4,12 @@
 use super::sets::SourceBackups;
 use crate::{
     decide::{Step, desired, observation::Observation},
-    model::{DatabaseName, backup_set::BackupSet, name::is_same},
+    model::{
+        DatabaseName,
+        backup::{Obstacle, with_remedy},
+        backup_set::BackupSet,
+        name::is_same,
+    },
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -47,17 +52,15 @@ pub fn choose(stripes: Vec<BackupSet>, database: Option<&str>) -> Result<Vec<Bac
     }
     let source =
         SourceBackups::new(all.iter().filter(|set| is_meant(&set.database)).collect(), None);
-    let explained = |message: String| {
-        let fact = message.split(". To fix:").next().unwrap_or_default();
-        format!(
-            "{fact}. To fix: give --file once for each stripe of each backup that is needed, or \
-             take a new full backup into a new file"
-        )
+    let explained = |obstacle: Obstacle| {
+        let remedy = "give --file once for each stripe of each backup that is needed, or take a new \
+                      full backup into a new file";
+        with_remedy(&obstacle.fact, Some(remedy))
     };
-    let chain = source.for_new_copy().map_err(|problem| explained(problem.message))?;
+    let chain = source.for_new_copy().map_err(explained)?;
     let unusable = || source.beyond(&chain.end).map(SourceBackups::why_unusable);
     match source.ambiguity().or_else(|| source.gap(&chain.end)).or_else(unusable) {
-        Some(problem) => Err(explained(problem.message)),
+        Some(obstacle) => Err(explained(obstacle)),
         None => Ok(chain.sets.into_iter().cloned().collect()),
     }
 }

@@ -36,7 +36,8 @@ pub fn replica(view: &View<'_>, name: &ReplicaName, behind: Vec<String>) -> Repl
         reseeding: databases::reseeding(view, name).map(ToString::to_string).collect(),
         behind,
         silent_since: view.replica(name).and_then(|replica| time(replica.silent_since?)),
-        message: view.missing().remove(name),
+        // `silent_since` has the time.
+        message: view.missing().remove(name).map(|why| view.why_silent(name).unwrap_or(why)),
     }
 }
 

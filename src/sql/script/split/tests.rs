@@ -9,7 +9,8 @@ fn batches(file: &str, bytes: &[u8]) -> Result<Vec<ScriptBatch>, String> {
     let given =
         [("Env", "prod"), ("who", "O'Brien]"), ("kept", "${kept}"), ("escaped", "O''Brien")];
     let given = given.map(|(name, value)| (name.into(), value.into())).into();
-    super::batches(file, bytes, &mut Variables::new(&given)).map_err(|faults| faults.join("\n"))
+    super::batches(file, bytes, &mut Variables::new(&given))
+        .map_err(|faults| Vec::from_iter(faults.iter().map(ToString::to_string)).join("\n"))
 }
 
 fn texts(bytes: &[u8]) -> String {

@@ -73,7 +73,7 @@ pub fn last_backup<'a>(
         && (last.is_tail || is_replaced || cutover == CutoverMode::Now)
         && let Some(problem) = backups.ambiguity()
     {
-        return Err(problem);
+        return Err(problem.into());
     }
     let is_last = is_proven || cutover == CutoverMode::Now && backups.beyond(point).is_none();
     Ok((is_last && is_current(state, last)?).then_some(last))
