@@ -2,7 +2,7 @@
 //!
 //! The chain comes first. Its waves run in order, and the steps of one wave run at the same time.
 //! If a step does not succeed in this reconcile, no later wave begins. Then the steps of all lanes
-//! that have what they need are sent at the same time. A reconcile waits a second at most for those
+//! that have what they need are sent at the same time. A reconcile waits a moment for those
 //! that it has sent, and never for those of an earlier reconcile.
 //!
 //! Steps run in the background, and may outlive their reconcile: see [`RunningStep`].
@@ -25,6 +25,10 @@ use crate::{
 use futures::future::{BoxFuture, join_all};
 use std::{fmt, time::Duration};
 
+/// How long a reconcile waits for the steps that it has sent in lanes. A failure of the primary is
+/// not noticed meanwhile.
+const LANE_WAIT_TIMEOUT: Duration = Duration::from_millis(250);
+
 /// How a step was answered.
 pub enum StepResult {
     /// The rows are those of the step's last batch.
@@ -34,7 +38,7 @@ pub enum StepResult {
 
 /// Where a step stands in its plan.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Position {
+pub enum StepPosition {
     Chain,
     Lane,
 }
@@ -51,7 +55,7 @@ pub trait Executor: Send {
 
     /// Whether an instance gets the step in this reconcile. If not, the waves after it begin
     /// nevertheless.
-    fn is_due(&self, _step: &Self::Step, _position: Position) -> bool {
+    fn is_due(&self, _step: &Self::Step, _position: StepPosition) -> bool {
         true
     }
 
@@ -131,14 +135,14 @@ impl<E: Executor> Execution<'_, E> {
                 self.done.is_backing_off = true;
                 is_complete = false;
             } else if let Some(replica) = step.instance() {
-                self.send(step, replica, Position::Chain).await;
+                self.send(step, replica, StepPosition::Chain).await;
             } else {
                 writes.push(step);
             }
         }
         let running = self.executor.running();
         let of_wave = running.extract_if(.., |running| wave.contains(&running.step)).collect();
-        self.finish(&writes, of_wave).await && is_complete
+        self.finish(&writes, of_wave, Duration::MAX).await && is_complete
     }
 
     async fn run_lanes(&mut self, steps: &[&E::Step]) {
@@ -151,7 +155,7 @@ impl<E: Executor> Execution<'_, E> {
             if self.executor.is_backing_off(step) {
                 self.done.is_backing_off = true;
             } else if let Some(replica) = step.instance() {
-                self.send(step, replica, Position::Lane).await;
+                self.send(step, replica, StepPosition::Lane).await;
             } else if let Some(write) = self.executor.background_write(step) {
                 self.executor.running().push(RunningStep::write(step.clone(), write));
             } else {
@@ -160,17 +164,19 @@ impl<E: Executor> Execution<'_, E> {
         }
         // One at a time, so that a failed write keeps no other from being taken.
         for write in writes {
-            self.finish(&[write], Vec::new()).await;
+            self.finish(&[write], Vec::new(), Duration::ZERO).await;
         }
         let sent = self.executor.running().split_off(earlier);
-        self.finish(&[], sent).await;
+        self.finish(&[], sent, LANE_WAIT_TIMEOUT).await;
+        // Reconciles that only find the same steps still running become less frequent.
+        self.done.is_backing_off |= !steps.is_empty() && earlier > 0 && self.done.steps.is_empty();
     }
 
     fn is_running(&mut self, step: &E::Step) -> bool {
         self.executor.running().iter().any(|running| running.step == *step)
     }
 
-    async fn send(&mut self, step: &E::Step, replica: &ReplicaName, position: Position) {
+    async fn send(&mut self, step: &E::Step, replica: &ReplicaName, position: StepPosition) {
         if self.executor.is_due(step, position) {
             let batches = self.executor.batches(step).await;
             let running = RunningStep::send(step.clone(), replica, batches, self.permits);
@@ -179,9 +185,14 @@ impl<E: Executor> Execution<'_, E> {
     }
 
     /// Takes the writes, and waits for the running steps. Returns whether all have succeeded.
-    async fn finish(&mut self, writes: &[&E::Step], running: Vec<RunningStep<E::Step>>) -> bool {
+    async fn finish(
+        &mut self,
+        writes: &[&E::Step],
+        running: Vec<RunningStep<E::Step>>,
+        longest_wait: Duration,
+    ) -> bool {
         let waits = join_all(running.into_iter().map(|running| {
-            let timeout = running.step.timeout();
+            let timeout = running.step.timeout().min(longest_wait);
             running.within(timeout)
         }));
         let (written, answered) = tokio::join!(self.executor.write(writes), waits);

@@ -1,7 +1,7 @@
 //! The annotation that ends the backoff of a controller of Kubernetes.
 
 use super::backup::unwanted_deployment;
-use crate::{decide::observation::Workload, model::Group};
+use crate::model::{Group, workload::Workload};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 

@@ -36,12 +36,8 @@ fn observed(sizes: [u64; 3], used: Option<u64>) -> Observation {
 }
 
 fn due(observation: &Observation) -> String {
-    let all = growth::steps(observation).into_iter().map(|step| match step {
-        quorate_policy::decide::Step::ResizeClaim { claim, size, .. } => {
-            format!("{}:{size}", &claim[12..])
-        }
-        other => panic!("{other:?}"),
-    });
+    let all =
+        growth::due(observation).into_iter().map(|it| format!("{}:{}", &it.claim[12..], it.size));
     all.collect::<Vec<_>>().join(" ")
 }
 

@@ -16,13 +16,14 @@ use crate::{
     decide::{
         Observation,
         backup::{Reason, recoverable, restore},
-        observation::{JobFacts, JobState, Reported, RestoreFailure, Workload},
+        observation::{JobFacts, JobState, Reported, RestoreFailure},
     },
     k8s::{self, Kube, upgrade::JobView},
     model::{
         DatabaseName, ReplicaName,
         backup::{BackupFault, BackupReport, JobOutcome, Problem, Store},
         backup_spec::JobKind,
+        workload::Workload,
     },
     resources::{
         OWN_IMAGE,

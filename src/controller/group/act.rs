@@ -11,7 +11,7 @@ use super::{
 use crate::{
     controller::{
         connect::instances::Instances,
-        execute::{self, Ended, Executor, Position, RunningStep, StepResult},
+        execute::{self, Ended, Executor, RunningStep, StepPosition, StepResult},
         runtime::{
             failures::{BACKOFF_THRESHOLD, Failures},
             step::{Executable, PlanResult, STEP_WAIT_TIMEOUT},
@@ -45,7 +45,7 @@ const FAILOVER_TIMEOUT: Duration = Duration::from_millis(200);
 const fn backs_off_at_once(step: &Step) -> bool {
     matches!(
         step,
-        Step::ResizeClaim { .. } | Step::WriteConnectionSecret(_) | Step::DeleteConnectionSecret(_)
+        Step::ResizeClaims(_) | Step::WriteConnectionSecret(_) | Step::DeleteConnectionSecret(_)
     )
 }
 
@@ -276,7 +276,7 @@ impl Executor for Actor<'_> {
         !self.observation.is_applied() || !self.state.failures.is_failing(&Work::Apply)
     }
 
-    fn is_due(&self, step: &Step, position: Position) -> bool {
+    fn is_due(&self, step: &Step, position: StepPosition) -> bool {
         if let Step::Managed { change, .. } = step {
             // Only one server script runs at a time. After an election or an edit, the same script
             // is a different step, while the earlier step may still run.
@@ -296,8 +296,8 @@ impl Executor for Actor<'_> {
         // A statement of this reconcile's chain does not count for lanes, which would otherwise
         // wait for as long as that statement fails.
         let has_old_facts = match position {
-            Position::Chain => self.state.probes.is_outdated(replica),
-            Position::Lane => {
+            StepPosition::Chain => self.state.probes.is_outdated(replica),
+            StepPosition::Lane => {
                 self.observation.replicas.get(replica).is_some_and(|it| it.probe_is_outdated)
             }
         };

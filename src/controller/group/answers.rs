@@ -87,7 +87,7 @@ fn of_kubernetes(
         Step::DeleteConnectionSecret(name) if answer.is_ok() => {
             state.readers.connection_secrets.deleted(name);
         }
-        Step::ResizeClaim { .. } if answer.is_ok() => state.expansion.requested(),
+        Step::ResizeClaims(_) if answer.is_ok() => state.expansion.requested(),
         Step::RetryPods(_) => state.in_flight.delay_repetition(step),
         _ => {}
     }

@@ -40,6 +40,10 @@ impl Expansion {
     pub fn report_overdue(&mut self, observation: &Observation, failures: &mut Failures) {
         let shortfall = growth::shortfall(observation);
         let lasting = since(&mut self.short_since, shortfall.is_some(), Instant::now());
+        // While a request is still due, its step reports under the same title.
+        if !growth::due(observation).is_empty() {
+            return;
+        }
         let overdue = shortfall.filter(|shortfall| lasting >= shortfall.timeout);
         failures.work("expanding its volumes", overdue.map(|shortfall| shortfall.message));
     }

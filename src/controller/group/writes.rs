@@ -16,17 +16,20 @@ use crate::{
         watch::{cache::Cache, snapshot::Snapshot},
     },
     decide::{
-        Observation, Reason, Step, backup, deprecated, desired, reason::Severity, twin, writers,
+        Observation, Reason, Step, backup, deprecated, desired, diagnose::list, reason::Severity,
+        twin, writers,
     },
     k8s::{Error, Kube, manager},
     model::{
         Group, ReplicaName,
         backup::{BackupFault, JobOutcome, size_in_words},
         backup_spec::JobKind,
+        claim::Resize,
         condition::ConditionType,
     },
     resources,
 };
+use futures::future::join_all;
 use jiff::Timestamp;
 use k8s_openapi::{
     api::core::v1::{Node, Pod},
@@ -158,13 +161,7 @@ impl KubeWriter {
             Step::DeleteConnectionSecret(name) => {
                 self.kube.remove(&resources::own_secret(group, name)).await
             }
-            Step::ResizeClaim { claim, from, size } => {
-                if self.kube.resize(&group.namespace, claim, *from, size).await? {
-                    let message = format!("expanding PVC {claim} to {size}");
-                    self.announce(Reason::VolumeExpanding, &message);
-                }
-                Ok(())
-            }
+            Step::ResizeClaims(due) => self.resize(group, due).await,
             Step::RetryPods(workload) => {
                 let annotation = resources::retry_annotation(group, *workload, self.wall);
                 self.kube.apply_to_existing(&annotation, manager::RETRY).await.map(drop)
@@ -196,6 +193,18 @@ impl KubeWriter {
             // The record and the steps for instances never get here.
             other => Err(Error::Retry(format!("{} is not a Kubernetes step", other.name()))),
         }
+    }
+
+    async fn resize(&self, group: &Group, due: &[Resize]) -> Result<(), Error> {
+        let requests = due.iter().map(async |Resize { claim, from, size }| {
+            let is_new = self.kube.resize(&group.namespace, claim, *from, size).await?;
+            Ok(is_new.then(|| format!("{claim} to {size}")))
+        });
+        let answers: Vec<Result<_, Error>> = join_all(requests).await;
+        if let Some(expanded) = list(answers.iter().flatten().flatten()) {
+            self.announce(Reason::VolumeExpanding, &format!("expanding PVC {expanded}"));
+        }
+        answers.into_iter().try_for_each(|answer| answer.map(drop))
     }
 
     /// Announces the copies that a finished restore Job has dropped, or has left to seeding.

@@ -6,9 +6,8 @@
 use super::{ReadContext, Reader};
 use crate::{
     controller::runtime::background::Background,
-    decide::observation::Workload,
     k8s::Kube,
-    model::{Group, Mode, ReplicaName},
+    model::{Group, Mode, ReplicaName, workload::Workload},
     resources,
 };
 use k8s_openapi::api::apps::v1::StatefulSet;
@@ -24,7 +23,7 @@ const CAUSE_READ_INTERVAL: Duration = Duration::from_secs(10);
 const OLD_EVENTS_PERIOD: Duration = Duration::from_secs(40);
 
 /// Why the pods of a StatefulSet are missing.
-enum Cause {
+enum MissingPodCause {
     Refused(String),
     /// The newest event about a failed creation. It is empty if there is none.
     Event(String),
@@ -33,7 +32,7 @@ enum Cause {
 #[derive(Default)]
 pub struct MissingPods {
     since: Option<Instant>,
-    causes: Background<BTreeMap<Mode, Cause>>,
+    causes: Background<BTreeMap<Mode, MissingPodCause>>,
     last_refused: Option<Instant>,
 }
 
@@ -60,11 +59,13 @@ impl Reader for MissingPods {
         let events_are_old = self.last_refused.is_some_and(|at| at.elapsed() < OLD_EVENTS_PERIOD);
         for replica in observation.replicas.values_mut().filter(|replica| !replica.pod.exists) {
             replica.pod.error = match self.causes.get().and_then(|all| all.get(&replica.mode)) {
-                Some(Cause::Refused(why)) => {
+                Some(MissingPodCause::Refused(why)) => {
                     self.last_refused = Some(Instant::now());
                     Some(why.clone())
                 }
-                Some(Cause::Event(why)) if !why.is_empty() && !events_are_old => Some(why.clone()),
+                Some(MissingPodCause::Event(why)) if !why.is_empty() && !events_are_old => {
+                    Some(why.clone())
+                }
                 _ => None,
             };
         }
@@ -75,13 +76,13 @@ async fn causes(
     kube: Kube,
     group: Arc<Group>,
     missing: BTreeMap<Mode, ReplicaName>,
-) -> Option<BTreeMap<Mode, Cause>> {
+) -> Option<BTreeMap<Mode, MissingPodCause>> {
     let mut causes = BTreeMap::new();
     for (mode, replica) in missing {
         let name = group.name.stateful_set(mode);
         let cause = match refusal(&kube, &group.namespace, &name, &replica).await {
-            Some(why) => Cause::Refused(format!("its pod is refused: {why:.300}")),
-            None => Cause::Event(
+            Some(why) => MissingPodCause::Refused(format!("its pod is refused: {why:.300}")),
+            None => MissingPodCause::Event(
                 kube.refused_pod(&group.namespace, "StatefulSet", &[name].into()).await,
             ),
         };

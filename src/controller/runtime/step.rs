@@ -1,7 +1,7 @@
 //! What the steps of groups and of upgrades have in common.
 
 use crate::{
-    decide::{observation::Work, plan::PlanStep},
+    decide::{lane::PlanStep, observation::Work},
     model::ReplicaName,
 };
 use std::time::Duration;
@@ -38,7 +38,7 @@ pub struct PlanResult {
     pub changed: bool,
     /// At least one step failed.
     pub failed: bool,
-    /// A step that keeps failing was left out of this reconcile, because of its backoff.
+    /// A step was left out of this reconcile because of its backoff, or all steps still run.
     pub is_backing_off: bool,
     /// Steps and their outcomes, for the log.
     pub steps: Vec<String>,

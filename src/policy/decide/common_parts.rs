@@ -12,11 +12,11 @@ use super::{
     strays::OwnVolumes,
     volumes,
 };
-use GroupState::{Electing, Hibernating, NewerFormat, Paused, Refused, Running};
+use PlanningState::{Electing, Hibernating, NewerFormat, Paused, Refused, Running};
 
 /// Which rules have made the main plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum GroupState {
+pub enum PlanningState {
     /// The group serves, is being built or imported, or waits for replicas.
     Running,
     /// Clients wait for each reconcile.
@@ -31,18 +31,18 @@ pub enum GroupState {
 }
 
 /// What a part may read.
-pub struct Situation<'a> {
+pub struct PartInput<'a> {
     pub observation: &'a Observation,
     pub own: &'a OwnVolumes<'a>,
-    pub state: GroupState,
+    pub state: PlanningState,
     /// The main plan, with what earlier parts have added.
     pub plan: &'a Plan,
 }
 
-type CommonPart = fn(&Situation<'_>) -> Addition;
+type CommonPart = fn(&PartInput<'_>) -> Addition;
 
 /// The order matters only for messages: a part sees the reason that the parts before it have left.
-pub const COMMON_PARTS: &[(&[GroupState], CommonPart)] = &[
+pub const COMMON_PARTS: &[(&[PlanningState], CommonPart)] = &[
     (&[Running, Electing], operator_access),
     (&[Running, Electing], copied_instances),
     (&[Running, Electing], formats),
@@ -57,22 +57,22 @@ pub const COMMON_PARTS: &[(&[GroupState], CommonPart)] = &[
     (&[Running, Hibernating, Refused, Paused, NewerFormat], backup_requests),
 ];
 
-fn operator_access(Situation { own, plan, .. }: &Situation<'_>) -> Addition {
+fn operator_access(PartInput { own, plan, .. }: &PartInput<'_>) -> Addition {
     let is_new = |step: &Step| !plan.steps().any(|planned| planned == step);
     Addition::steps(setup::restore_access(&own.observation).into_iter().filter(is_new))
 }
 
-fn copied_instances(Situation { observation, own, plan, .. }: &Situation<'_>) -> Addition {
+fn copied_instances(PartInput { observation, own, plan, .. }: &PartInput<'_>) -> Addition {
     let steps = clone::stop_endpoints(observation);
     Addition { steps, ..Addition::finding(own.finding(plan.reason)) }
 }
 
-fn formats(Situation { observation, own, plan, .. }: &Situation<'_>) -> Addition {
+fn formats(PartInput { observation, own, plan, .. }: &PartInput<'_>) -> Addition {
     let steps = migration::steps(&own.observation, plan);
     Addition { steps, ..Addition::finding(migration::explain(observation, plan.reason)) }
 }
 
-fn broken_pods(Situation { observation, .. }: &Situation<'_>) -> Addition {
+fn broken_pods(PartInput { observation, .. }: &PartInput<'_>) -> Addition {
     let steps = replace::replace_broken(observation);
     if steps.is_empty() {
         return Addition::steps(connection::restart_untrusted(observation));
@@ -80,33 +80,34 @@ fn broken_pods(Situation { observation, .. }: &Situation<'_>) -> Addition {
     Addition::steps(steps)
 }
 
-fn missing_pods(situation: &Situation<'_>) -> Addition {
-    Addition::steps(upkeep::missing_pods(situation.observation))
+fn missing_pods(input: &PartInput<'_>) -> Addition {
+    Addition::steps(upkeep::missing_pods(input.observation))
 }
 
-fn backup_history(situation: &Situation<'_>) -> Addition {
-    Addition::steps(upkeep::backup_history(&situation.own.observation))
+fn backup_history(input: &PartInput<'_>) -> Addition {
+    Addition::steps(upkeep::backup_history(&input.own.observation))
 }
 
-fn connection_secrets(situation: &Situation<'_>) -> Addition {
-    Addition::steps(upkeep::connection_secrets(situation.observation))
+fn connection_secrets(input: &PartInput<'_>) -> Addition {
+    Addition::steps(upkeep::connection_secrets(input.observation))
 }
 
-fn volume_sizes(situation: &Situation<'_>) -> Addition {
-    Addition::steps(growth::steps(situation.observation))
+fn volume_sizes(input: &PartInput<'_>) -> Addition {
+    let due = growth::due(input.observation);
+    if due.is_empty() { Addition::default() } else { Addition::steps([Step::ResizeClaims(due)]) }
 }
 
-fn deletion_policy(situation: &Situation<'_>) -> Addition {
-    Addition::steps(volumes::set_owners(situation.observation))
+fn deletion_policy(input: &PartInput<'_>) -> Addition {
+    Addition::steps(volumes::set_owners(input.observation))
 }
 
-fn waiting_hibernation(Situation { observation, plan, .. }: &Situation<'_>) -> Addition {
+fn waiting_hibernation(PartInput { observation, plan, .. }: &PartInput<'_>) -> Addition {
     Addition::finding(hibernation::finding(observation, plan))
 }
 
 /// Tells `Failover` objects why they wait. While the group runs, `twin` answers those that ask for
 /// another leader.
-fn failover_requests(Situation { observation, state, plan, .. }: &Situation<'_>) -> Addition {
+fn failover_requests(PartInput { observation, state, plan, .. }: &PartInput<'_>) -> Addition {
     let mut steps = Vec::from_iter(switchover::report_waiting(observation, plan));
     let is_judged = matches!(state, Running | Electing) && observation.record.is_some();
     if !is_judged && let Some(request) = &observation.twin.request {
@@ -118,7 +119,7 @@ fn failover_requests(Situation { observation, state, plan, .. }: &Situation<'_>)
     Addition::steps(steps)
 }
 
-fn backup_requests(Situation { observation, state, plan, .. }: &Situation<'_>) -> Addition {
+fn backup_requests(PartInput { observation, state, plan, .. }: &PartInput<'_>) -> Addition {
     let serves = |view: View<'_>| view.record.is_settled() && view.primary_serves();
     let starts_jobs = *state == Running && View::of(observation).is_some_and(serves);
     Addition::steps(backup::answers(observation, (!starts_jobs).then_some(plan.reason)))

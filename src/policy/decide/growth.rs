@@ -4,14 +4,14 @@
 //! reading from before an expansion asks for no second one.
 
 use super::{
-    Observation, Reason, Step,
+    Observation, Reason,
     diagnose::list,
     observation::{ClaimFacts, JobState, LargeLog},
 };
 use crate::model::{
     backup::{BackupReport, JobOutcome},
     backup_spec::JobKind,
-    claim::{self, Claim},
+    claim::{self, Claim, Resize},
     quantity,
 };
 use std::time::Duration;
@@ -29,10 +29,10 @@ const EXPANSION_TIMEOUT: Duration = Duration::from_mins(10);
 /// How often logs are taken to be backed up without `spec.backup`.
 const USUAL_LOG_INTERVAL: Duration = Duration::from_mins(30);
 
-/// A step for each claim that has to request another size. Kubernetes expands only a claim that has
+/// The claims that have to request another size. Kubernetes expands only a claim that has
 /// a volume. It lets a request be lowered, but only to more than the volume has (v1.34,
 /// `ValidatePersistentVolumeClaimUpdate`).
-pub fn steps(observation: &Observation) -> Vec<Step> {
+pub fn due(observation: &Observation) -> Vec<Resize> {
     let all = resizable(observation);
     let due = |claim: &Claim<'_>| {
         let facts = facts(observation, claim).filter(|it| !it.is_terminating)?;
@@ -40,11 +40,7 @@ pub fn steps(observation: &Observation) -> Vec<Step> {
         let capacity = facts.capacity?;
         let needed = needed(observation, claim, &all, capacity);
         let is_due = from != needed && from.min(capacity) < needed;
-        is_due.then(|| Step::ResizeClaim {
-            claim: claim.name.clone(),
-            from,
-            size: in_units(needed),
-        })
+        is_due.then(|| Resize { claim: claim.name.clone(), from, size: in_units(needed) })
     };
     all.iter().filter_map(due).collect()
 }

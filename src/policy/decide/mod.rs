@@ -14,6 +14,7 @@ pub mod failover;
 pub mod growth;
 pub mod health;
 mod hibernation;
+pub mod lane;
 pub mod maintain;
 pub mod managed;
 pub mod observation;
@@ -44,7 +45,7 @@ pub use plan::Plan;
 pub use reason::Reason;
 pub use step::Step;
 
-use common_parts::{COMMON_PARTS, GroupState, Situation};
+use common_parts::{COMMON_PARTS, PartInput, PlanningState};
 use diagnose::View;
 use failover::{counting, detect, forced, promote};
 use hibernation::HibernationMove;
@@ -64,35 +65,35 @@ pub fn decide(observation: &Observation) -> Plan {
 /// The plan for a group that has never served, after Kubernetes has refused one of its objects.
 pub fn decide_refused(observation: &Observation, reason: Reason, message: String) -> Plan {
     let own = OwnVolumes::new(observation);
-    with_common_parts(observation, &own, GroupState::Refused, Plan::new(reason, message))
+    with_common_parts(observation, &own, PlanningState::Refused, Plan::new(reason, message))
 }
 
 /// The state of the group, and the chain and the condition for that state.
-fn main_plan(observation: &Observation, own: &mut OwnVolumes<'_>) -> (GroupState, Plan) {
+fn main_plan(observation: &Observation, own: &mut OwnVolumes<'_>) -> (PlanningState, Plan) {
     if let Some(plan) = migration::leave_untouched(observation) {
-        return (GroupState::NewerFormat, plan);
+        return (PlanningState::NewerFormat, plan);
     }
     if observation.group.paused {
         let rest = if observation.postponed { "; other spec changes are not applied" } else { "" };
         let message = format!("spec.paused is true: Quorate does nothing, not even failover{rest}");
-        return (GroupState::Paused, Plan::new(Reason::Paused, message));
+        return (PlanningState::Paused, Plan::new(Reason::Paused, message));
     }
     if let HibernationMove::Acts(plan) = hibernation::next(observation) {
-        return (GroupState::Hibernating, plan);
+        return (PlanningState::Hibernating, plan);
     }
     let plan = running(own);
     let is_electing = plan.reason.has(Effect::Electing);
-    (if is_electing { GroupState::Electing } else { GroupState::Running }, plan)
+    (if is_electing { PlanningState::Electing } else { PlanningState::Running }, plan)
 }
 
 fn with_common_parts(
     observation: &Observation,
     own: &OwnVolumes<'_>,
-    state: GroupState,
+    state: PlanningState,
     mut plan: Plan,
 ) -> Plan {
     for (_, part) in COMMON_PARTS.iter().filter(|(states, _)| states.contains(&state)) {
-        let addition = part(&Situation { observation, own, state, plan: &plan });
+        let addition = part(&PartInput { observation, own, state, plan: &plan });
         plan = plan.with(addition);
     }
     serial::number(observation, plan.steps_mut());

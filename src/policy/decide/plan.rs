@@ -1,6 +1,9 @@
 //! The result of a decision: one ordered chain of steps, lanes beside it, and the reason.
 
-use super::{Election, Reason, Step};
+use super::{
+    Election, Reason, Step,
+    lane::{Lane, Needs, PlanStep},
+};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -22,36 +25,6 @@ pub struct Plan<S = Step, R = Reason> {
     pub lanes: Vec<Lane<S>>,
     /// When the next reconcile starts if nothing wakes the operator earlier.
     pub recheck: Duration,
-}
-
-/// The steps for one subject, such as a login, a database or a replica. They have no order.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Lane<S> {
-    pub name: String,
-    pub needs: Needs,
-    pub steps: Vec<S>,
-}
-
-/// What has to succeed in the same reconcile before a lane starts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Needs {
-    Nothing,
-    /// Applying the Kubernetes objects, unless the policy knew already that this fails.
-    Objects,
-    /// Every record that the chain writes.
-    Record,
-    /// The whole chain.
-    Chain,
-}
-
-/// What a plan has to know about its steps.
-pub trait PlanStep {
-    /// The name of the step's lane, and what the lane needs. `None` is for events, which join the
-    /// lane of the step before them.
-    fn lane(&self) -> Option<(String, Needs)>;
-
-    /// Whether the step writes the record that allows other steps.
-    fn is_record(&self) -> bool;
 }
 
 impl<S, R> Plan<S, R> {

@@ -52,3 +52,12 @@ pub fn pod_and_set(claim: &str) -> Option<(&str, &str)> {
     let (_, pod) = claim.split_once('-').filter(|(volume, _)| [DATA, LOG].contains(volume))?;
     Some((pod, pod.rsplit_once('-')?.0))
 }
+
+/// A new size for a claim.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct Resize {
+    pub claim: String,
+    /// The bytes that the claim was seen to request. Another request is not overwritten.
+    pub from: u64,
+    pub size: String,
+}

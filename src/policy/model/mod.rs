@@ -34,6 +34,7 @@ pub mod twin;
 pub mod update;
 pub mod upgrade;
 pub mod version;
+pub mod workload;
 
 pub use group::{Database, FailoverMode, Group, Login, Management, SecondaryConnections, Writers};
 pub use group_role::GroupRole;

@@ -188,7 +188,7 @@ pub fn batches(step: &Step, context: &Context<'_>) -> Result<Vec<Batch>, Unbuild
         | Step::UpdateBackupStatus { .. }
         | Step::WriteConnectionSecret(_)
         | Step::DeleteConnectionSecret(_)
-        | Step::ResizeClaim { .. }
+        | Step::ResizeClaims(_)
         | Step::RetryPods(_)
         | Step::EmitEvent { .. } => Err(Unbuildable::NotSql),
     }

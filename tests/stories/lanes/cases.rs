@@ -290,7 +290,7 @@ fn of_kubernetes() -> Vec<Case> {
             }
             .boxed_local()
         }),
-        Case::new("ResizeClaim", claims)
+        Case::new("ResizeClaims", claims)
             .after(|stage| edit(stage, |spec| spec["storage"]["size"] = "900Gi".into())),
         Case::new("CheckImage", Target::Request("jobs", |it| !has(it, "orders-backup")))
             .after(|stage| edit(stage, |spec| spec["image"] = "lab.local/sqlservr:next".into()))

@@ -151,7 +151,7 @@ fn play_all(fault: Fault) {
     for (number, case) in cases().iter().enumerate() {
         let is_played = match &only {
             Some(only) => only.split(',').any(|kind| kind == case.kind),
-            None => is_long() || ["EnsureLogin", "ResizeClaim"].contains(&case.kind),
+            None => is_long() || ["EnsureLogin", "ResizeClaims"].contains(&case.kind),
         };
         if is_played {
             println!("case: {} {fault:?}", case.kind);

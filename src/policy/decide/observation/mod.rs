@@ -24,7 +24,7 @@ pub use facts::{
 };
 pub use pod::{FailedPod, ImageCheck, Pod, UpdateFacts, Volume};
 pub use replica::{Diagnosis, InstanceHealth, LoginRefusal, Probe, Replica, Unasked};
-pub use upkeep::{UpkeepFacts, Workload};
+pub use upkeep::UpkeepFacts;
 
 use super::Election;
 use crate::model::{

@@ -1,6 +1,6 @@
 //! What the readers have found to be out of date, apart from the availability group itself.
 
-use crate::model::{Mode, ReplicaName};
+use crate::model::{ReplicaName, workload::Workload};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -16,15 +16,6 @@ pub struct UpkeepFacts {
     pub untrimmed: BTreeSet<ReplicaName>,
     /// Workloads that lack a pod, and whose controller was not asked recently to try again.
     pub lacking_pods: BTreeSet<Workload>,
-}
-
-/// An object of Kubernetes that creates pods of the group.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Workload {
-    /// The StatefulSet of the replicas of this mode.
-    Replicas(Mode),
-    /// The Deployment of the backup pod.
-    BackupPod,
 }
 
 impl UpkeepFacts {

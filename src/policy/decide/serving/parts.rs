@@ -63,7 +63,15 @@ fn followers(view: &View<'_>, record: &mut Election) -> PartPlan {
     leadership.followers.retain(|name| view.facts(name).is_none_or(|facts| facts.group.is_some()));
     // A user may have restarted the primary and promoted it again. Then it runs in another process.
     leadership.process = view.process_of(primary).or(leadership.process.take());
-    PartPlan::work(membership::joins(view, record))
+    let steps = membership::joins(view, record);
+    // Like every change of a replica, this one may disconnect the replica for a moment.
+    let resumes_seeding = steps.iter().find_map(|step| match step {
+        Step::SetSeeding { replica, automatic: true, .. } => {
+            Some(format!("automatic seeding is being turned on for {replica}"))
+        }
+        _ => None,
+    });
+    PartPlan::work(steps).waits_as(Concern::Members, Reason::Seeding, resumes_seeding)
 }
 
 fn health(view: &View<'_>, record: &mut Election) -> PartPlan {

@@ -2,7 +2,7 @@
 
 use super::Step;
 use crate::{
-    decide::plan::{Needs, PlanStep},
+    decide::lane::{Needs, PlanStep},
     model::backup_spec::JobKind,
 };
 
@@ -92,7 +92,7 @@ impl PlanStep for Step {
             }
             Self::RetryPods(_) => ("missing pods".into(), Needs::Nothing),
             Self::CheckImage(_) | Self::CheckPlacement(_) => ("update".into(), Needs::Nothing),
-            Self::ResizeClaim { claim, .. } => (format!("PVC {claim}"), Needs::Nothing),
+            Self::ResizeClaims(_) => ("volume sizes".into(), Needs::Nothing),
             Self::SetOwners => ("deletion policy".into(), Needs::Nothing),
             Self::StartJob(job) => job_lane(job.kind),
             Self::DeleteJob(kind) => job_lane(*kind),

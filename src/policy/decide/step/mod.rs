@@ -10,7 +10,6 @@ pub use cutover::CutoverStep;
 use super::{
     Election, Reason,
     distributed::{DropAs, LinkStep},
-    observation::Workload,
     proof::Proof,
 };
 use crate::model::{
@@ -18,9 +17,11 @@ use crate::model::{
     SecondaryConnections, SequenceNumber,
     backup::JobOutcome,
     backup_spec::{Job, JobKind},
+    claim::Resize,
     hibernation::Hibernation,
     managed::ObjectChange,
     stage_fence::StageFence,
+    workload::Workload,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -272,8 +273,8 @@ pub enum Step {
     DeleteConnectionSecret(String),
     /// Delete a batch of old entries of Quorate's own backups from `msdb`.
     TrimHistory { replica: ReplicaName, retention_days: u32 },
-    /// Request another size for a claim, if the claim still requests `from` bytes.
-    ResizeClaim { claim: String, from: u64, size: String },
+    /// Request other sizes for claims. A claim that is refused holds up none of the others.
+    ResizeClaims(Vec<Resize>),
     /// Change an annotation of a workload, so that its controller ends its backoff and tries to
     /// create the missing pods.
     RetryPods(Workload),
@@ -406,7 +407,7 @@ impl Step {
             | Self::UpdateBackupStatus { .. }
             | Self::WriteConnectionSecret(_)
             | Self::DeleteConnectionSecret(_)
-            | Self::ResizeClaim { .. }
+            | Self::ResizeClaims(_)
             | Self::RetryPods(_)
             | Self::EmitEvent { .. } => None,
         }

@@ -2,7 +2,7 @@
 //! `orders-1: joining the availability group fails: ..`.
 
 use super::Step;
-use crate::decide::observation::Workload;
+use crate::model::workload::Workload;
 
 impl Step {
     /// Describes the step in a few words. It leaves out numbers that change from pass to pass, so
@@ -18,7 +18,7 @@ impl Step {
             Self::WriteConnectionSecret(name) => &format!("writing connection Secret {name}"),
             Self::DeleteConnectionSecret(name) => &format!("deleting connection Secret {name}"),
             Self::TrimHistory { .. } => "deleting old backup history from msdb",
-            Self::ResizeClaim { claim, .. } => &format!("expanding PVC {claim}"),
+            Self::ResizeClaims(_) => "expanding its volumes",
             Self::RetryPods(Workload::Replicas(mode)) => {
                 &format!("asking Kubernetes to retry its missing {} pods", mode.keyword())
             }

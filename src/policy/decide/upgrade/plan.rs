@@ -2,7 +2,10 @@
 
 use super::{Instance, LinkStep, Reason, Record, UpgradeStep};
 use crate::{
-    decide::plan::{self, Needs, PlanStep},
+    decide::{
+        lane::{Needs, PlanStep},
+        plan,
+    },
     model::{ActiveUpgrade, ReplicaName, Slot, upgrade::ScriptOrder},
 };
 use serde::{Deserialize, Serialize};
