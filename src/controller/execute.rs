@@ -15,7 +15,7 @@ use super::{
     },
 };
 use crate::{
-    decide::Plan,
+    decide::{Plan, lane::Lane},
     k8s,
     leader::Permits,
     model::ReplicaName,
@@ -105,13 +105,8 @@ pub async fn execute<E: Executor, R>(
         succeeded += 1;
     }
     let has_objects = execution.executor.has_objects();
-    let mut steps = Vec::new();
-    for lane in &plan.lanes {
-        if plan.may_start(lane, succeeded, has_objects) {
-            steps.extend(&lane.steps);
-        }
-    }
-    execution.run_lanes(&steps).await;
+    let ready = plan.lanes.iter().filter(|lane| plan.may_start(lane, succeeded, has_objects));
+    execution.run_lanes(ready.collect()).await;
     execution.done
 }
 
@@ -145,10 +140,12 @@ impl<E: Executor> Execution<'_, E> {
         self.finish(&writes, of_wave, Duration::MAX).await && is_complete
     }
 
-    async fn run_lanes(&mut self, steps: &[&E::Step]) {
-        let earlier = self.executor.running().len();
+    async fn run_lanes(&mut self, lanes: Vec<&Lane<E::Step>>) {
+        let running = self.executor.running();
+        let earlier = running.len();
+        let steps: Vec<_> = lanes.iter().flat_map(|lane| not_held_up(lane, running)).collect();
         let mut writes = Vec::new();
-        for &step in steps {
+        for step in steps {
             if self.is_running(step) {
                 continue;
             }
@@ -169,7 +166,7 @@ impl<E: Executor> Execution<'_, E> {
         let sent = self.executor.running().split_off(earlier);
         self.finish(&[], sent, LANE_WAIT_TIMEOUT).await;
         // Reconciles that only find the same steps still running become less frequent.
-        self.done.is_backing_off |= !steps.is_empty() && earlier > 0 && self.done.steps.is_empty();
+        self.done.is_backing_off |= !lanes.is_empty() && earlier > 0 && self.done.steps.is_empty();
     }
 
     fn is_running(&mut self, step: &E::Step) -> bool {
@@ -225,6 +222,16 @@ impl<E: Executor> Execution<'_, E> {
     }
 }
 
+/// The steps of a lane that would not overtake a step of that lane which still runs on the same
+/// instance, or in Kubernetes. The events of such a lane were sent with the running step.
+fn not_held_up<'a, S: Executable>(lane: &'a Lane<S>, running: &[RunningStep<S>]) -> Vec<&'a S> {
+    let of_lane = running.iter().filter(|running| running.lane.as_ref() == Some(&lane.name));
+    let busy: Vec<_> = of_lane.map(|running| running.step.instance()).collect();
+    let is_free =
+        |step: &&S| busy.is_empty() || step.lane().is_some() && !busy.contains(&step.instance());
+    lane.steps.iter().filter(is_free).collect()
+}
+
 /// The answers of steps that ran longer than the reconcile that sent them.
 pub async fn late_answers<S: Executable>(
     running: &mut Vec<RunningStep<S>>,
@@ -251,6 +258,7 @@ pub fn describe_step(step: &impl Executable) -> String {
 /// already, so that it is not sent twice.
 pub struct RunningStep<S> {
     pub step: S,
+    lane: Option<String>,
     task: Task<StepResult>,
 }
 
@@ -287,11 +295,15 @@ impl<S: Executable> RunningStep<S> {
             }
             Ok(rows)
         };
-        Self { step, task: Task::spawn(async { StepResult::Instance(work.await) }) }
+        Self::new(step, Task::spawn(async { StepResult::Instance(work.await) }))
     }
 
     fn write(step: S, write: BoxFuture<'static, Result<(), k8s::Error>>) -> Self {
-        Self { step, task: Task::spawn(async { StepResult::Kubernetes(write.await) }) }
+        Self::new(step, Task::spawn(async { StepResult::Kubernetes(write.await) }))
+    }
+
+    fn new(step: S, task: Task<StepResult>) -> Self {
+        Self { lane: step.lane().map(|(name, _)| name), step, task }
     }
 
     /// Waits at most `timeout` for the answer. If the step still runs, it is returned as the error.

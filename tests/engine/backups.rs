@@ -7,7 +7,7 @@ use crate::{
 use futures::FutureExt;
 use quorate::{
     decide::Step,
-    sql::{RunAs, backup::history::trim, space::LARGE_LOGS},
+    sql::{RunAs, space::LARGE_LOGS, statement::backup_history::trim},
 };
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -27,7 +27,7 @@ questions! { ABOUT_BACKUPS;
         "`backup_delays_offline`; else a switchover has to end the sessions of `quorate_backup` \
          first" => offline_during_backup;
     "Can the entries of a backup and of its restore be deleted from the tables of msdb?" yes,
-        "`src/sql/backup/history.rs`: else groups with backups warn with `HistoryNotTrimmed`" => history_is_trimmed;
+        "`src/sql/statement/backup_history.rs`: else groups with backups warn with `HistoryNotTrimmed`" => history_is_trimmed;
     "Does the login that looks see the size of a log, and what it waits for?" yes,
         "`src/sql/space.rs`: else `LogNotTruncated` is never reported" => logs_are_seen;
 }

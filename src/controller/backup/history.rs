@@ -6,7 +6,7 @@ use crate::{
     model::ReplicaName,
     sql::{
         self, Answer,
-        backup::history::{MAX_BACKUPS_PER_BATCH, read_deleted},
+        statement::backup_history::{MAX_BACKUPS_PER_BATCH, read_deleted},
     },
 };
 use std::{collections::BTreeMap, time::Duration};

@@ -362,6 +362,8 @@ impl Executor for Actor<'_> {
             // A record is written in the foreground, because the status write that follows needs
             // the new resourceVersion. An event takes no time.
             Step::Record(_) | Step::EmitEvent { .. } => None,
+            // The next decision has to know that a request is finished, and where clients are led.
+            Step::UpdateFailoverStatus { finished: Some(_), .. } | Step::Route(_) => None,
             Step::WriteConnectionSecret(name) => {
                 let writer = self.state.readers.connection_secrets.writer()?;
                 let new_password = resources::password(&(self.shared.random)());

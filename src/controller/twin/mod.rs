@@ -108,14 +108,16 @@ impl TwinReader {
         failures: &mut Failures,
     ) {
         let group = &instances.group;
+        if let Some(twin) = &mut self.0 {
+            let servers = shared.upgrade_servers.clone();
+            twin.exchange.publish(shared, &Instances { servers, ..instances.clone() }, observation);
+        }
+        // A slow API call would delay each round of an election.
+        if observation.record.as_ref().is_some_and(|record| record.is_under_way()) {
+            return;
+        }
         let written = match &mut self.0 {
             Some(twin) => {
-                let servers = shared.upgrade_servers.clone();
-                twin.exchange.publish(
-                    shared,
-                    &Instances { servers, ..instances.clone() },
-                    observation,
-                );
                 let Some(card) = twin.unpublished_card.take() else { return };
                 shared.kube.apply(&resources::card(group, &card)).await
             }

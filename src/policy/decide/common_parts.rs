@@ -2,7 +2,7 @@
 //! special state replaces only the main plan.
 
 use super::{
-    Observation, Plan, Step, backup, clone,
+    Observation, Plan, Reason, Step, backup, clone,
     diagnose::View,
     failover::switchover,
     growth, hibernation,
@@ -57,7 +57,15 @@ pub const COMMON_PARTS: &[(&[PlanningState], CommonPart)] = &[
     (&[Running, Hibernating, Refused, Paused, NewerFormat], backup_requests),
 ];
 
+/// A migration, which `Provision` includes, would end the format from which a record is restored.
+fn restores_record(plan: &Plan) -> bool {
+    plan.reason == Reason::RecordRestored
+}
+
 fn operator_access(PartInput { own, plan, .. }: &PartInput<'_>) -> Addition {
+    if restores_record(plan) {
+        return Addition::default();
+    }
     let is_new = |step: &Step| !plan.steps().any(|planned| planned == step);
     Addition::steps(setup::restore_access(&own.observation).into_iter().filter(is_new))
 }
@@ -68,6 +76,9 @@ fn copied_instances(PartInput { observation, own, plan, .. }: &PartInput<'_>) ->
 }
 
 fn formats(PartInput { observation, own, plan, .. }: &PartInput<'_>) -> Addition {
+    if restores_record(plan) {
+        return Addition::default();
+    }
     let steps = migration::steps(&own.observation, plan);
     Addition { steps, ..Addition::finding(migration::explain(observation, plan.reason)) }
 }

@@ -30,4 +30,9 @@ pub trait PlanStep {
 
     /// Whether the step writes the record that allows other steps.
     fn is_record(&self) -> bool;
+
+    /// Whether the chain only cleans up from this step on. No lane waits for that.
+    fn begins_cleanup(&self) -> bool {
+        false
+    }
 }

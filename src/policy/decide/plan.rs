@@ -109,7 +109,8 @@ impl<S: PlanStep, R> Plan<S, R> {
 
     /// Whether a lane may start after the first `succeeded` waves of the chain have succeeded.
     pub fn may_start(&self, lane: &Lane<S>, succeeded: usize, has_objects: bool) -> bool {
-        let mut left = self.chain.iter().skip(succeeded).flatten();
+        let left = self.chain.iter().skip(succeeded).flatten();
+        let mut left = left.take_while(|step| !step.begins_cleanup());
         match lane.needs {
             Needs::Nothing => true,
             Needs::Objects => has_objects,

@@ -8,7 +8,6 @@
 pub(crate) mod apply;
 
 pub mod header;
-pub mod history;
 pub mod printed;
 pub mod probe;
 pub mod reports;

@@ -35,6 +35,7 @@
 //! | `SELECT ON master.dbo.quorate` | epoch and settled election |
 //! | `SELECT ON master.dbo.quorate_format` | the format of the instance |
 
+pub mod backup_history;
 pub mod backup_login;
 mod batch;
 pub(super) mod clone;
@@ -63,7 +64,7 @@ pub use database::{ALLOW_CONTAINED, AS_OWNER, recover};
 pub(super) use fence::end_late_sessions;
 pub use group::grant_control;
 
-use crate::{decide::Step, sql::backup::history::trim};
+use crate::decide::Step;
 
 /// The batches of a step, in order. If one fails, the others are not sent.
 pub fn batches(step: &Step, context: &Context<'_>) -> Result<Vec<Batch>, Unbuildable> {
@@ -77,7 +78,7 @@ pub fn batches(step: &Step, context: &Context<'_>) -> Result<Vec<Batch>, Unbuild
         Step::RotateCertificate(replica) => one(setup::rotate(replica, context)),
         Step::SetPasswords { version, .. } => one(setup::own_passwords(version, context)?),
         Step::SetPassword { login, version, .. } => one(setup::password(login, version, context)?),
-        Step::TrimHistory { retention_days, .. } => one(trim(*retention_days)),
+        Step::TrimHistory { retention_days, .. } => one(backup_history::trim(*retention_days)),
         Step::ImportPartner { partner, certificate, .. } => {
             one(setup::import(partner, certificate, context)?)
         }

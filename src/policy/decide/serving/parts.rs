@@ -157,11 +157,16 @@ fn existing_databases(view: &View<'_>, _: &mut Election) -> PartPlan {
 fn services(view: &View<'_>, _: &mut Election) -> PartPlan {
     let route =
         (!routing::is_routed(view)).then(|| Step::Route(Some(view.record.primary().clone())));
+    // A refused Service would hold up the release of a lifted fence for ever. A fence that closes
+    // has to wait for the route.
+    let is_apart = routing::is_refused(view) && !fence::is_closed(view.observation);
+    let (in_chain, in_lane) = if is_apart { (None, route) } else { (route, None) };
     let gave_up =
         |name: &&ReplicaName| view.member(name).is_some_and(|group| group.role != Role::Primary);
     let former = view.observation.staying.iter().filter(gave_up);
     PartPlan::work(housekeeping::labels(view).into_iter().chain(housekeeping::gates(view)))
-        .wave(Wave::Route, route)
+        .wave(Wave::Route, in_chain)
+        .retries(in_lane)
         .retries(former.filter_map(|name| fence::end_sessions(view.observation, name)))
         .waits_as(Concern::Address, Reason::NoAddress, routing::without_address(view))
 }

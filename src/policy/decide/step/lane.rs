@@ -45,6 +45,9 @@ impl PlanStep for Step {
                 (format!("database {}", proof.copy.database), Needs::Record)
             }
             Self::Link { .. } | Self::Twin { .. } => ("twin".into(), Needs::Record),
+            Self::Managed { replica, change, .. } if change.is_script() => {
+                (format!("server scripts of {replica}"), Needs::Record)
+            }
             Self::Managed { replica, .. } => {
                 (format!("server objects of {replica}"), Needs::Record)
             }
@@ -55,9 +58,8 @@ impl PlanStep for Step {
             }
             // A restored database is recovered only behind the fence.
             Self::Cutover { database, .. } => (format!("cutover of {database}"), Needs::Chain),
-            Self::Route(_) | Self::SetUpgrade(_) | Self::SetHibernation(_) => {
-                ("status".into(), Needs::Chain)
-            }
+            Self::Route(_) => ("route".into(), Needs::Chain),
+            Self::SetUpgrade(_) | Self::SetHibernation(_) => ("status".into(), Needs::Chain),
 
             // With the old StatefulSet, the pod would come back as it was.
             Self::DeletePod(replica) => (format!("restart of {replica}"), Needs::Objects),

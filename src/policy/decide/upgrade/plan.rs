@@ -111,6 +111,10 @@ impl PlanStep for Action {
     fn is_record(&self) -> bool {
         matches!(self, Self::Record(_) | Self::Claim(..))
     }
+
+    fn begins_cleanup(&self) -> bool {
+        matches!(self, Self::RestartPods { .. })
+    }
 }
 
 impl Action {
